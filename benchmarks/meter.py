@@ -12,7 +12,7 @@ from random import Random
 from time import process_time
 
 from faultlab.systems.sharding.mitigator.meter import Meter
-from faultlab.systems.sharding.placement.space import Space
+from faultlab.systems.sharding.placement.space import TokenSpace
 
 SHARDS = 16
 KEYS = 10_000
@@ -26,14 +26,14 @@ def main() -> None:
     parser.add_argument("--rate", type=int, default=15_000, help="operations a second")
     parser.add_argument("--seconds", type=int, default=20, help="of load, not of waiting")
     arguments = parser.parse_args()
-    chance, space = Random(1), Space()
+    chance, space = Random(1), TokenSpace()
     keys = [b"user:%06d" % number for number in range(KEYS)]
     weights = list(accumulate((rank + 1) ** -0.99 for rank in range(KEYS)))
     a_slice = [
-        (hash(key) % SHARDS, key, space.place(key), chance.random() < 0.5, 64)
+        (hash(key) % SHARDS, key, space.token_of(key), chance.random() < 0.5, 64)
         for key in chance.choices(keys, cum_weights=weights, k=int(arguments.rate * SLICE_S))
     ]
-    meter = Meter("demo-0", now_s=0.0, chance=chance)
+    meter = Meter("demo-0", now_s=0.0, rng=chance)
     held = dict.fromkeys(range(SHARDS), KEYS // SHARDS)
     counting = summing = looping = 0.0
     slices = int(arguments.seconds / SLICE_S)

@@ -16,7 +16,7 @@ from uhashring import HashRing
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, Partitioning
 from faultlab.systems.sharding.placement.assign import assign
-from faultlab.systems.sharding.placement.partition import first_map
+from faultlab.systems.sharding.placement.partition import make_initial_map
 
 from .findings import Figures, Findings
 
@@ -56,7 +56,7 @@ def _loads(find: Finder, operations: Mapping[bytes, int]) -> Counter[object]:
 
 
 def _busiest_node(loads: Mapping[object, int]) -> float:
-    nodes = first_map(Partitioning(), SHARDS, REPLICAS, _nodes(NODES)).nodes
+    nodes = make_initial_map(Partitioning(), SHARDS, REPLICAS, _nodes(NODES)).nodes
     fresh = {name: type(node)(node.address) for name, node in nodes.items()}
     weights = {shard: float(loads.get(shard, 0)) for shard in range(1, SHARDS + 1)}
     led = Counter[str]()
@@ -92,7 +92,7 @@ def _nodes(number: int) -> list[NodeSettings]:
 def _ours(partitioning: Partitioning, sampled: bool = False) -> Callable[[Sequence[bytes]], Finder]:
     def finder(before: Sequence[bytes]) -> Finder:
         sample = before[::100] if sampled else ()
-        return first_map(partitioning, SHARDS, 1, _nodes(1), sample).finder()
+        return make_initial_map(partitioning, SHARDS, 1, _nodes(1), sample).make_shard_finder()
 
     return finder
 

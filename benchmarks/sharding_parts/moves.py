@@ -21,7 +21,7 @@ from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsStatus
 from faultlab.history import read_events
 from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.workloads.contract import Invocation
-from faultlab.systems.sharding.placement.partition import first_map
+from faultlab.systems.sharding.placement.partition import make_initial_map
 
 from .findings import Findings
 from .store_cluster import StoreCluster
@@ -200,7 +200,7 @@ class _Connection:
 def _keys_by_shard() -> dict[int, Sequence[str]]:
     """Moves change who holds a shard, and never which keys are in it."""
     nodes = [NodeSettings(PeerAddress(f"m{index}", "127.0.0.1")) for index in range(NODES)]
-    shard_of = first_map(Partitioning(), SHARDS, 3, nodes).finder()
+    shard_of = make_initial_map(Partitioning(), SHARDS, 3, nodes).make_shard_finder()
     keys: dict[int, list[str]] = {}
     for number in range(KEYS):
         keys.setdefault(shard_of(b"c%d" % number), []).append(f"c{number}")

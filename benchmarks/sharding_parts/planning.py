@@ -11,8 +11,8 @@ from side_by_side.targets import Verdict
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Partitioning, PartitioningType
 from faultlab.systems.sharding.placement.assign import assign
-from faultlab.systems.sharding.placement.counting import count
-from faultlab.systems.sharding.placement.partition import first_regions, space_of
+from faultlab.systems.sharding.placement.counting import count_keys_per_shard
+from faultlab.systems.sharding.placement.partition import make_initial_regions, make_token_space
 from faultlab.systems.sharding.placement.plan import rebalance
 from faultlab.systems.sharding.placement.shard_map import Node, Shard, ShardMap
 
@@ -54,10 +54,10 @@ def _round(partitioning: Partitioning, keys: Sequence[bytes]) -> dict[str, float
         took[step] = time.process_time() - begun
         begun = time.process_time()
 
-    regions = first_regions(partitioning, SHARDS, keys[:10_000])
+    regions = make_initial_regions(partitioning, SHARDS, keys[:10_000])
     lap("divide")
-    store = ShardMap(1, space_of(partitioning), regions, {}, nodes)
-    loads = count(store, keys)
+    store = ShardMap(1, make_token_space(partitioning), regions, {}, nodes)
+    loads = count_keys_per_shard(store, keys)
     lap("count the keys")
     placed = assign(range(1, SHARDS + 1), nodes, REPLICAS, loads=loads)
     lap("place the shards")

@@ -14,7 +14,7 @@ from side_by_side.cluster import Cluster, Place, loopback
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, ShardsConfig, ShardsStatus, StoreSettings
-from faultlab.systems.sharding.router.topology import map_port
+from faultlab.systems.sharding.router.topology import compute_cluster_port
 
 _HTTP_TIMEOUT_S = 5.0
 _EVENTS_S = 0.3
@@ -91,7 +91,7 @@ class StoreCluster(Cluster):
 
     def map_address(self, index: int) -> tuple[str, int]:
         """Where a node serves clients that keep a map."""
-        return self.places[index].host, map_port(self._address(index))
+        return self.places[index].host, compute_cluster_port(self._address(index))
 
     def _address(self, index: int) -> PeerAddress:
         place = self.places[index]
@@ -115,7 +115,7 @@ def _places(count: int) -> list[Place]:
     """Those of loopback() whose port for clients with a map is free as well."""
     while True:
         places = loopback(count)
-        ports = [map_port(PeerAddress("", place.host, *place.ports)) for place in places]
+        ports = [compute_cluster_port(PeerAddress("", place.host, *place.ports)) for place in places]
         with contextlib.ExitStack() as held:
             try:
                 for port in ports:

@@ -8,10 +8,10 @@ from side_by_side.targets import Verdict
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, Partitioning
 from faultlab.systems.sharding.placement.assign import assign
-from faultlab.systems.sharding.placement.partition import first_map
-from faultlab.systems.sharding.placement.plan import placement_of
+from faultlab.systems.sharding.placement.partition import make_initial_map
+from faultlab.systems.sharding.placement.plan import get_placement
 from faultlab.systems.sharding.placement.shard_map import Node
-from faultlab.systems.sharding.placement.ways import WAYS, hash_ring, max_to_mean, moved
+from faultlab.systems.sharding.placement.ways import SCHEMES, hash_ring, max_to_mean, share_moved
 
 from .findings import Figures, Findings
 
@@ -27,7 +27,7 @@ def measure(_: int) -> Findings:
     """Shares of all keys; the keys are always the same."""
     keys = [b"user:%d" % number for number in range(KEYS)]
     figures: Figures = {}
-    for name, way in WAYS.items():
+    for name, way in SCHEMES.items():
         figures[name] = _figures(*(way(keys, nodes) for nodes in (NODES, JOINED, NODES[:-1], LEFT)))
     figures[f"this store, {SHARDS} shards"] = _figures(*_store(keys))
     by_points = {str(number): {"max/mean": _ring_spread(keys, number)} for number in VIRTUAL_NODES}
@@ -61,9 +61,9 @@ def _figures(
     placed: Sequence[str], joined: Sequence[str], last_left: Sequence[str], left: Sequence[str]
 ) -> dict[str, float]:
     return {
-        "one joins": moved(placed, joined),
-        "the last leaves": moved(placed, last_left),
-        "another leaves": moved(placed, left),
+        "one joins": share_moved(placed, joined),
+        "the last leaves": share_moved(placed, last_left),
+        "another leaves": share_moved(placed, left),
         "max/mean": max_to_mean(placed, NODES),
     }
 
@@ -71,8 +71,8 @@ def _figures(
 def _store(keys: Sequence[bytes]) -> list[list[str]]:
     """Shards move as a whole."""
     settings = [NodeSettings(PeerAddress(name, "127.0.0.1")) for name in NODES]
-    store = first_map(Partitioning(), SHARDS, 1, settings)
-    before, shard_of = placement_of(store), list(map(store.finder(), keys))
+    store = make_initial_map(Partitioning(), SHARDS, 1, settings)
+    before, shard_of = get_placement(store), list(map(store.make_shard_finder(), keys))
     known = store.nodes | {name: Node(PeerAddress(name, "127.0.0.1")) for name in {*JOINED} - {*NODES}}
     after = [
         assign(before, {name: known[name] for name in names}, 1, before)

@@ -69,32 +69,32 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
         show(_named(reports), Output.json if as_json else output)
     else:
         from faultlab_cli.terminal.console import PipedConsole
-        from faultlab_cli.wal_pages import verdict
+        from faultlab_cli.wal_pages import format_verdict
 
         console = PipedConsole()
         for report in reports:
-            console.print(verdict(report), soft_wrap=True)
+            console.print(format_verdict(report), soft_wrap=True)
     raise typer.Exit(max(EXIT_CODES[report.state] for report in reports))
 
 
 def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
     from faultlab.runtime.files import RealFiles
     from faultlab.systems.raft.storage.inspection import (
-        KeepsChanging,
-        NothingHere,
+        LogKeepsChanging,
+        NoLogFound,
+        find_member_directories,
         inspect_directory,
-        member_directories,
     )
 
     files = RealFiles()
     try:
         return [
             inspect_directory(files, member_directory, groups)
-            for member_directory in member_directories(files, directory)
+            for member_directory in find_member_directories(files, directory)
         ]
-    except NothingHere as error:
+    except NoLogFound as error:
         raise CliError(str(error), EXIT_NOTHING_THERE) from error
-    except KeepsChanging as error:
+    except LogKeepsChanging as error:
         raise CliError(str(error), EXIT_TRY_AGAIN) from error
     except OSError as error:
         raise CliError(

@@ -12,15 +12,15 @@ _MAX_WIDTH = 10_000
 _STYLES = {"ok": "green", "torn": "yellow", "damaged": "bold red"}
 
 
-def verdict(report: WalReport) -> Text:
+def format_verdict(report: WalReport) -> Text:
     """Returns one line with the directory, the log's state, and what that means."""
-    state, rest = report.verdict()
+    state, rest = report.format_verdict()
     return Text(f"{report.directory}: ").append(state, style=_STYLES[report.state]).append(rest)
 
 
 def print_page(console: Console, report: WalReport) -> None:
     """Prints everything that `faultlab wal inspect` shows for one id."""
-    console.print(verdict(report), soft_wrap=True)
+    console.print(format_verdict(report), soft_wrap=True)
     facts = Table.grid(padding=(0, 2))
     for name, value in _facts(report):
         facts.add_row(Text(name, style="bold"), Text(value))
@@ -38,7 +38,7 @@ def print_page(console: Console, report: WalReport) -> None:
         segments = _table("Segments", "file", "bytes used>", "of>", "groups>", "entries>", "terms>")
         for segment in report.segments:
             used, total = f"{segment.bytes_used:,}", f"{segment.bytes_total:,}"
-            ranges = (_range(span) for span in (segment.groups, segment.entries, segment.terms))
+            ranges = (_format_range(span) for span in (segment.groups, segment.entries, segment.terms))
             segments.add_row(segment.file, used, total, *ranges)
         _print_unfolded(console, segments)
     if report.last_groups:
@@ -49,8 +49,8 @@ def print_page(console: Console, report: WalReport) -> None:
                 contents.append(f"restarts after snapshot {group.reset_to}")
             groups.add_row(
                 *map(str, (group.number, group.segment, group.offset, group.bytes)),
-                _range(group.entries),
-                _range(group.terms),
+                _format_range(group.entries),
+                _format_range(group.terms),
                 ", ".join(contents),
             )
         _print_unfolded(console, groups)
@@ -64,7 +64,7 @@ def _facts(report: WalReport) -> list[tuple[str, str]]:
         facts += [
             ("hard state", _state(report.hard_state)),
             ("snapshot", f"up to entry {report.snapshot_index}" if report.snapshot_index else "none"),
-            ("entries", f"{_range(report.entries)} after it" if report.entries else "none after it"),
+            ("entries", f"{_format_range(report.entries)} after it" if report.entries else "none after it"),
         ]
     if report.configuration is not None:
         facts.append(("configuration", report.configuration.describe()))
@@ -89,7 +89,7 @@ def _table(title: str, *columns: str) -> Table:
     return table
 
 
-def _range(held: Range | None) -> str:
+def _format_range(held: Range | None) -> str:
     if held is None:
         return "-"
     return str(held.first) if held.first == held.last else f"{held.first}-{held.last}"

@@ -53,9 +53,9 @@ class Credential:
 class Authorization:
     """Supplies the credential, and renews it once it has expired or was refused, as client-go does."""
 
-    def __init__(self, ask: Callable[[], Credential], known: Credential | None = None) -> None:
+    def __init__(self, fetch: Callable[[], Credential], known: Credential | None = None) -> None:
         """`fetch` returns an empty credential if there is none, or no newer one."""
-        self._ask = ask
+        self._ask = fetch
         self._known = known
         self._one_asks = threading.Lock()
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 import typer
 from typer.utils import get_params_from_function
 
-from faultlab.systems.raft.simulation.rule_table import GUARDS, recorded
+from faultlab.systems.raft.simulation.rule_table import GUARDS, load_counterexamples
 from faultlab_cli.main import COMMANDS, app
 from reference.markdown import anchor, blocks, code, prose, slug, table, text
 
@@ -76,7 +76,7 @@ def _section(name: str, command: Command) -> str:
 
 
 def _raft_rules() -> str:
-    found = recorded()
+    found = load_counterexamples()
     rows = [
         (code(rule), text(guard.does), text(guard.without), found[rule].breaks, str(found[rule].seed))
         for rule, guard in GUARDS.items()

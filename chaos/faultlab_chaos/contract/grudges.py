@@ -49,7 +49,7 @@ def separate(cut_off: Collection[str], rest: Collection[str], direction: Directi
     both_sides = set(cut_off) & set(rest)
     if both_sides:
         raise GrudgeError(
-            f"{_names(both_sides)} on both sides of the cut: name each node on one side (for a node that "
+            f"{_format_names(both_sides)} on both sides of the cut: name each node on one side (for a node that "
             "hears both sides use the topology bridge)"
         )
     one_ways: list[Grudge] = []
@@ -167,7 +167,7 @@ def complete(nodes: Sequence[str], components: Sequence[Collection[str]]) -> Gru
         duplicates = assigned & set(component)
         if duplicates:
             raise GrudgeError(
-                f"{_names(duplicates)} in two groups: name each node once (a node that belongs to no group "
+                f"{_format_names(duplicates)} in two groups: name each node once (a node that belongs to no group "
                 "of `complete` hears all; the topology bridge has one)"
             )
         assigned |= set(component)
@@ -239,7 +239,7 @@ def _members(nodes: Sequence[str], *, at_least: int) -> None:
     _strings("nodes", nodes)
     if len(set(nodes)) != len(nodes):
         duplicates = {node for node in nodes if list(nodes).count(node) > 1}
-        raise GrudgeError(f"{_names(duplicates)} more than once among the nodes: name each node once")
+        raise GrudgeError(f"{_format_names(duplicates)} more than once among the nodes: name each node once")
     if len(nodes) < at_least:
         raise GrudgeError(
             f"this topology needs {at_least} nodes or more and has {len(nodes)}: select more, or use one_way"
@@ -251,7 +251,7 @@ def _known(nodes: Sequence[str], wanted: Iterable[str], where: str) -> None:
     unknown = set(wanted) - set(nodes)
     if unknown:
         raise GrudgeError(
-            f"{where} names {_names(unknown)}, not among the nodes: choose from {_names(nodes)}"
+            f"{where} names {_format_names(unknown)}, not among the nodes: choose from {_format_names(nodes)}"
         )
 
 
@@ -269,7 +269,7 @@ def _fill(nodes: Sequence[str], chosen: Sequence[str], size: int, where: str) ->
     if len(side) > size:
         raise GrudgeError(
             f"the cut-off side has {size} of {len(nodes)} nodes, but {len(side)} are named for it "
-            f"({_names(side)}): name fewer, or write a larger size"
+            f"({_format_names(side)}): name fewer, or write a larger size"
         )
     return side + _others(nodes, side)[: size - len(side)]
 
@@ -278,5 +278,5 @@ def _others(nodes: Sequence[str], side: Sequence[str]) -> list[str]:
     return [node for node in nodes if node not in side]
 
 
-def _names(nodes: Iterable[str]) -> str:
+def _format_names(nodes: Iterable[str]) -> str:
     return ", ".join(sorted(nodes)) or "none"

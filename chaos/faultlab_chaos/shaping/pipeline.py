@@ -40,10 +40,10 @@ class Edge:
     """The stages of one fault for the packets from one peer."""
 
     def __init__(
-        self, applied: Sequence[effects.Effect], counters: Mapping[str, Counter], chance: random.Random
+        self, applied: Sequence[effects.Effect], counters: Mapping[str, Counter], rng: random.Random
     ) -> None:
         self.route: Route = tuple(
-            STAGES[type(effect)](effect, counters[effect.name], chance) for effect in applied
+            STAGES[type(effect)](effect, counters[effect.name], rng) for effect in applied
         )
         self.uncounted: Route = tuple(
             STAGES[type(effect)](effect, Counter(), random.Random(0)) for effect in applied

@@ -130,10 +130,10 @@ def failed(message: bytes, response: Response, outcome: ProbeOutcome) -> bytes:
     return header + message[_HEADER.size : response.question_end]
 
 
-def _name(message: bytes, at: int) -> tuple[list[bytes], int]:
+def _name(message: bytes, offset: int) -> tuple[list[bytes], int]:
     """Returns the labels before any compression pointer, and the offset after the name."""
     labels: list[bytes] = []
-    while 0 < (length := message[at]) <= _MAX_LABEL_BYTES:
-        labels.append(message[at + 1 : at + 1 + length])
-        at += 1 + length
-    return labels, at + (2 if length else 1)
+    while 0 < (length := message[offset]) <= _MAX_LABEL_BYTES:
+        labels.append(message[offset + 1 : offset + 1 + length])
+        offset += 1 + length
+    return labels, offset + (2 if length else 1)

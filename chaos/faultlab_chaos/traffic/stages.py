@@ -25,11 +25,11 @@ _MIN_QUEUE_BYTES: Final = 16 * 1500
 class Stage(Generic[EffectT]):
     """Applies one effect to the packets of one edge, and counts them."""
 
-    def __init__(self, effect: EffectT, counter: Counter, chance: random.Random) -> None:
+    def __init__(self, effect: EffectT, counter: Counter, rng: random.Random) -> None:
         self.effect = effect
         self.counter = counter
         self.healed = False
-        self._chance = chance
+        self._chance = rng
 
     def admit(self, packet: bytes, at: float) -> Output:
         """Takes a packet that arrives at time `at`, and returns the packets that leave, with their times."""

@@ -372,5 +372,5 @@ def _revision(replica_set: Object) -> int:
     return int((replica_set["metadata"].get("annotations") or {}).get(REVISION) or 0)
 
 
-def _same(one: Object, other: Object) -> bool:
-    return bool(one["metadata"]["uid"] == other["metadata"]["uid"])
+def _same(first: Object, second: Object) -> bool:
+    return bool(first["metadata"]["uid"] == second["metadata"]["uid"])

@@ -149,10 +149,10 @@ def _endpoints(obj: Object) -> str:
     return _few(targets, "<none>")
 
 
-def _few(found: list[str], none: str) -> str:
+def _few(values: list[str], none: str) -> str:
     """Joins the first three values and counts the rest, or returns `placeholder` if there are none."""
-    more = f" + {len(found) - 3} more..." if len(found) > 3 else ""
-    return ",".join(found[:3]) + more if found else none
+    more = f" + {len(values) - 3} more..." if len(values) > 3 else ""
+    return ",".join(values[:3]) + more if values else none
 
 
 def _slice_ports(obj: Object) -> str:

@@ -117,25 +117,25 @@ class ContainerRunner:
         """Waits until the container has started and passed its startup probe, or `run` has returned."""
         await self._started.wait()
 
-    def resume(self, before: Object, *, again: bool = False) -> None:
+    def resume(self, previous: Object, *, again: bool = False) -> None:
         """Restores the container's state from its status in the world's previous run.
 
         With `rerun`, the container runs again regardless of its restart policy.
         """
-        if not before.get("containerID"):
+        if not previous.get("containerID"):
             return
-        terminated = (before.get("state") or {}).get("terminated") or {
+        terminated = (previous.get("state") or {}).get("terminated") or {
             "exitCode": 137,
             "reason": "ContainerStatusUnknown",
             "message": "the embedded world was stopped",
-            "startedAt": ((before.get("state") or {}).get("running") or {}).get("startedAt"),
+            "startedAt": ((previous.get("state") or {}).get("running") or {}).get("startedAt"),
             "finishedAt": now(),
-            "containerID": before["containerID"],
+            "containerID": previous["containerID"],
         }
-        self.state.restarts = int(before.get("restartCount") or 0)
+        self.state.restarts = int(previous.get("restartCount") or 0)
         if not again and not self._restarts_after(int(terminated.get("exitCode") or 0)):
             self.state.state, self.state.final = {"terminated": terminated}, True
-            self.state.container_id = str(before["containerID"]).removeprefix("embedded://")
+            self.state.container_id = str(previous["containerID"]).removeprefix("embedded://")
             return
         self.state.last = {"terminated": terminated}
         self._run_number = self.state.restarts = self.state.restarts + 1

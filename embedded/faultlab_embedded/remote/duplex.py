@@ -86,7 +86,7 @@ class _Successor(asyncio.StreamReaderProtocol):
         self._former.connection_lost(exc)
 
 
-async def take_over(request: web.Request, answer: web.StreamResponse) -> UpgradedDuplex:
+async def take_over(request: web.Request, response: web.StreamResponse) -> UpgradedDuplex:
     """Sends the 101 `response`, and returns the raw connection as a byte stream.
 
     aiohttp itself upgrades only to WebSocket. Return `response` from the request's handler afterwards.
@@ -98,7 +98,7 @@ async def take_over(request: web.Request, answer: web.StreamResponse) -> Upgrade
     successor = _Successor(reader, transport.get_protocol())
     transport.set_protocol(successor)  # before the response, after which the client may send at once
     successor.connection_made(transport)
-    answer.force_close()
-    await answer.prepare(request)
+    response.force_close()
+    await response.prepare(request)
     writer = asyncio.StreamWriter(transport, successor, reader, asyncio.get_running_loop())
     return UpgradedDuplex(reader, writer)

@@ -72,16 +72,16 @@ def _fields(data: bytes) -> Iterator[tuple[int, Any]]:
             offset += {1: 8, 5: 4}[wire]  # floating point, which the kinds served here do not have
 
 
-def _varint(data: bytes, at: int) -> tuple[int, int]:
+def _varint(data: bytes, offset: int) -> tuple[int, int]:
     """Reads a varint at `offset`. Returns (value, offset after it)."""
     value = shift = 0
     while True:
-        byte = data[at]
-        at += 1
+        byte = data[offset]
+        offset += 1
         value |= (byte & 0x7F) << shift
         shift += 7
         if byte < 0x80:
-            return value, at
+            return value, offset
         if shift > 63:
             raise IndexError
 

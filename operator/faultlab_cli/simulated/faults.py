@@ -8,7 +8,7 @@ from msgspec import structs
 
 from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab.sim.topologies import plain
-from faultlab.systems.raft.simulation.world import SimWorld
+from faultlab.systems.raft.simulation.world import RaftSimulation
 from faultlab_cli.simulated.network_faults import DegradedLinks
 from faultlab_operator.core import Key
 from faultlab_operator.faults import network
@@ -35,7 +35,7 @@ def unsupported(kind: str, spec: Mapping[str, Any]) -> list[str]:
 class SimulatedFaults:
     """Injects and heals the timeline's faults, and keeps their state by name."""
 
-    def __init__(self, world: SimWorld, load_pod: str, now: Callable[[], str]) -> None:
+    def __init__(self, world: RaftSimulation, load_pod: str, now: Callable[[], str]) -> None:
         self._world = world
         self._load_pod = load_pod
         self._now = now

@@ -23,7 +23,7 @@ from faultlab.load.recorder import history_path
 from faultlab.load.worker import StoreWorker
 from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
-from faultlab.systems.raft.simulation.world import SimWorld
+from faultlab.systems.raft.simulation.world import RaftSimulation
 
 ONE_WAY_NS = 150_000
 """The one-way delay between a client and a member."""
@@ -34,7 +34,7 @@ POLL_INTERVAL_NS = 250_000_000
 class Users:
     """The load of one scenario, with one greenlet for each user."""
 
-    def __init__(self, world: SimWorld, config: LoadConfig, pod: str, now: Callable[[], str]) -> None:
+    def __init__(self, world: RaftSimulation, config: LoadConfig, pod: str, now: Callable[[], str]) -> None:
         """`pod` is the load's name in partitions; `now` returns the wall time of the simulation."""
         self.world = world
         self.pod = pod

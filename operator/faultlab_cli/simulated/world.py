@@ -11,10 +11,10 @@ from faultlab.contract.run import SIMULATION, Verdict
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.streams import Streams
-from faultlab.systems.raft.rules import Rule, rule_named
+from faultlab.systems.raft.rules import Rule, parse_rule
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.supervisor import Supervisor
-from faultlab.systems.raft.simulation.world import SimWorld
+from faultlab.systems.raft.simulation.world import RaftSimulation
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.faults import SimulatedFaults, unsupported
 from faultlab_cli.simulated.users import Users
@@ -78,7 +78,7 @@ class SimulatedWorld:
         self.directory = directory
         self.seed = seed
         self.recorder = recorder
-        self.sim = SimWorld(Streams(seed), _options(scenario), _broken_rule(scenario), keep_events=True)
+        self.sim = RaftSimulation(Streams(seed), _options(scenario), _broken_rule(scenario), keep_events=True)
         self._clock = MachineClock(self.sim.loop, 1.0, 0, 0)
         for machine in self.sim.machines.values():
             machine.clock = MachineClock(self.sim.loop, 1.0, 0, 0)
@@ -309,4 +309,4 @@ def _options(scenario: Scenario) -> Options:
 
 
 def _broken_rule(scenario: Scenario) -> Rule | None:
-    return rule_named(_config(scenario).break_rule)
+    return parse_rule(_config(scenario).break_rule)

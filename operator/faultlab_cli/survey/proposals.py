@@ -217,7 +217,7 @@ def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
     if front.replicas > MOST_MEMBERS:
         plan.remarks.append(f"{front.title} {_TOO_MANY}")
         return
-    members = _selectable(plan, inventory, _members(plan, inventory, front))
+    members = _selectable(plan, inventory, _choose_members(plan, inventory, front))
     if not members:
         return
     system = {
@@ -246,7 +246,7 @@ def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
         )
 
 
-def _members(plan: Plan, inventory: Inventory, front: Workload) -> list[Workload]:
+def _choose_members(plan: Plan, inventory: Inventory, front: Workload) -> list[Workload]:
     """Returns the system's workloads: the front, then the stores and what the front calls, while they fit."""
     members, reached = [front], inventory.distances(front)
     for workload in sorted(

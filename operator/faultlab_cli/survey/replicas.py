@@ -64,22 +64,22 @@ def _joins(workload: Workload, group: Sequence[Workload], inventory: Inventory) 
     return any(_belong(workload, member, inventory) for member in group)
 
 
-def _belong(one: Workload, other: Workload, inventory: Inventory) -> bool:
-    assert one.server is not None
-    assert other.server is not None
-    first_store, second_store = one.server.store, other.server.store
+def _belong(first: Workload, second: Workload, inventory: Inventory) -> bool:
+    assert first.server is not None
+    assert second.server is not None
+    first_store, second_store = first.server.store, second.server.store
     if (first_store.speaks or first_store.title) != (second_store.speaks or second_store.title):
         return False
-    if clusters := [key for key in one.labels if _CLUSTER.fullmatch(key) and key in other.labels]:
-        return all(one.labels[key] == other.labels[key] for key in clusters)
-    peers = _named_by(one, inventory), _named_by(other, inventory)
-    if other in peers[0] or one in peers[1]:
+    if clusters := [key for key in first.labels if _CLUSTER.fullmatch(key) and key in second.labels]:
+        return all(first.labels[key] == second.labels[key] for key in clusters)
+    peers = _named_by(first, inventory), _named_by(second, inventory)
+    if second in peers[0] or first in peers[1]:
         return True
     if any(peers):
         return False  # Settings are stronger evidence than labels.
-    if one.server.sharded and other.server.sharded:
-        return _identity(one, numbered=True) == _identity(other, numbered=True)
-    return _is_replica(one) != _is_replica(other) and _identity(one) == _identity(other)
+    if first.server.sharded and second.server.sharded:
+        return _identity(first, numbered=True) == _identity(second, numbered=True)
+    return _is_replica(first) != _is_replica(second) and _identity(first) == _identity(second)
 
 
 def _named_by(workload: Workload, inventory: Inventory) -> list[Workload]:

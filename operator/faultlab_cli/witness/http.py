@@ -141,15 +141,15 @@ def _has_patch(value: Any, patch: Any) -> bool:
     return True
 
 
-def _values(answer: Fetched, name: str) -> list[str]:
+def _values(response: Fetched, name: str) -> list[str]:
     """Returns each line of a header, and also each of their comma-separated values."""
-    lines = [value for header, value in answer.headers if header.lower() == name.lower()]
+    lines = [value for header, value in response.headers if header.lower() == name.lower()]
     values = list(lines)
     for line in lines:
         values += [value.strip() for value in line.split(",")]
     return values
 
 
-def _is_selected(answer: Fetched, spec: HttpSpec) -> bool:
-    has_headers = all(str(value) in _values(answer, name) for name, value in spec.response_headers.items())
-    return has_headers and spec.code in (0, answer.status)
+def _is_selected(response: Fetched, spec: HttpSpec) -> bool:
+    has_headers = all(str(value) in _values(response, name) for name, value in spec.response_headers.items())
+    return has_headers and spec.code in (0, response.status)

@@ -85,5 +85,5 @@ def _near_misses(group: Group, settings: TransactionSettings) -> Iterator[tuple[
                     yield first, second, early, late
 
 
-def _overlap(one: Operation, other: Operation) -> bool:
-    return one.start < (other.end or 0) and other.start < (one.end or 0)
+def _overlap(first: Operation, second: Operation) -> bool:
+    return first.start < (second.end or 0) and second.start < (first.end or 0)

@@ -188,7 +188,7 @@ def _must_wait(own: list[_Placed], others: list[_Placed], example: Example) -> b
     return False
 
 
-def _is_logged_before(one: Operation, other: Operation, example: Example) -> bool:
+def _is_logged_before(first: Operation, second: Operation, example: Example) -> bool:
     """Returns whether a reader at a replica proves that `first` committed before `second`.
 
     A replica shows commits in the order of the log, so a reader that saw only `first` is such a proof.
@@ -196,9 +196,9 @@ def _is_logged_before(one: Operation, other: Operation, example: Example) -> boo
     replica_reads = (
         seen(transaction)
         for transaction in example.transactions
-        if transaction.last_member != one.last_member
+        if transaction.last_member != first.last_member
     )
-    return any(appended(one) & entries and appended(other) - entries for entries in replica_reads)
+    return any(appended(first) & entries and appended(second) - entries for entries in replica_reads)
 
 
 def _lists_written(transaction: Operation) -> set[str]:

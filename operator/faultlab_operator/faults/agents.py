@@ -109,7 +109,7 @@ class Agents:
         )
 
     async def leftovers(self, node: str) -> Leftovers:
-        return await self._ask("GET", node, "/v1/leftovers", None, Leftovers, SEARCH_TIMEOUT_S)
+        return await self._request("GET", node, "/v1/leftovers", None, Leftovers, SEARCH_TIMEOUT_S)
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
         return await self._request_injections("PUT", node, wanted)
@@ -130,7 +130,7 @@ class Agents:
         return states
 
     async def capabilities(self, node: str, timeout_s: float = REQUEST_TIMEOUT_S) -> Capabilities:
-        return await self._ask("GET", node, "/v1/capabilities", None, Capabilities, timeout_s)
+        return await self._request("GET", node, "/v1/capabilities", None, Capabilities, timeout_s)
 
     async def open_probes(self, node: str, pods: tuple[PodRef, ...]) -> OpenedProbes:
         return await self.post(
@@ -151,13 +151,13 @@ class Agents:
 
     async def collect_probes(self, node: str, wanted: CollectProbes) -> CollectedProbes:
         timeout = REQUEST_TIMEOUT_S + wanted.wait_ms / 1000
-        return await self._ask("POST", node, "/v1/probes/collect", wanted, CollectedProbes, timeout)
+        return await self._request("POST", node, "/v1/probes/collect", wanted, CollectedProbes, timeout)
 
     async def post(
         self, node: str, path: str, body: msgspec.Struct, answer: type[Answer], wait_ms: int = 0
     ) -> Answer:
         """Sends any other request; `wait_ms` is the time that the agent is expected to spend on it."""
-        return await self._ask("POST", node, path, body, answer, REQUEST_TIMEOUT_S + wait_ms / 1000)
+        return await self._request("POST", node, path, body, answer, REQUEST_TIMEOUT_S + wait_ms / 1000)
 
     async def _request_injections(
         self, method: str, node: str, wanted: WantedInjections | None
@@ -165,14 +165,14 @@ class Agents:
         timeout_s = SLOW_AGENT_TIMEOUT_S if node in self._slow_nodes else REQUEST_TIMEOUT_S
         started_at = time.monotonic()
         try:
-            return await self._ask(method, node, "/v1/injections", wanted, InjectionsStatus, timeout_s)
+            return await self._request(method, node, "/v1/injections", wanted, InjectionsStatus, timeout_s)
         finally:
             if time.monotonic() - started_at > SLOW_REQUEST_S:
                 self._slow_nodes.add(node)
             elif wanted is not None:  # A quick read does not show that the next change will be quick.
                 self._slow_nodes.discard(node)
 
-    async def _ask(
+    async def _request(
         self,
         method: str,
         node: str,

@@ -33,7 +33,7 @@ class Window:
     start_ns: int
     end_ns: int
 
-    def holds(self, time_ns: int) -> bool:
+    def contains(self, time_ns: int) -> bool:
         return self.start_ns <= time_ns < self.end_ns
 
     def overlap_ns(self, other: "Window") -> int:
@@ -69,7 +69,9 @@ class Measure:
 def due_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
     """Yields the operations that were scheduled to start within the window."""
     return (
-        op for op in select_active_between(operations, window.start_ns, window.end_ns) if window.holds(op.due)
+        op
+        for op in select_active_between(operations, window.start_ns, window.end_ns)
+        if window.contains(op.due)
     )
 
 

@@ -19,7 +19,7 @@ class LeadershipPeriod:
     ended_by_term: int | None = None
     """The later term that the leader learnt of. None if it stopped by itself or died."""
 
-    def holds(self, time_ns: int) -> bool:
+    def contains(self, time_ns: int) -> bool:
         return self.start_ns <= time_ns and (self.end_ns is None or time_ns < self.end_ns)
 
 
@@ -61,5 +61,5 @@ def _ends(event: RunEvent) -> bool:
 
 def leading(periods: Sequence[LeadershipPeriod], time_ns: int) -> LeadershipPeriod | None:
     """Returns the leader at that time: the claimant with the highest term, or else the last elected."""
-    current = [period for period in periods if period.holds(time_ns)]
+    current = [period for period in periods if period.contains(time_ns)]
     return max(current, key=lambda period: (period.term or 0, period.start_ns), default=None)

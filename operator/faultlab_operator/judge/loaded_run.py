@@ -65,7 +65,7 @@ class RecordedRun:
             return ()
         end_ns = self.operations[-1].start
         members = self.record.members.get(self.record.under_load, ())
-        leading = [period for period in leadership_periods(self.events, members) if period.holds(end_ns)]
+        leading = [period for period in leadership_periods(self.events, members) if period.contains(end_ns)]
         without_terms = {period.leader for period in leading if period.term is None}
         return tuple(sorted(without_terms)) if len(without_terms) > 1 else ()
 

@@ -98,7 +98,7 @@ def load_stood_still(measured: Measurements) -> list[Reason]:
     ends = [history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
     judged = Window(operations[0].start + NS_PER_S, min(ends, default=operations[-1].start))
     stalls = [change for change in measured.load_changes if change.lasted_ns >= NS_PER_S]
-    return explain_stalls([stall for stall in stalls if judged.holds(stall.time_ns)])
+    return explain_stalls([stall for stall in stalls if judged.contains(stall.time_ns)])
 
 
 def warm_up_shortfalls(measured: Measurements) -> list[Reason]:
@@ -117,7 +117,7 @@ def warm_up_shortfalls(measured: Measurements) -> list[Reason]:
     succeeded = sum(
         1
         for op in select_active_between(operations, window.start_ns, window.end_ns)
-        if op.outcome == "ok" and op.completed is not None and window.holds(op.completed)
+        if op.outcome == "ok" and op.completed is not None and window.contains(op.completed)
     )
     rate = succeeded / window.seconds if window.end_ns > window.start_ns else 0.0
     if rate >= minimum:
@@ -205,7 +205,7 @@ def _served_throughout(operations: Sequence[Operation], member: str, window: Win
     for index in (1, 2):
         quarter = Window(window.start_ns + index * quarter_ns, window.start_ns + (index + 1) * quarter_ns)
         has_served = any(
-            op.outcome == "ok" and (op.last_member or op.member) == member and quarter.holds(op.end or 0)
+            op.outcome == "ok" and (op.last_member or op.member) == member and quarter.contains(op.end or 0)
             for op in invoked_within(operations, quarter)
         )
         if not has_served:

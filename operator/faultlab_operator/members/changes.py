@@ -97,51 +97,51 @@ def present(status: MemberStatus, now: datetime) -> list[MemberEvent]:
     return [msgspec.structs.replace(event, incarnation="") for event in events[1:] or events]
 
 
-def _term_lags(before: MemberStatus | None, now: MemberStatus) -> bool:
+def _term_lags(before: MemberStatus | None, after: MemberStatus) -> bool:
     """Returns whether a new etcd leader still shows the old term, that of its last applied entry."""
-    if before is None or now.term is None:
+    if before is None or after.term is None:
         return False
-    return now.leads and not before.leads and now.term == before.term and now.system == "etcd"
+    return after.leads and not before.leads and after.term == before.term and after.system == "etcd"
 
 
-def _between(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
+def _between(before: MemberStatus | None, after: MemberStatus) -> Iterator[_Change]:
     """Returns the changes between two statuses. `before` is None for the first status of a process."""
-    if not now.leads:
-        return _changes_of_follower(before, now)
-    if now.shard:
-        return _changes_of_shard_leader(before, now)
-    return _changes_of_leader(before, now)
+    if not after.leads:
+        return _changes_of_follower(before, after)
+    if after.shard:
+        return _changes_of_shard_leader(before, after)
+    return _changes_of_leader(before, after)
 
 
-def _changes_of_shard_leader(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
-    if before is None or not before.leads or before.shard != now.shard:
+def _changes_of_shard_leader(before: MemberStatus | None, after: MemberStatus) -> Iterator[_Change]:
+    if before is None or not before.leads or before.shard != after.shard:
         # Only a detail, because the judge takes any other election for that of the whole system's leader.
-        yield _Change("LeaderElected", f"leads {now.shard}", "detail")
+        yield _Change("LeaderElected", f"leads {after.shard}", "detail")
     if before is not None and not before.leads:
-        yield _Change("ShardTakenOver", f"is now the {now.role} of {now.shard}")
+        yield _Change("ShardTakenOver", f"is now the {after.role} of {after.shard}")
 
 
-def _changes_of_leader(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
-    if before is not None and before.leads and before.term == now.term:
+def _changes_of_leader(before: MemberStatus | None, after: MemberStatus) -> Iterator[_Change]:
+    if before is not None and before.leads and before.term == after.term:
         return
     adverb = "" if before is None else " now"
-    leads = f"is{adverb} the {now.role}" if now.role else f"leads{adverb}"
-    yield _Change("LeaderElected", leads + _in_term(now))
+    leads = f"is{adverb} the {after.role}" if after.role else f"leads{adverb}"
+    yield _Change("LeaderElected", leads + _in_term(after))
 
 
-def _changes_of_follower(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
+def _changes_of_follower(before: MemberStatus | None, after: MemberStatus) -> Iterator[_Change]:
     if before is not None:
         if before.leads:
-            role_clause = f": it is {_one(now.role)} now" if now.role else ""
+            role_clause = f": it is {_one(after.role)} now" if after.role else ""
             yield _Change(
-                "RoleChanged" if now.leader else "LeaderLost", f"does not lead any more{role_clause}"
+                "RoleChanged" if after.leader else "LeaderLost", f"does not lead any more{role_clause}"
             )
-        elif before.leader and not now.leader:
+        elif before.leader and not after.leader:
             yield _Change("LeaderLost", f"lost its leader {before.leader}")
-        elif now.role and now.role != before.role:
-            yield _Change("RoleChanged", f"is now {_one(now.role)}", "detail")
-    if now.leader and (before is None or (before.leader, before.term) != (now.leader, now.term)):
-        yield _Change("LeaderKnown", f"follows {now.leader}{_in_term(now)}", "detail")
+        elif after.role and after.role != before.role:
+            yield _Change("RoleChanged", f"is now {_one(after.role)}", "detail")
+    if after.leader and (before is None or (before.leader, before.term) != (after.leader, after.term)):
+        yield _Change("LeaderKnown", f"follows {after.leader}{_in_term(after)}", "detail")
 
 
 def _in_term(status: MemberStatus) -> str:

@@ -26,12 +26,12 @@ def needed_operations(spec: ScenarioSpec, load: LoadSeen) -> int:
     return spec.minimum_operations_per_fault or load.min_operations_per_fault
 
 
-def extended_duration(spec: ScenarioSpec, entry: TimelineEntry, seen: Observation) -> Duration | None:
+def extended_duration(spec: ScenarioSpec, entry: TimelineEntry, observed: Observation) -> Duration | None:
     """Returns a longer duration for the entry's fault; None if the fault keeps the one that was written."""
-    written, limit, rate = entry.fault.spec.duration, entry.extend_up_to, _current_rate(spec, seen)
+    written, limit, rate = entry.fault.spec.duration, entry.extend_up_to, _current_rate(spec, observed)
     if written is None or limit is None or not rate or _has_fixed_schedule(spec):
         return None
-    needed_s = ceil(EXTENSION_MARGIN * needed_operations(spec, seen.load) / rate)
+    needed_s = ceil(EXTENSION_MARGIN * needed_operations(spec, observed.load) / rate)
     duration = limit if needed_s >= limit.seconds else Duration(f"{needed_s}s")
     return duration if duration.ms > written.ms else None
 
@@ -44,26 +44,28 @@ def extension_s(entry: TimelineEntry, fault: FaultSeen | None) -> float:
     return max(Duration(fault.record.spec["duration"]).seconds - written.seconds, 0.0)
 
 
-def extensions_s(scenario: str, spec: ScenarioSpec, seen: Observation) -> dict[str, float]:
+def extensions_s(scenario: str, spec: ScenarioSpec, observed: Observation) -> dict[str, float]:
     """Returns the time that was added to each extended fault so far, by the fault's name."""
     if not any(entry.extend_up_to for entry in spec.timeline):
         return {}
     extensions: dict[str, float] = {}
-    for index, planned in enumerate(planned_faults(spec, seen.seed)):
+    for index, planned in enumerate(planned_faults(spec, observed.seed)):
         name = fault_name(scenario, index)
-        if isinstance(planned, Scripted) and (added_s := extension_s(planned.entry, seen.faults.get(name))):
+        if isinstance(planned, Scripted) and (
+            added_s := extension_s(planned.entry, observed.faults.get(name))
+        ):
             extensions[name] = added_s
     return extensions
 
 
-def describe_shortfall(spec: ScenarioSpec, index: int, seen: Observation) -> str:
+def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) -> str:
     """Returns a warning if the timeline's fault `index` is likely to meet too few operations; else empty."""
-    entry, rate = spec.timeline[index], _current_rate(spec, seen)
-    duration = extended_duration(spec, entry, seen) or entry.fault.spec.duration
+    entry, rate = spec.timeline[index], _current_rate(spec, observed)
+    duration = extended_duration(spec, entry, observed) or entry.fault.spec.duration
     # The duration of a fault that replaces pods does not say how long it lasts.
     if duration is None or not rate or FAULTS[entry.fault.kind].replaces:
         return ""
-    needed, expected = needed_operations(spec, seen.load), int(rate * duration.seconds)
+    needed, expected = needed_operations(spec, observed.load), int(rate * duration.seconds)
     if expected >= WARNING_MARGIN * needed:
         return ""
     enough_s = ceil(EXTENSION_MARGIN * needed / rate)
@@ -80,15 +82,15 @@ def _has_fixed_schedule(spec: ScenarioSpec) -> bool:
     return bool(spec.changes) or (spec.load is not None and bool(spec.load.shape or spec.load.stop))
 
 
-def _current_rate(spec: ScenarioSpec, seen: Observation) -> float | None:
+def _current_rate(spec: ScenarioSpec, observed: Observation) -> float | None:
     """Returns the operations per second of a store's load; None if they say nothing about the next fault."""
-    status = seen.load.status
-    if status is None or seen.load.of_requests or spec.load is None or spec.load.shape is not None:
+    status = observed.load.status
+    if status is None or observed.load.of_requests or spec.load is None or spec.load.shape is not None:
         return None
     # A simulated load does not report its offer, which is always the written one.
     rates = [status.offered_per_second or spec.load.arrival.operations_per_second]
     # An active fault lowers the rate of completed operations only for as long as it lasts.
-    is_undisturbed = all(fault.over for fault in seen.faults.values())
+    is_undisturbed = all(fault.over for fault in observed.faults.values())
     if is_undisturbed and status.pace is not None and status.pace.seconds >= MIN_MEASURED_S:
         rates.append(status.pace.operations_per_second)
     return min(filter(None, rates), default=None)

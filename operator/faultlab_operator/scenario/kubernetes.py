@@ -88,7 +88,7 @@ class KubernetesWorld:
         self._namespace = scenario.metadata.namespace
         self._run = run
         self._seed = seed
-        self.seen = Observation()
+        self.observed = Observation()
 
     async def observe(self) -> Observation:
         scenario, cache, run = self._scenario, self._services.cache, self._run
@@ -111,7 +111,7 @@ class KubernetesWorld:
             run.note_standbys()
         unready = run.unready(progress_of(scenario.status), (fault.record for fault in faults.values()))
         run.usage.observe(progress_of(scenario.status), faults.values())
-        self.seen = Observation(
+        self.observed = Observation(
             systems=await self._see_systems(),
             refusals=run.refusals,
             load=load,
@@ -148,7 +148,7 @@ class KubernetesWorld:
         )
         if (scenario.status.phase or "Pending") not in _UNTIL_UP:
             if not run.programs.asked:
-                await run.programs.ask(run.listening.found)
+                await run.programs.query(run.listening.found)
             run.note_programs()
         if scenario.status.phase in ("WarmUp", "Fault", "Heal", "Settle"):
             run.watch_pods(scenario, faults.values())
@@ -157,7 +157,7 @@ class KubernetesWorld:
             run.endpoints.close()
         elif load.status is not None and depends_on_cpu(scenario.spec):
             run.cpu.start()
-        return self.seen
+        return self.observed
 
     async def perform(self, action: Action) -> None:
         """Performs the action. Raises the error of the API server or a pod, and the state machine retries."""
@@ -329,7 +329,7 @@ class KubernetesWorld:
         )
 
     async def _collect(self, progress: Progress) -> None:
-        run, status, path = self._run, self.seen.load.status, self._run.directory / HISTORY_FILE
+        run, status, path = self._run, self.observed.load.status, self._run.directory / HISTORY_FILE
         settings = self._services.settings
         operations = 0 if status is None else status.ok + status.fail + status.info
         max_bytes, timeout_s = longest_history(settings), transfer_timeout_s(operations)
@@ -337,7 +337,7 @@ class KubernetesWorld:
         await asyncio.to_thread(make_room, RunStore(settings.data_dir), settings, size)
         with contextlib.suppress(KubeError):
             run.kubernetes = await self._services.kube.version()
-        await run.programs.ask(run.listening.found)
+        await run.programs.query(run.listening.found)
         try:
             if self._scenario.spec.load is None:
                 size, start_ns = await run.writers.fetch(path, timeout_s=timeout_s, longest=max_bytes)
@@ -375,5 +375,5 @@ class KubernetesWorld:
         self._run.start_judge()
 
     def _write_record(self, progress: Progress) -> None:
-        faults = tuple(fault.record for fault in self.seen.faults.values())
+        faults = tuple(fault.record for fault in self.observed.faults.values())
         self._run.write(self._scenario, progress, faults, self._seed)

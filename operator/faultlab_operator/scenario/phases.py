@@ -100,16 +100,16 @@ class Step:
     """The delay until the next reconcile. None if the run needs no more."""
 
 
-def plan(name: str, spec: ScenarioSpec, progress: Progress, seen: Observation, now: datetime) -> Step:
+def plan(name: str, spec: ScenarioSpec, progress: Progress, observed: Observation, now: datetime) -> Step:
     """Returns the next step of the run of the scenario `name`: its new progress and its actions."""
     if progress.phase == "Done":
         return Step(progress, requeue_after_s=None)
-    for fault in seen.faults.values():
+    for fault in observed.faults.values():
         progress = progress.because(fault.interrupted)
-    progress = progress.because(seen.lost)
-    for change in seen.load.status.changes if seen.load.status is not None else ():
+    progress = progress.because(observed.lost)
+    for change in observed.load.status.changes if observed.load.status is not None else ():
         progress = progress.because(change.message if change.from_outside else "")
-    context = _Context(name, spec, progress, seen, now)
+    context = _Context(name, spec, progress, observed, now)
     if progress.phase in _BEFORE_HEAL:
         ended = _must_break_off(context)
         if ended:
@@ -132,7 +132,7 @@ class _Context:
     name: str
     spec: ScenarioSpec
     progress: Progress
-    seen: Observation
+    observed: Observation
     now: datetime
 
     def seconds_in(self, phase: Phase) -> float:
@@ -143,7 +143,7 @@ class _Context:
     @property
     def extended_s(self) -> float:
         """The time that has been added to the run's faults."""
-        return sum(extensions_s(self.name, self.spec, self.seen).values())
+        return sum(extensions_s(self.name, self.spec, self.observed).values())
 
     def on_to(self, phase: Phase, *reasons: str) -> Step:
         progress = self.progress
@@ -166,7 +166,7 @@ class _Context:
 
 def _must_break_off(context: _Context) -> str:
     """Returns why the run cannot go on to further faults, or an empty string if it can."""
-    spec, progress, observed = context.spec, context.progress, context.seen
+    spec, progress, observed = context.spec, context.progress, context.observed
     if _timed_out(context):
         return timeout_reason(spec, progress.phase, observed)
     if observed.load.failed:
@@ -174,18 +174,18 @@ def _must_break_off(context: _Context) -> str:
     return (abort_reason(spec, observed) if progress.phase == "Fault" else "") or _history_full(observed)
 
 
-def _operations(seen: Observation) -> int:
-    status = seen.load.status
+def _operations(observed: Observation) -> int:
+    status = observed.load.status
     return 0 if status is None else status.ok + status.fail + status.info
 
 
-def _history_full(seen: Observation) -> str:
+def _history_full(observed: Observation) -> str:
     """Returns the reason to end the load if its history is full; empty otherwise.
 
     The rate of a closed loop is not known in advance, so such a run cannot be refused for its length.
     """
-    limit = seen.most_operations
-    if limit is None or _operations(seen) < limit:
+    limit = observed.most_operations
+    if limit is None or _operations(observed) < limit:
         return ""
     return (
         f"the load was ended early, because the history has room for only {limit:,} operations: use a "
@@ -201,33 +201,33 @@ def _timed_out(context: _Context) -> bool:
 
 def _pending(context: _Context) -> Step:
     """Starts the run only if all objects that it will create would be accepted."""
-    foreign = [system.foreign for system in context.seen.systems.values() if system.foreign]
-    if context.seen.load.foreign:
-        foreign.append(context.seen.load.foreign)
+    foreign = [system.foreign for system in context.observed.systems.values() if system.foreign]
+    if context.observed.load.foreign:
+        foreign.append(context.observed.load.foreign)
     if foreign:
         return context.refuse(foreign[:1], in_use=True)
-    if context.seen.refusals is None:
+    if context.observed.refusals is None:
         return context.wait(DryRun(), requeue_after_s=AT_ONCE_S)
-    return context.refuse(context.seen.refusals) if context.seen.refusals else context.on_to("Deploy")
+    return context.refuse(context.observed.refusals) if context.observed.refusals else context.on_to("Deploy")
 
 
 def _deploy(context: _Context) -> Step:
     missing = [
-        key for key, system in context.seen.systems.items() if not system.exists and not system.external
+        key for key, system in context.observed.systems.items() if not system.exists and not system.external
     ]
     if not missing:
         return context.on_to("Healthy")
-    foreign = [system.foreign for system in context.seen.systems.values() if system.foreign]
+    foreign = [system.foreign for system in context.observed.systems.values() if system.foreign]
     if foreign:
         return context.break_off(foreign[0])
     return context.wait(*(ApplySystem(key) for key in missing))
 
 
 def _healthy(context: _Context) -> Step:
-    unready = {key: system for key, system in context.seen.systems.items() if not system.ready}
+    unready = {key: system for key, system in context.observed.systems.items() if not system.ready}
     if not unready:
         return context.on_to("Setup" if has_client(context.spec) else "WarmUp")
-    if reason := hopeless_reason(context.seen):
+    if reason := hopeless_reason(context.observed):
         return context.break_off(reason)
     gone = [key for key, system in unready.items() if not system.exists and not system.external]
     return context.wait(*(ApplySystem(key) for key in gone))
@@ -235,15 +235,15 @@ def _healthy(context: _Context) -> Step:
 
 def _setup(context: _Context) -> Step:
     """Starts the load, and waits while it sets the store up and tries the client."""
-    load = context.seen.load
+    load = context.observed.load
     if load.foreign or (load.status is not None and load.status.phase != "starting"):
         return context.on_to("WarmUp")
-    return context.wait() if load.exists or context.seen.awaits_relays else context.wait(ApplyLoad())
+    return context.wait() if load.exists or context.observed.awaits_relays else context.wait(ApplyLoad())
 
 
 def _warm_up(context: _Context) -> Step:
     """Starts the load and waits until it runs."""
-    load = context.seen.load
+    load = context.observed.load
     if load.foreign:
         return context.break_off(load.foreign)
     status = load.status
@@ -255,7 +255,7 @@ def _warm_up(context: _Context) -> Step:
             return context.on_to("Fault")
         return context.break_off(f"the load ended {status.ended}, before anything was broken")
     if status is None or status.phase != "running":
-        must_wait = context.seen.holds_load or context.seen.awaits_relays
+        must_wait = context.observed.holds_load or context.observed.awaits_relays
         return context.wait() if load.exists or must_wait else context.wait(ApplyLoad())
     return _warm_up_running(context, status)
 
@@ -266,7 +266,7 @@ def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
 
     Whether it was fast enough in the end is judged from the history.
     """
-    load, spec = context.seen.load, context.spec
+    load, spec = context.observed.load, context.spec
     left_s = _warm_up_left_s(spec, status)
     may_extend = -left_s < WARM_UP_TIMEOUT_S
     if load.of_requests:
@@ -299,9 +299,9 @@ def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
     """Returns whether the load is not yet good enough to be the run's baseline."""
     if is_below_minimum(context.spec, status):
         return True
-    if context.seen.load.of_requests:
+    if context.observed.load.of_requests:
         return lacks_requests(context.spec, status)
-    return seems_behind(status, context.seen.load.late_ms)
+    return seems_behind(status, context.observed.load.late_ms)
 
 
 def _has_plan(spec: ScenarioSpec) -> bool:
@@ -314,14 +314,14 @@ def _plan_has_begun(status: LoadStatus) -> bool:
     return bool(status.told and status.told.begin)
 
 
-def _load_is_over(seen: Observation) -> bool:
+def _load_is_over(observed: Observation) -> bool:
     """Returns whether one of the load's stop conditions was met, so that it sends no more requests."""
-    return seen.load.status is not None and bool(seen.load.status.ended)
+    return observed.load.status is not None and bool(observed.load.status.ended)
 
 
 def _fault(context: _Context) -> Step:
     """Creates the timeline's faults and changes the systems as each is due, then starts the nemesis."""
-    if _load_is_over(context.seen):
+    if _load_is_over(context.observed):
         return context.on_to("Heal")
     elapsed = context.seconds_in("Fault")
     if (calibrating := _recalibrate(context, elapsed)) is not None:
@@ -329,17 +329,17 @@ def _fault(context: _Context) -> Step:
     actions: list[Action] = []
     waits = [POLL_INTERVAL_S]
     all_over = True
-    planned = planned_faults(context.spec, context.seen.seed)
+    planned = planned_faults(context.spec, context.observed.seed)
     scripted = [candidate for candidate in planned if isinstance(candidate, Scripted)]
     for index, scripted_fault in enumerate(scripted):
         name = fault_name(context.name, index)
-        fault = context.seen.faults.get(name)
+        fault = context.observed.faults.get(name)
         if fault is None:
             all_over = False
             due_in = _due_in_s(context, scripted_fault, elapsed)
-            if due_in <= context.seen.lead_s:
+            if due_in <= context.observed.lead_s:
                 begins_at = context.now + timedelta(seconds=due_in) if due_in > 0 else None
-                duration = extended_duration(context.spec, scripted_fault.entry, context.seen)
+                duration = extended_duration(context.spec, scripted_fault.entry, context.observed)
                 actions.append(CreateFault(index, name, begins_at, duration and str(duration)))
             else:
                 waits.append(due_in)
@@ -349,7 +349,7 @@ def _fault(context: _Context) -> Step:
             all_over = all_over and fault.over
     changes, unchanged = _changes(context, elapsed, waits)
     # A changed system is also unready under the nemesis's faults.
-    if all_over and (not unchanged or len(context.seen.faults) > len(scripted)):
+    if all_over and (not unchanged or len(context.observed.faults) > len(scripted)):
         return context.on_to("Heal") if context.spec.nemesis is None else _nemesis(context, planned)
     if elapsed > _timeline_timeout_s(context, scripted):
         return context.break_off(unchanged if all_over else "the timeline did not end in time")
@@ -370,7 +370,7 @@ def _timeline_timeout_s(context: _Context, scripted: Sequence[Scripted]) -> floa
     """Returns how long the timeline's faults and changes may take, from the start of the Fault phase."""
     slack_s = CHANGE_TIMEOUT_S if context.spec.changes else WARM_UP_TIMEOUT_S + FAULT_SLACK_S
     slack_s += FAULT_SLACK_S * (len(scripted) - len(context.spec.timeline))
-    slack_s += sum(_replacing_s(fault.record, context.now) for fault in context.seen.faults.values())
+    slack_s += sum(_replacing_s(fault.record, context.now) for fault in context.observed.faults.values())
     return scripted_ms(context.spec) / 1000 + context.extended_s + slack_s
 
 
@@ -384,7 +384,7 @@ def _replacing_s(fault: FaultRecord, now: datetime) -> float:
 
 def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
     """Begins the next drawn fault, or ends the phase, once the last is healed and all have recovered."""
-    observed, index = context.seen, len(context.seen.faults)
+    observed, index = context.observed, len(context.observed.faults)
     if observed.refusals:
         return context.break_off(observed.refusals[0])
     for name, fault in observed.faults.items():
@@ -415,7 +415,7 @@ def _rested_s(context: _Context, indexes: Sequence[int]) -> float | None:
     """Returns the time since the last of these faults healed, or None until all are closed."""
     rested = [context.seconds_in("Fault")]
     for index in indexes:
-        fault = context.seen.faults.get(fault_name(context.name, index))
+        fault = context.observed.faults.get(fault_name(context.name, index))
         if fault is None or not fault.closed:
             return None
         if fault.record.healed_at:
@@ -429,20 +429,20 @@ def _recalibrate(context: _Context, elapsed_s: float) -> Step | None:
     The seconds before that fault are the run's baseline. A shape and changes keep their own schedule, so a
     scenario with either is not delayed.
     """
-    spec, status = context.spec, context.seen.load.status
+    spec, status = context.spec, context.observed.load.status
     if (
         status is None
-        or context.seen.faults
-        or context.seen.load.of_requests
+        or context.observed.faults
+        or context.observed.load.of_requests
         or not (spec.timeline or spec.nemesis)
         or spec.changes
         or _has_plan(spec)
     ):
         return None
     first_s = min((entry.at.seconds for entry in spec.timeline), default=WARM_UP_TIMEOUT_S)
-    if elapsed_s > first_s + WARM_UP_TIMEOUT_S or not lacks_baseline(status, context.seen.load.late_ms):
+    if elapsed_s > first_s + WARM_UP_TIMEOUT_S or not lacks_baseline(status, context.observed.load.late_ms):
         return None
-    lower = reduced_rate(spec, status, context.seen.load.late_ms)
+    lower = reduced_rate(spec, status, context.observed.load.late_ms)
     return context.wait() if lower is None else context.wait(OfferAtMost(lower))
 
 
@@ -455,7 +455,7 @@ def _kept_apart(context: _Context, at_s: float) -> float:
     waits_s = [0.0]
     for index, entry in enumerate(context.spec.timeline):
         before_s = at_s - entry.at.seconds
-        fault = context.seen.faults.get(fault_name(context.name, index))
+        fault = context.observed.faults.get(fault_name(context.name, index))
         # Only real traffic proves a fault on outside hosts, and a later fault may be what causes it.
         unprobed = fault and (fault.over or fault.record.external_networks)
         began_at = fault and (fault.record.injected_at if unprobed else fault.record.observed_at)
@@ -476,7 +476,7 @@ def _changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[l
     actions: list[Action] = []
     unchanged = ""
     by_system = changes_of(context.spec)
-    for key, system in context.seen.systems.items():
+    for key, system in context.observed.systems.items():
         changes = by_system.get(Changed(key.kind, key.name), [])
         if system.changed < len(changes):
             unchanged = f"{key.name} was not changed in time"
@@ -491,15 +491,15 @@ def _changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[l
 
 
 def _heal(context: _Context) -> Step:
-    open_faults = {name: fault for name, fault in context.seen.faults.items() if not fault.closed}
+    open_faults = {name: fault for name, fault in context.observed.faults.items() if not fault.closed}
     if not open_faults:
         if not context.progress.broken_off:
             return context.on_to("Settle")
-        return context.on_to("FinalRead" if context.seen.load.exists else "Check")
+        return context.on_to("FinalRead" if context.observed.load.exists else "Check")
     if context.seconds_in("Heal") > HEAL_TIMEOUT_S:
         broken = replace(context, progress=replace(context.progress, broken_off=True))
         reasons = [f"the heal of {name} was not verified in time" for name in open_faults]
-        return broken.on_to("FinalRead" if context.seen.load.exists else "Check", *reasons)
+        return broken.on_to("FinalRead" if context.observed.load.exists else "Check", *reasons)
     return context.wait(*(HealFault(name) for name, fault in open_faults.items() if _needs_heal(fault)))
 
 
@@ -508,20 +508,21 @@ def _needs_heal(fault: FaultSeen) -> bool:
 
 
 def _settle(context: _Context) -> Step:
-    left_s = 0.0 if _load_is_over(context.seen) else settle_s(context.spec) - context.seconds_in("Settle")
-    if context.seen.load.failed:
-        return context.on_to("FinalRead", f"the load failed: {context.seen.load.failed}")
-    cut_short = _history_full(context.seen)
+    left_s = 0.0 if _load_is_over(context.observed) else settle_s(context.spec) - context.seconds_in("Settle")
+    if context.observed.load.failed:
+        return context.on_to("FinalRead", f"the load failed: {context.observed.load.failed}")
+    cut_short = _history_full(context.observed)
     if not cut_short and _timed_out(context):
-        cut_short = timeout_reason(context.spec, "Settle", context.seen)
+        cut_short = timeout_reason(context.spec, "Settle", context.observed)
     if left_s <= 0:
-        waits = awaits_readiness(context.spec, context.seen)
-        waits = waits or (context.seen.awaits_members and -left_s < RECOVERY_TIMEOUT_S)
-        waits = waits or (context.seen.draining and not _load_is_over(context.seen))
-        waits = waits or awaits_starved_start(context.spec, context.seen, -left_s)
-        waits = waits or awaits_last_answers(context.spec, context.seen.load.status, -left_s)
+        waits = awaits_readiness(context.spec, context.observed)
+        waits = waits or (context.observed.awaits_members and -left_s < RECOVERY_TIMEOUT_S)
+        waits = waits or (context.observed.draining and not _load_is_over(context.observed))
+        waits = waits or awaits_starved_start(context.spec, context.observed, -left_s)
+        waits = waits or awaits_last_answers(context.spec, context.observed.load.status, -left_s)
         waits = waits or (
-            not _load_is_over(context.seen) and lacks_last_requests(context.spec, context.seen, -left_s)
+            not _load_is_over(context.observed)
+            and lacks_last_requests(context.spec, context.observed, -left_s)
         )
         return context.wait() if waits and not cut_short else context.on_to("FinalRead")
     if cut_short:
@@ -531,7 +532,7 @@ def _settle(context: _Context) -> Step:
 
 def _final_read(context: _Context) -> Step:
     """Tells the load to finish, and collects its history, even from a load that does not finish in time."""
-    observed, elapsed_s = context.seen, context.seconds_in("FinalRead") - context.seen.transfer_s
+    observed, elapsed_s = context.observed, context.seconds_in("FinalRead") - context.observed.transfer_s
     if observed.transferring:
         return context.wait(CollectHistory(context.progress))
     limit_s = FINAL_READ_TIMEOUT_S + _operations(observed) // SCANNED_PER_S + audits_limit_s(context.spec)
@@ -556,14 +557,14 @@ def _final_read(context: _Context) -> Step:
     )
 
 
-def _unread(seen: Observation) -> tuple[str, ...]:
+def _unread(observed: Observation) -> tuple[str, ...]:
     """Returns a reason against a Pass if the final read missed keys: they could hide a lost write."""
-    unread = seen.load.status.unread if seen.load.status is not None else 0
+    unread = observed.load.status.unread if observed.load.status is not None else 0
     return (f"the final read did not reach {unread} of the keys",) if unread else ()
 
 
 def _check(context: _Context) -> Step:
-    observed = context.seen
+    observed = context.observed
     if observed.verdict is not None:
         return _done(context.on_to("Done"), cleans_up(context.spec, observed.verdict))
     if observed.awaits_chatter and not context.progress.reasons:

@@ -28,7 +28,7 @@ def progress_of(status: ScenarioStatus) -> Progress:
     )
 
 
-def set_progress(status: ScenarioStatus, progress: Progress, seen: Observation) -> None:
+def set_progress(status: ScenarioStatus, progress: Progress, observed: Observation) -> None:
     status.phase = progress.phase
     status.phases = [
         ScenarioPhase(name=phase.name, started_at=phase.started_at, ended_at=phase.ended_at)
@@ -38,7 +38,7 @@ def set_progress(status: ScenarioStatus, progress: Progress, seen: Observation) 
     status.broken_off = progress.broken_off or None
     if progress.phases:
         status.started_at = progress.phases[0].started_at
-    if seen.faults:
+    if observed.faults:
         status.faults = [
             ScenarioFault(
                 name=fault.record.name,
@@ -49,7 +49,7 @@ def set_progress(status: ScenarioStatus, progress: Progress, seen: Observation) 
                 heal_verified_at=fault.record.heal_verified_at,
                 cut_off=list(fault.record.cut_off),
             )
-            for fault in seen.faults.values()
+            for fault in observed.faults.values()
         ]
 
 

@@ -131,17 +131,17 @@ class ScenarioReconciler:
         return "; ".join(problems)
 
     async def _write(
-        self, scenario: Scenario, run: OngoingRun, step: Step, seen: Observation, problem: str
+        self, scenario: Scenario, run: OngoingRun, step: Step, observed: Observation, problem: str
     ) -> None:
         status = scenario.status
         status.observed_generation = scenario.metadata.generation
-        set_progress(status, step.progress, seen)
+        set_progress(status, step.progress, observed)
         document = run.verdict() if step.progress.phase == "Done" else None
         if step.progress.phase == "Done":
             set_verdict(status, step.progress, document, run.directory)
             status.report_url = report_url(self._services.settings.pages_url, scenario.metadata.uid, document)
         if step.progress.phase == "Healthy":
-            problem = problem or waits_for(seen)
+            problem = problem or waits_for(observed)
         problem = run.secrets.masker.mask(problem)
         self._set_conditions(scenario, step.progress, problem, () if document is None else document.notes)
         metadata = scenario.metadata

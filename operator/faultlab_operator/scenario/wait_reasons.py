@@ -5,15 +5,15 @@ from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.world import Observation
 
 
-def waits_for(seen: Observation) -> str:
+def waits_for(observed: Observation) -> str:
     """Names the systems that are not ready, with their messages. Empty if all are ready."""
-    unready = [(key.name, system.message) for key, system in seen.systems.items() if not system.ready]
+    unready = [(key.name, system.message) for key, system in observed.systems.items() if not system.ready]
     return "; ".join(f"{name}: {message or 'no status yet'}" for name, message in unready)
 
 
-def hopeless_reason(seen: Observation) -> str:
+def hopeless_reason(observed: Observation) -> str:
     """Returns why the systems cannot become ready, or an empty string while they may."""
-    for system in seen.systems.values():
+    for system in observed.systems.values():
         if system.hopeless:
             return f"cannot become healthy: {system.complaint}"
         # Two leaders of one term, for example, never yield to each other. The judge has its proof already.
@@ -22,23 +22,23 @@ def hopeless_reason(seen: Observation) -> str:
     return ""
 
 
-def timeout_reason(spec: ScenarioSpec, phase: Phase, seen: Observation) -> str:
+def timeout_reason(spec: ScenarioSpec, phase: Phase, observed: Observation) -> str:
     """Returns the reason for a run that timed out, which names what it was waiting for."""
     within = f"within the timeout of {spec.timeout}"
-    missing = [key.name for key, system in seen.systems.items() if not system.exists]
+    missing = [key.name for key, system in observed.systems.items() if not system.exists]
     if phase == "Deploy" and missing:
         return f"{', '.join(missing)} could not be created {within}"
-    if phase == "Healthy" and waits_for(seen):
-        probes = dict.fromkeys(system.failing_probe for system in seen.systems.values())
-        return f"not healthy {within}: {'; '.join(filter(None, (waits_for(seen), *probes)))}"
-    status = seen.load.status
+    if phase == "Healthy" and waits_for(observed):
+        probes = dict.fromkeys(system.failing_probe for system in observed.systems.values())
+        return f"not healthy {within}: {'; '.join(filter(None, (waits_for(observed), *probes)))}"
+    status = observed.load.status
     if phase == "WarmUp" and status is not None and status.setup_ns and not status.since_setup_ns:
         return (
             f"the load's setup did not end {within}: no user has begun a task; "
             "if test_start or on_start needs longer, raise timeout"
         )
     if phase in ("Setup", "WarmUp") and (status is None or status.phase == "starting"):
-        return f"the load did not start {within}: {seen.load.complaint}".removesuffix(": ")
-    if phase == "Fault" and seen.lagging:
-        return f"the system did not recover {within}: {seen.lagging}"
+        return f"the load did not start {within}: {observed.load.complaint}".removesuffix(": ")
+    if phase == "Fault" and observed.lagging:
+        return f"the system did not recover {within}: {observed.lagging}"
     return f"the run took longer than its timeout of {spec.timeout}"

@@ -8,8 +8,8 @@ from typer.testing import CliRunner, Result
 
 from faultlab.sim.case import CASE_FILE
 from faultlab.systems.raft.simulation import MARKS, SimulationOutcome
-from faultlab.systems.raft.simulation.case import case_of
-from faultlab.systems.raft.simulation.rule_table import recorded
+from faultlab.systems.raft.simulation.case import draw_case
+from faultlab.systems.raft.simulation.rule_table import load_counterexamples
 from faultlab_cli import campaigns
 from faultlab_cli.errors import CliError
 from faultlab_cli.sim import app
@@ -90,7 +90,13 @@ def test_for_programs_the_numbers_alone_are_on_standard_output(
     assert numbers == msgspec.json.decode((tmp_path / "numbers").read_bytes())
 
     one = call(
-        "--replay", recorded()["electStale"].seed, "--no-shrink", "--out", tmp_path / "one", "-o", "json"
+        "--replay",
+        load_counterexamples()["electStale"].seed,
+        "--no-shrink",
+        "--out",
+        tmp_path / "one",
+        "-o",
+        "json",
     )
     assert msgspec.json.decode(one.stdout)["violation"] is None
 
@@ -108,7 +114,7 @@ def test_the_hint_to_a_run_without_a_trace_names_the_broken_rule(
 def test_a_shrunk_run_is_reported_by_its_own_violation_and_its_whole_path(tmp_path: Path) -> None:
     folder = tmp_path / "with [b] in it"
     rule = "forgetVote"  # It shows early in a run, so shrinking is quick.
-    before_shrinking = recorded()[rule]
+    before_shrinking = load_counterexamples()[rule]
 
     result = call("--replay", before_shrinking.seed, "--break-rule", rule, "--out", folder)
 
@@ -121,7 +127,7 @@ def test_a_shrunk_run_is_reported_by_its_own_violation_and_its_whole_path(tmp_pa
 
 
 def test_a_case_with_impossible_values_is_refused_in_a_sentence(tmp_path: Path) -> None:
-    case = case_of(3)
+    case = draw_case(3)
     path = tmp_path / CASE_FILE
     changed = msgspec.structs.replace(case, options=msgspec.structs.replace(case.options, members=0))
     path.write_bytes(msgspec.json.encode(changed))

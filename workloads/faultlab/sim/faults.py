@@ -236,9 +236,9 @@ class Faults:
     """The handler for each kind of action. It returns None if the action is not possible now."""
 
 
-def _exchanged(cut: Cut, one: str, other: str) -> Cut:
+def _exchanged(cut: Cut, first: str, second: str) -> Cut:
     """Returns the cut with two machines swapped."""
-    swap = {one: other, other: one}
+    swap = {first: second, second: first}
     swapped: Cut = {}
     for target, sources in cut.items():
         swapped[swap.get(target, target)] = [swap.get(source, source) for source in sources]

@@ -66,7 +66,7 @@ class World(Generic[NodeT]):
         """Returns the leader: the latest of the processes that believe they lead, or None."""
         raise NotImplementedError
 
-    def violated(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, what: str) -> None:
         """Records that an invariant was violated, and ends the run."""
         raise NotImplementedError
 
@@ -152,7 +152,7 @@ class World(Generic[NodeT]):
             self.disk_failed(process, error)
             return
         self.end(process.machine.name, power=False, reason=repr(error))
-        self.violated(process.id, f"member broken: {error!r}")
+        self.report_violation(process.id, f"member broken: {error!r}")
 
     def disk_failed(self, process: Process[Any], error: OSError) -> None:
         """Ends a process whose disk job failed."""

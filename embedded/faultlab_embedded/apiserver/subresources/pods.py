@@ -182,13 +182,13 @@ def _since(query: Mapping[str, str]) -> datetime | None:
         raise BadRequest(f"invalid sinceTime: {text!r} is no time of RFC 3339") from None
 
 
-async def _limited(pieces: AsyncIterator[bytes], left: int) -> AsyncIterator[bytes]:
+async def _limited(pieces: AsyncIterator[bytes], remaining: int) -> AsyncIterator[bytes]:
     """Yields the first `remaining` bytes of the chunks, then closes their iterator."""
     try:
         async for chunk in pieces:
-            yield chunk[:left]
-            left -= len(chunk)
-            if left <= 0:
+            yield chunk[:remaining]
+            remaining -= len(chunk)
+            if remaining <= 0:
                 return
     finally:
         close = getattr(pieces, "aclose", None)

@@ -120,14 +120,14 @@ class Watcher:
                 log.exception("could not take a snapshot of the lab")
             self._failed = True
 
-    def _notice(self, key: Key, before: Object | None, now: Object | None) -> None:
+    def _notice(self, key: Key, before: Object | None, after: Object | None) -> None:
         if key.kind in _WATCHED:
             self._news.set()
-        if key.kind == "Scenario" and before is not None and now is not None:
+        if key.kind == "Scenario" and before is not None and after is not None:
             now_ms, old_warnings = self._now_ms(), _warnings(before)
-            for warning in _warnings(now):
+            for warning in _warnings(after):
                 if warning not in old_warnings:
-                    self._journal.add(Mark(now_ms, "Warning", warning, of=now["metadata"]["uid"]), now_ms)
+                    self._journal.add(Mark(now_ms, "Warning", warning, of=after["metadata"]["uid"]), now_ms)
 
     def _listen(self, systems: frozenset[Key]) -> None:
         """Subscribes to the member events of exactly these systems."""

@@ -80,8 +80,8 @@ class Order:
         With `ties`, an equal time counts too.
         """
 
-        def later(before: Stamped, each: Stamped) -> Stamped:
-            return max(each, before, key=time)
+        def later(previous: Stamped, each: Stamped) -> Stamped:
+            return max(each, previous, key=time)
 
         latest = {host: list(accumulate(host_events, later)) for host, host_events in self._by_host.items()}
         inversions: list[Inversion] = []

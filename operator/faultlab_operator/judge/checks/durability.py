@@ -178,7 +178,7 @@ class DurabilityChecks:
         """Returns whether the write was acknowledged after a fault had ended, while no other was active."""
         at = write.completed or write.start
         return any(fault.end_ns <= at for fault in self.faults) and not any(
-            fault.holds(at) for fault in self.faults
+            fault.contains(at) for fault in self.faults
         )
 
     def _evidence(self, kept: Kept) -> dict[str, Any]:

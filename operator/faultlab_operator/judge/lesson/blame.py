@@ -109,7 +109,7 @@ def _suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: bool)
     recent = tuple(
         fault for fault in faults if fault.window.start_ns <= onset_ns < fault.window.end_ns + AFTERMATH_NS
     )
-    if any(fault.window.holds(onset_ns) for fault in recent):
+    if any(fault.window.contains(onset_ns) for fault in recent):
         if len(recent) == 1:
             return recent
         # Faults that overlap usually work together, and one that came and went meanwhile is part of that.

@@ -98,7 +98,7 @@ def usage(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window]) -> Us
     zero_ns = wall_ns(run.record.load_started_at)
     called = requested = 0
     for window in windows:
-        inside = [reading for reading in calls.readings if window.holds(reading.time_ns - zero_ns)]
+        inside = [reading for reading in calls.readings if window.contains(reading.time_ns - zero_ns)]
         if not inside or inside[-1].time_ns - inside[0].time_ns < window.length_ns / 3:
             raise Unmeasurable("the calls were not counted for long enough")
         first, last = inside[0], inside[-1]

@@ -127,7 +127,7 @@ class NewConnections:
 
         No service can prevent that.
         """
-        if not any(window.holds(time_ns) for window in self._leaving):
+        if not any(window.contains(time_ns) for window in self._leaving):
             return False
         return self.endpoints.fewest([Window(time_ns, time_ns + NS_PER_MS)]) != 0
 
@@ -140,7 +140,7 @@ class NewConnections:
                 first < window.end_ns and last >= window.start_ns for first, last in self._old_connections
             ):
                 return False
-            if not any(map(window.holds, tally.traffic.successes)):
+            if not any(map(window.contains, tally.traffic.successes)):
                 return False
         return True
 

@@ -82,7 +82,7 @@ def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], 
     restarts: list[Restart] = []
     for restart in record.restarts.restarts:
         time_ns = restart.time_ns - zero_ns
-        is_inside = any(window.holds(time_ns) for window in windows)
+        is_inside = any(window.contains(time_ns) for window in windows)
         if is_inside and not _was_kept_down(restart, time_ns, record):
             restarts.append(restart)
     clause = (

@@ -31,7 +31,7 @@ def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> st
         if fault.replacement is None or fault.onset is None:
             continue
         onset_ns = history_ns(record, fault.onset)
-        if any(window.holds(onset_ns) for window in period.windows):
+        if any(window.contains(onset_ns) for window in period.windows):
             replacements[fault.name] = fault.replacement
     if not replacements:
         return ""

@@ -252,7 +252,7 @@ class Silences:
 
 
 def _is_within_any(time_ns: int, windows: Sequence[Window]) -> bool:
-    return any(window.holds(time_ns) for window in windows)
+    return any(window.contains(time_ns) for window in windows)
 
 
 def _shortest_silence_ns(usual_gap_ns: int) -> int:

@@ -72,7 +72,7 @@ class Users:
             user_class for user_class in self._report.classes if user_class.stopped and not user_class.running
         )
         return self.were_dismissed(window.end_ns) or any(
-            window.holds(user_class.last_end_ns or 0) for user_class in ended
+            window.contains(user_class.last_end_ns or 0) for user_class in ended
         )
 
     def broken(self) -> list[Reason]:

@@ -86,7 +86,7 @@ class Leadership:
             if len(self.elected) > 1:
                 more = counted(len(self.elected) - 1, "more election")
                 yield Sentence(self.elected[1].start_ns, f"{more} followed before {self.ending}.")
-        elif old is not None and old.holds(end_ns) and not self._is_disabled(old):
+        elif old is not None and old.contains(end_ns) and not self._is_disabled(old):
             yield Sentence(start_ns, f"{old.leader} remained {self.title}.")
         elif self.periods:
             yield Sentence(end_ns, f"No new {self.title} was elected before {self.ending}.")
@@ -201,4 +201,4 @@ def _has_outlasted(old: LeadershipPeriod, new: LeadershipPeriod) -> bool:
 
     Leaders without terms are polled, so their end may be dated late.
     """
-    return old.holds(new.start_ns + (POLLING_DELAY_NS if old.term is None else 0))
+    return old.contains(new.start_ns + (POLLING_DELAY_NS if old.term is None else 0))

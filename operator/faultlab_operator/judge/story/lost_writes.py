@@ -77,9 +77,13 @@ def _find_rival(
 ) -> LeadershipPeriod | None:
     """Returns the first leadership of another member that began while `member` led and took these writes."""
     for period in periods:
-        if period.leader != member or not any(period.holds(write.start) for write in writes):
+        if period.leader != member or not any(period.contains(write.start) for write in writes):
             continue
         for other in periods:
-            if other.leader != member and period.start_ns < other.start_ns and period.holds(other.start_ns):
+            if (
+                other.leader != member
+                and period.start_ns < other.start_ns
+                and period.contains(other.start_ns)
+            ):
                 return other
     return None

@@ -180,7 +180,7 @@ def _chapters(run: RecordedRun, lasting: Sequence[Operation], end_ns: int) -> It
     faults.sort(key=lambda pair: pair[1].start_ns)
     for index, (fault, window) in enumerate(faults):
         next_ns = faults[index + 1][1].start_ns if index + 1 < len(faults) else max(end_ns, window.end_ns)
-        active = [other for other, other_window in faults[:index] if other_window.holds(window.start_ns)]
+        active = [other for other, other_window in faults[:index] if other_window.contains(window.start_ns)]
         chapter = _chapter(run, lasting, window, _leadership(run, fault, active, window, next_ns))
         if fault.cut_edges and any(other.cut_edges for other in active):
             chapter.sentences.insert(1, Sentence(window.start_ns, "An earlier partition was still in place."))

@@ -23,7 +23,7 @@ class ProgramCollector:
         self.asked = False
         self._services = services
 
-    async def ask(self, systems: Mapping[Key, Object]) -> None:
+    async def query(self, systems: Mapping[Key, Object]) -> None:
         """Queries the versions of the servers that the members' hub does not poll."""
         self.asked = True
         for key, manifest in list(systems.items()):

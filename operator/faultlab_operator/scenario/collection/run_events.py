@@ -39,17 +39,17 @@ _LOAD_EVENTS: Final = {"running": "LoadStarted", "finishing": "LoadFinishing", "
 
 
 def record_step(
-    recorder: Recorder, scenario: Scenario, before: Progress, after: Progress, seen: Observation, now: str
+    recorder: Recorder, scenario: Scenario, before: Progress, after: Progress, observed: Observation, now: str
 ) -> None:
     """Records the events that are new. Those without a time of their own get `now`."""
     for phase in after.phases:
         recorder.add("scenario", "PhaseChanged", f"phase {phase.name}", phase.started_at, subject=phase.name)
-    _record_reasons(recorder, scenario, after.reasons[len(before.reasons) :], seen.load, now)
-    _record_changes(recorder, scenario, seen, now)
-    _record_waiting(recorder, after, seen, now)
-    for fault in seen.faults.values():
+    _record_reasons(recorder, scenario, after.reasons[len(before.reasons) :], observed.load, now)
+    _record_changes(recorder, scenario, observed, now)
+    _record_waiting(recorder, after, observed, now)
+    for fault in observed.faults.values():
         record_fault(recorder, fault, now)
-    _record_load(recorder, scenario, seen.load, now)
+    _record_load(recorder, scenario, observed.load, now)
 
 
 def _record_reasons(
@@ -74,9 +74,9 @@ def _record_reasons(
             recorder.add("scenario", kind, reason, now, subject=scenario.metadata.name)
 
 
-def _record_waiting(recorder: Recorder, progress: Progress, seen: Observation, now: str) -> None:
+def _record_waiting(recorder: Recorder, progress: Progress, observed: Observation, now: str) -> None:
     """Records what keeps each system from becoming ready."""
-    for system, state in seen.systems.items():
+    for system, state in observed.systems.items():
         if state.complaint:
             recorder.add_once("scenario", "Waiting", state.complaint, now, subject=state.cause)
         elif state.message and not state.ready and _waits_long(progress, now):
@@ -84,23 +84,23 @@ def _record_waiting(recorder: Recorder, progress: Progress, seen: Observation, n
             recorder.add_once("scenario", "NotReadyYet", message, now, subject=str(system))
 
 
-def record_warnings(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> list[str]:
+def record_warnings(recorder: Recorder, scenario: Scenario, observed: Observation, now: str) -> list[str]:
     """Records which faults were extended, and whether the next one is likely to meet too few operations.
 
     Returns the messages that are new.
     """
     spec = scenario.spec
     events: list[RunEvent | None] = []
-    for name in extensions_s(scenario.metadata.name, spec, seen):
+    for name in extensions_s(scenario.metadata.name, spec, observed):
         message = (
-            f"the fault is extended to {seen.faults[name].record.spec['duration']}, because it needs "
-            f"{needed_operations(spec, seen.load)} operations and the load is slow"
+            f"the fault is extended to {observed.faults[name].record.spec['duration']}, because it needs "
+            f"{needed_operations(spec, observed.load)} operations and the load is slow"
         )
         events.append(recorder.add_once("scenario", "FaultExtended", message, now, subject=name))
     names = [fault_name(scenario.metadata.name, index) for index in range(len(spec.timeline))]
-    pending = [index for index, name in enumerate(names) if name not in seen.faults]
+    pending = [index for index, name in enumerate(names) if name not in observed.faults]
     index = min(pending, key=lambda index: spec.timeline[index].at.ms, default=None)
-    if index is not None and (warning := describe_shortfall(spec, index, seen)):
+    if index is not None and (warning := describe_shortfall(spec, index, observed)):
         events.append(recorder.add_once("scenario", "FaultTooShort", warning, now, subject=names[index]))
     return [event.message for event in events if event is not None]
 
@@ -123,9 +123,9 @@ def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: st
         recorder.add_once("load", "LoadFailed", load.failed, now, subject=scenario.metadata.name)
 
 
-def _record_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
+def _record_changes(recorder: Recorder, scenario: Scenario, observed: Observation, now: str) -> None:
     for system, changes in changes_of(scenario.spec).items():
-        states = (state for key, state in seen.systems.items() if (key.kind, key.name) == system)
+        states = (state for key, state in observed.systems.items() if (key.kind, key.name) == system)
         applied = next((state.changed for state in states), 0)
         for number, change in enumerate(changes[:applied], 1):
             patch = json.dumps(change.spec.wire())

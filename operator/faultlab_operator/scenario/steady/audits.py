@@ -15,15 +15,15 @@ def timeout_s(spec: ScenarioSpec) -> float:
     return DEFAULT_TIMEOUT_S if spec.audit_timeout is None else spec.audit_timeout.seconds
 
 
-def awaits_recovery(spec: ScenarioSpec, seen: Observation, waited_s: float) -> bool:
+def awaits_recovery(spec: ScenarioSpec, observed: Observation, waited_s: float) -> bool:
     """Returns whether the load should go on for now, because its audits would find the service still down.
 
     These requests are in no period, so the wait changes the result of no bound.
     """
-    status = seen.load.status
+    status = observed.load.status
     if status is None or not status.may_audit or waited_s >= _recovery_limit_s(spec):
         return False
-    are_ready = all(system.ready for system in seen.systems.values())
+    are_ready = all(system.ready for system in observed.systems.values())
     return not (are_ready and _is_serving(status))
 
 

@@ -33,12 +33,12 @@ START_UP_SHARE: Final = 1.3
 SILENT_START_S: Final = 30.0
 
 
-def abort_reason(spec: ScenarioSpec, seen: Observation) -> str:
+def abort_reason(spec: ScenarioSpec, observed: Observation) -> str:
     """Returns the reason to abort the run if one of its `abortWhen` conditions is met, or else ""."""
-    condition = _condition_met(spec.abort_when, seen.load.status, timeouts_of(spec).request_ms)
+    condition = _condition_met(spec.abort_when, observed.load.status, timeouts_of(spec).request_ms)
     if not condition:
         return ""
-    if any(fault.record.injected_at for fault in seen.faults.values()):
+    if any(fault.record.injected_at for fault in observed.faults.values()):
         return f"{ABORTED} and all faults were healed at once, because {condition}"
     return f"{ABORTED} before any fault, because the service was already unhealthy: {condition}"
 
@@ -101,9 +101,9 @@ def depends_on_cpu(spec: ScenarioSpec) -> bool:
     return not checks.isdisjoint((*STEADY, *MEASURES, *OF_PODS, *NUMBERS, "followerLag", "leaderUnchanged"))
 
 
-def awaits_readiness(spec: ScenarioSpec, seen: Observation) -> bool:
+def awaits_readiness(spec: ScenarioSpec, observed: Observation) -> bool:
     """Returns whether more settling would show if a slow container ever becomes ready."""
-    return seen.starting and claims_recovery(expectation.entry() for expectation in spec.expectations)
+    return observed.starting and claims_recovery(expectation.entry() for expectation in spec.expectations)
 
 
 def settle_s(spec: ScenarioSpec) -> float:

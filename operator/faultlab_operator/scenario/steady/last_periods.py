@@ -40,9 +40,9 @@ class LastPeriods:
         return counts
 
 
-def lacks_last_requests(spec: ScenarioSpec, seen: Observation, overtime_s: float) -> bool:
+def lacks_last_requests(spec: ScenarioSpec, observed: Observation, overtime_s: float) -> bool:
     """Returns whether the load should go on for more requests, although it was to end `overtime_s` ago."""
-    status = seen.load.status
+    status = observed.load.status
     if status is None or status.phase != "running" or overtime_s >= MAX_OVERTIME_S:
         return False
     for expectation in spec.expectations:
@@ -51,6 +51,6 @@ def lacks_last_requests(spec: ScenarioSpec, seen: Observation, overtime_s: float
             continue
         # Each user may have had a request open when the period began, which does not count for it.
         needed = needed_requests(entry) + status.users
-        if any(seen.last_requests.get(period, needed) < needed for period in entry.periods):
+        if any(observed.last_requests.get(period, needed) < needed for period in entry.periods):
             return True
     return False

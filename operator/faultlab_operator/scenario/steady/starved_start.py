@@ -38,7 +38,7 @@ def measure_starved_start_s(machines: Iterable[MachineCpu], faults: Iterable[Fau
     return longest_ns / NS_PER_S
 
 
-def awaits_starved_start(spec: ScenarioSpec, seen: Observation, overtime_s: float) -> bool:
+def awaits_starved_start(spec: ScenarioSpec, observed: Observation, overtime_s: float) -> bool:
     """Returns whether the settle phase, which is `overtime_s` past its end, has more lost time to make up."""
-    is_due = overtime_s < min(seen.starved_start_s - SPARE_S, MAX_EXTENSION_S)
+    is_due = overtime_s < min(observed.starved_start_s - SPARE_S, MAX_EXTENSION_S)
     return is_due and claims_recovery(expectation.entry() for expectation in spec.expectations)

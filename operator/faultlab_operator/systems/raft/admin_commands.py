@@ -49,7 +49,7 @@ async def change_membership(
         raise MemberUnreachable(f"{base}/membership: unreadable answer: {error}") from error
 
 
-async def hand_over(
+async def transfer_leadership(
     http: aiohttp.ClientSession, base: str, proof: str, to: str | None, timeout_s: float
 ) -> str | None:
     """Asks the leader at `admin_url` to transfer leadership to the member `to`, or to the best one.

@@ -10,7 +10,7 @@ from faultlab_operator.children.status_types import Announcement
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
-from faultlab_operator.systems.raft.admin_commands import command_timeout_s, hand_over
+from faultlab_operator.systems.raft.admin_commands import command_timeout_s, transfer_leadership
 from faultlab_operator.systems.raft.children import config_hash_of
 from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.rollout import Member, next_to_restart, observe_members, successor
@@ -53,7 +53,7 @@ class Roller:
             return
         handed_over = ""
         if member.name == summary.leader:
-            handed_over = await self._hand_over(key, cluster, member, members)
+            handed_over = await self._transfer_leadership(key, cluster, member, members)
         # Delete it at once: a member of higher priority would soon get the leadership back.
         if await self._services.kube.delete("Pod", key.namespace, member.name, uid=member.uid):
             self._restarted[key] = member.uid
@@ -63,7 +63,7 @@ class Roller:
                 key, Announcement("Normal", "MemberRestarted", text), uid=cluster.metadata.uid
             )
 
-    async def _hand_over(
+    async def _transfer_leadership(
         self, key: Key, cluster: RaftCluster, leader: Member, members: Sequence[Member]
     ) -> str:
         """Transfers leadership to a member that needs no restart, and describes the result.
@@ -77,7 +77,7 @@ class Roller:
         timeout_s = command_timeout_s(cluster.spec.election_timeout.ms / 1000)
         try:
             token = self._keys.proof(key)
-            new_leader = await hand_over(self._services.http, admin_url, token, to.name, timeout_s)
+            new_leader = await transfer_leadership(self._services.http, admin_url, token, to.name, timeout_s)
         except (MemberRefused, MemberUnreachable) as error:
             log.info("%s: %s did not hand over: %s", key, leader.name, error)
             return f", though it did not hand over: {error}"

@@ -123,9 +123,9 @@ def _handovers(events: Sequence[RunEvent]) -> list[_Report]:
     return sorted(reports.values(), key=lambda report: report.event.wall_time)
 
 
-def _is_before(one: RunEvent, other: RunEvent) -> bool:
+def _is_before(first: RunEvent, second: RunEvent) -> bool:
     """Returns whether both the order of arrival and the wall times put `first` before `second`."""
-    return one.id < other.id and one.wall_time < other.wall_time
+    return first.id < second.id and first.wall_time < second.wall_time
 
 
 def _by_place(reports: Sequence[_Report]) -> Iterator[list[_Report]]:
@@ -151,13 +151,13 @@ def _decode_ranges(handover: Handover) -> list[tuple[bytes, bytes]]:
     ]
 
 
-def _at_odds(one: _Report, other: _Report) -> bool:
+def _at_odds(first: _Report, second: _Report) -> bool:
     """Returns whether two groups both took the same move's range, or one took it before the other gave it."""
-    if one.handover.move != other.handover.move or one.handover.group == other.handover.group:
+    if first.handover.move != second.handover.move or first.handover.group == second.handover.group:
         return False
-    if one.took and other.took:
+    if first.took and second.took:
         return True
-    took, gave = (one, other) if one.took else (other, one)
+    took, gave = (first, second) if first.took else (second, first)
     return took.took and not gave.took and took.surely_before(gave)
 
 
@@ -200,9 +200,9 @@ def _tenures(reports: Sequence[_Report]) -> list[_Tenure]:
     return [*ended, *(_Tenure(took, took) for took in under_way.values())]
 
 
-def _describe(one: _Report, other: _Report) -> str:
+def _describe(first: _Report, second: _Report) -> str:
     groups = " and ".join(
         f"group {report.handover.group} (shard {report.handover.shard}, reported by {report.event.subject})"
-        for report in (one, other)
+        for report in (first, second)
     )
     return f"keys were owned twice, by {groups}"

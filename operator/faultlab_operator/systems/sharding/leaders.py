@@ -94,7 +94,7 @@ class ShardHistory:
     @cached_property
     def _writes_by_place(self) -> dict[str, WriteTimes]:
         # Imported late: its table of slots takes 1 MB, and the operator's own process judges nothing.
-        from faultlab.systems.sharding.placement.space import Space
+        from faultlab.systems.sharding.placement.space import TokenSpace
 
         mitigations = {
             notice.cure
@@ -104,14 +104,14 @@ class ShardHistory:
         if mitigations & {"scatter", "subShard"}:
             return {}  # These store a key under other names, so the key no longer identifies its shard.
         partitioning = self._run.settings.get("partitioning") or {}
-        space = Space(
+        space = TokenSpace(
             "keys" if partitioning.get("type") == "range" else "slots",
             partitioning.get("hashFunction") or "crc16",
         )
         by_token: dict[str, WriteTimes] = {}
         for op in self._run.operations:
             if op.is_write and op.key is not None:
-                token = space.place(op.key.encode()).hex()
+                token = space.token_of(op.key.encode()).hex()
                 times = by_token.get(token) or by_token.setdefault(token, WriteTimes(op.start, op.start))
                 times.last_start = op.start
                 if op.outcome == "ok" and op.completed is not None:
@@ -130,12 +130,12 @@ class ShardHistory:
         return {}
 
 
-def _owner(latest_first: list[Handover], place: str) -> int | None:
+def _owner(latest_first: list[Handover], token: str) -> int | None:
     """Returns the shard that last took the token, or None.
 
     Tokens are in hex, which sorts as their bytes do.
     """
     for handover in latest_first:
-        if any(start <= place and (end is None or place < end) for start, end in handover.places):
+        if any(start <= token and (end is None or token < end) for start, end in handover.places):
             return handover.shard
     return None

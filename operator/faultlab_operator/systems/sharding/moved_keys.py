@@ -53,9 +53,9 @@ def movement(run: SystemRun) -> Movement | None:
     if not keys or None in before or None in after or count_before == count_after:
         return None
     # Imported late: its table of slots takes 1 MB, and the operator's own process judges nothing.
-    from faultlab.systems.sharding.placement.space import Space
+    from faultlab.systems.sharding.placement.space import TokenSpace
 
-    space = Space("slots", partitioning.get("hashFunction") or "crc16")
+    space = TokenSpace("slots", partitioning.get("hashFunction") or "crc16")
     slots = [space.slot(key.encode()) for key in keys]
     return Movement(
         count_before,

@@ -255,7 +255,7 @@ def test_the_simulator_keeps_only_a_window_of_the_log(tmp_path, monkeypatch):
     def measured(world, duration_s):
         advance(world, duration_s)
         safety = world.sim.safety
-        logs = [view.log.terms for view in world.sim.observer.seen.values()]
+        logs = [view.log.terms for view in world.sim.observer.views.values()]
         kept.extend(map(len, [safety._entries, safety._durable, safety._committed, *logs]))
         commits.append(safety.commit)
 

@@ -93,7 +93,7 @@ def test_the_median_latency_leaves_out_what_was_due_during_faults() -> None:
     for seed in SEEDS:
         rng = Random(seed)
         operations, faults = random_operations(rng), [random_window(rng) for _ in range(seed % 5)]
-        outside = (op for op in operations if not any(fault.holds(op.due) for fault in faults))
+        outside = (op for op in operations if not any(fault.contains(op.due) for fault in faults))
         steps = median((op.latency or 0) // LATENCY_STEP_NS for op in outside if op.outcome == "ok")
         median_ms = steps * LATENCY_STEP_NS / MS
         for limit_ms in (median_ms - 0.001, median_ms):

@@ -63,7 +63,7 @@ class SimulatedWorld:
 
     scenario: ScenarioSpec = field(default_factory=spec)
     now: datetime = EPOCH
-    seen: Observation = field(default_factory=lambda: Observation(systems={DEMO: SystemSeen()}))
+    observed: Observation = field(default_factory=lambda: Observation(systems={DEMO: SystemSeen()}))
     progress: Progress = field(default_factory=Progress)
     done: list[tuple[str, Action]] = field(default_factory=list)
     offered_since: datetime = EPOCH
@@ -77,7 +77,7 @@ class SimulatedWorld:
             assert self.now < EPOCH + timedelta(seconds=limit_s), f"stuck in {self.progress.phase}"
             self._pass_time()
             self.bend(self)
-            step = plan("run", self.scenario, self.progress, self.seen, self.now)
+            step = plan("run", self.scenario, self.progress, self.observed, self.now)
             self.progress = step.progress
             for action in step.actions:
                 self.done.append((self.progress.phase, action))
@@ -92,17 +92,17 @@ class SimulatedWorld:
         return [action for _, action in self.done if isinstance(action, kind)]
 
     def _pass_time(self) -> None:
-        load = self.seen.load
+        load = self.observed.load
         if load.status is not None:
             elapsed = int((self.now - self._load_from).total_seconds() * 1e9)
             status = load_status(load.status.phase, elapsed)
             told = LoadOffer(begin=self.begun or None)
             load = replace(load, status=msgspec.structs.replace(status, told=told, ended=load.status.ended))
         faults = {}
-        for name, fault in self.seen.faults.items():
+        for name, fault in self.observed.faults.items():
             ended = self.now - self.fault_at[name] > timedelta(seconds=10)
             faults[name] = replace(fault, over=fault.over or ended, closed=fault.closed or ended)
-        self.seen = replace(self.seen, load=load, faults=faults)
+        self.observed = replace(self.observed, load=load, faults=faults)
 
     def _do(self, action: Action) -> None:
         match action:
@@ -116,16 +116,16 @@ class SimulatedWorld:
             case CreateFault(_, name):
                 self.fault_at.setdefault(name, self.now)
                 record = FaultRecord(name, "NetworkPartition", None, None, None, None)
-                self._see(faults={**self.seen.faults, name: FaultSeen(record)})
+                self._see(faults={**self.observed.faults, name: FaultSeen(record)})
             case ChangeSystem(key, changed):
-                before = self.seen.systems[key]
+                before = self.observed.systems[key]
                 self._see(systems={key: replace(before, ready=False, changed=changed + 1)})
                 self.changed_at = self.now
             case HealFault(name):
-                healed = replace(self.seen.faults[name], over=True, closed=True)
-                self._see(faults={**self.seen.faults, name: healed})
+                healed = replace(self.observed.faults[name], over=True, closed=True)
+                self._see(faults={**self.observed.faults, name: healed})
             case FinishLoad():
-                self._see(load=replace(self.seen.load, status=load_status("finished", 0)))
+                self._see(load=replace(self.observed.load, status=load_status("finished", 0)))
             case CollectHistory():
                 self._see(history_collected=True)
             case Judge():
@@ -136,7 +136,7 @@ class SimulatedWorld:
                 pass
 
     def _see(self, **changes: Any) -> None:
-        self.seen = replace(self.seen, **changes)
+        self.observed = replace(self.observed, **changes)
 
 
 def load_status(phase: Any, elapsed_ns: int) -> LoadStatus:

@@ -59,7 +59,9 @@ def test_a_load_with_audits_goes_on_until_the_service_has_recovered(
 def test_audits_wait_for_pods_that_the_load_does_not_reach() -> None:
     def status(world: SimulatedWorld) -> dict[str, Any]:
         is_down = bool(at_the_end(7, {})(world))
-        world.seen = replace(world.seen, systems={DEMO: replace(world.seen.systems[DEMO], ready=not is_down)})
+        world.observed = replace(
+            world.observed, systems={DEMO: replace(world.observed.systems[DEMO], ready=not is_down)}
+        )
         return {"may_audit": True}
 
     assert lasted(run(scenario(), status), "FinalRead", "Check") == pytest.approx(7, abs=1.1)

@@ -152,10 +152,10 @@ def test_the_last_period_waits_for_the_requests_that_its_bound_needs(rate, durin
     periods = LastPeriods()
 
     def count(world: SimulatedWorld) -> None:
-        if (status := world.seen.load.status) is not None:
+        if (status := world.observed.load.status) is not None:
             status = msgspec.structs.replace(status, ok=int(rate * (world.now - EPOCH).total_seconds()))
             counts = periods.count(world.scenario, world.progress, status, world.now)
-            world.seen = replace(world.seen, last_requests=counts)
+            world.observed = replace(world.observed, last_requests=counts)
 
     scenario = spec(expect=[{"check": "errorRate", "during": during, "atMost": "0"}])
     progress = SimulatedWorld(scenario, bend=count).run().progress

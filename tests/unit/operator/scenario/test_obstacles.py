@@ -158,7 +158,7 @@ def test_a_refused_system_is_waited_for_as_long_as_it_may_change(
 def test_a_hopeless_run_ends_at_once_with_the_reason() -> None:
     def bad_image(world: SimulatedWorld) -> None:
         stuck = SystemSeen(exists=bool(world.done), complaint="demo-0: InvalidImageName", hopeless=True)
-        world.seen = replace(world.seen, systems={DEMO: stuck})
+        world.observed = replace(world.observed, systems={DEMO: stuck})
 
     world = SimulatedWorld(bend=bad_image).run()
     assert world.progress.reasons == ("cannot become healthy: demo-0: InvalidImageName",)

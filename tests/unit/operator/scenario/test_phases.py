@@ -51,12 +51,12 @@ def test_a_fault_that_takes_effect_late_delays_those_after_it(proven_s: float, a
     """They are to be 4 s apart. One that is never proven is over after 10 s."""
 
     def proves(world: SimulatedWorld) -> None:
-        for name, fault in world.seen.faults.items():
+        for name, fault in world.observed.faults.items():
             stands = world.fault_at[name] + timedelta(seconds=proven_s)
             if world.now >= stands and fault.record.observed_at is None:
                 record = msgspec.structs.replace(fault.record, observed_at=format_time(stands))
-                faults = {**world.seen.faults, name: replace(fault, record=record)}
-                world.seen = replace(world.seen, faults=faults)
+                faults = {**world.observed.faults, name: replace(fault, record=record)}
+                world.observed = replace(world.observed, faults=faults)
 
     partition = {"kind": "NetworkPartition", "spec": {"topology": {"type": "minority"}, "duration": "10s"}}
     timeline = [{"at": "2s", "fault": partition}, {"at": "6s", "fault": partition}]
@@ -67,12 +67,12 @@ def test_a_fault_that_takes_effect_late_delays_those_after_it(proven_s: float, a
 
 def test_a_fault_on_hosts_that_nobody_has_called_yet_delays_no_other() -> None:
     def unproven(world: SimulatedWorld) -> None:
-        for name, fault in world.seen.faults.items():
+        for name, fault in world.observed.faults.items():
             injected_at = format_time(world.fault_at[name])
             changes = {"injected_at": injected_at, "observed_at": None, "external_networks": ("192.0.2.1",)}
             record = msgspec.structs.replace(fault.record, **changes)
-            world.seen = replace(
-                world.seen, faults={**world.seen.faults, name: replace(fault, record=record)}
+            world.observed = replace(
+                world.observed, faults={**world.observed.faults, name: replace(fault, record=record)}
             )
 
     cut = {"mode": "all", "externalHosts": ["192.0.2.1"], "loss": {"percent": "100"}, "duration": "10s"}
@@ -88,55 +88,56 @@ def test_only_a_fault_that_replaces_pods_may_outlast_its_duration(
     replacement: Replacement | None, reasons: tuple[str, ...]
 ) -> None:
     def takes_90_s(world: SimulatedWorld) -> None:
-        for name, fault in world.seen.faults.items():
+        for name, fault in world.observed.faults.items():
             began = world.fault_at[name]
             record = msgspec.structs.replace(
                 fault.record, injected_at=format_time(began), replacement=replacement
             )
             over = world.now - began > timedelta(seconds=90) or world.progress.phase != "Fault"
-            world.seen = replace(
-                world.seen, faults={name: replace(fault, record=record, over=over, closed=over)}
+            world.observed = replace(
+                world.observed, faults={name: replace(fault, record=record, over=over, closed=over)}
             )
 
     assert SimulatedWorld(bend=takes_90_s).run().progress.reasons == reasons
 
 
 def never_ready(world: SimulatedWorld) -> None:
-    world.seen = replace(
-        world.seen, systems={DEMO: SystemSeen(exists=bool(world.done), message="2 of 5 members are ready")}
+    world.observed = replace(
+        world.observed,
+        systems={DEMO: SystemSeen(exists=bool(world.done), message="2 of 5 members are ready")},
     )
 
 
 def load_dies(world: SimulatedWorld) -> None:
     if world.progress.phase == "Fault" and world.fault_at:
-        world.seen = replace(world.seen, load=replace(world.seen.load, failed="its pod ended"))
+        world.observed = replace(world.observed, load=replace(world.observed.load, failed="its pod ended"))
 
 
 def fault_refused(world: SimulatedWorld) -> None:
     faults = {
         name: replace(fault, refused="no", over=True, closed=True)
-        for name, fault in world.seen.faults.items()
+        for name, fault in world.observed.faults.items()
     }
-    world.seen = replace(world.seen, faults=faults)
+    world.observed = replace(world.observed, faults=faults)
 
 
 def never_heals(world: SimulatedWorld) -> None:
-    faults = {name: replace(fault, closed=False) for name, fault in world.seen.faults.items()}
-    world.seen = replace(world.seen, faults=faults)
+    faults = {name: replace(fault, closed=False) for name, fault in world.observed.faults.items()}
+    world.observed = replace(world.observed, faults=faults)
 
 
 def never_finishes(world: SimulatedWorld) -> None:
-    if world.seen.load.status is not None:
-        running = load_status("running", world.seen.load.status.monotonic_ns)
-        world.seen = replace(world.seen, load=replace(world.seen.load, status=running))
+    if world.observed.load.status is not None:
+        running = load_status("running", world.observed.load.status.monotonic_ns)
+        world.observed = replace(world.observed, load=replace(world.observed.load, status=running))
 
 
 def history_cannot_be_had(world: SimulatedWorld) -> None:
-    world.seen = replace(world.seen, history_collected=False)
+    world.observed = replace(world.observed, history_collected=False)
 
 
 def judge_fails(world: SimulatedWorld) -> None:
-    world.seen = replace(world.seen, verdict=None, judge_error="the judge ended with code 2")
+    world.observed = replace(world.observed, verdict=None, judge_error="the judge ended with code 2")
 
 
 @pytest.mark.parametrize(
@@ -163,7 +164,7 @@ def test_whatever_goes_wrong_is_healed_and_ends_with_its_reason(
 
 def ends_by_itself(world: SimulatedWorld) -> None:
     """Two seconds after the fault, and then waits to be finished."""
-    status = world.seen.load.status
+    status = world.observed.load.status
     fault_at = world.fault_at.get("run-fault-1")
     if (
         status is not None
@@ -172,7 +173,7 @@ def ends_by_itself(world: SimulatedWorld) -> None:
         and world.now > fault_at + timedelta(seconds=2)
     ):
         ended = msgspec.structs.replace(status, phase="finishing", ended="after 4 s")
-        world.seen = replace(world.seen, load=replace(world.seen.load, status=ended))
+        world.observed = replace(world.observed, load=replace(world.observed.load, status=ended))
 
 
 def test_a_loads_plan_begins_with_the_timeline_and_its_end_leads_on_to_the_verdict() -> None:
@@ -192,10 +193,10 @@ def test_a_loads_plan_begins_with_the_timeline_and_its_end_leads_on_to_the_verdi
 
 def test_a_stop_condition_that_is_met_as_the_plan_begins_does_not_break_the_run_off() -> None:
     def ends_at_once(world: SimulatedWorld) -> None:
-        status = world.seen.load.status
+        status = world.observed.load.status
         if status is not None and status.phase == "running" and status.told and status.told.begin:
             ended = msgspec.structs.replace(status, phase="finishing", ended="after 100 operations")
-            world.seen = replace(world.seen, load=replace(world.seen.load, status=ended))
+            world.observed = replace(world.observed, load=replace(world.observed.load, status=ended))
 
     load = {"system": {"kind": "RaftCluster", "name": "demo"}, "stop": {"operations": 100}}
     world = SimulatedWorld(spec(load=load, timeline=[]), bend=ends_at_once).run()
@@ -220,7 +221,7 @@ def test_a_run_beyond_its_timeout_is_broken_off() -> None:
 
 def test_a_system_in_use_is_left_alone_and_the_scenario_refused() -> None:
     world = SimulatedWorld()
-    world.seen = Observation(systems={DEMO: SystemSeen(foreign="RaftCluster demo is in use by other")})
+    world.observed = Observation(systems={DEMO: SystemSeen(foreign="RaftCluster demo is in use by other")})
     world.run()
     assert world.phases() == ("Done",)
     assert world.progress.refused == "RaftCluster demo is in use by other"
@@ -231,9 +232,9 @@ def test_an_interrupted_fault_gives_a_reason_once_and_the_run_goes_on() -> None:
     def interrupted(world: SimulatedWorld) -> None:
         faults = {
             name: replace(fault, interrupted="the operator was away")
-            for name, fault in world.seen.faults.items()
+            for name, fault in world.observed.faults.items()
         }
-        world.seen = replace(world.seen, faults=faults)
+        world.observed = replace(world.observed, faults=faults)
 
     world = SimulatedWorld(bend=interrupted).run()
     assert world.progress.reasons == ("the operator was away",)
@@ -242,10 +243,10 @@ def test_an_interrupted_fault_gives_a_reason_once_and_the_run_goes_on() -> None:
 
 def test_keys_that_the_final_read_did_not_come_to_are_a_reason() -> None:
     def slow_to_read(world: SimulatedWorld) -> None:
-        status = world.seen.load.status
+        status = world.observed.load.status
         if status is not None and status.phase == "finished":
-            unread = replace(world.seen.load, status=msgspec.structs.replace(status, unread=17))
-            world.seen = replace(world.seen, load=unread)
+            unread = replace(world.observed.load, status=msgspec.structs.replace(status, unread=17))
+            world.observed = replace(world.observed, load=unread)
 
     world = SimulatedWorld(bend=slow_to_read).run()
     assert world.progress.reasons == ("the final read did not reach 17 of the keys",)
@@ -284,8 +285,8 @@ def test_an_interrupted_fault_reports_it(conditions: dict[str, str], reason: str
 )
 def test_cleanup_follows_its_policy(policy: str, verdict: str, cleans: bool) -> None:
     def verdict_is(world: SimulatedWorld) -> None:
-        if world.seen.verdict is not None:
-            world.seen = replace(world.seen, verdict=verdict)  # type: ignore[arg-type]
+        if world.observed.verdict is not None:
+            world.observed = replace(world.observed, verdict=verdict)  # type: ignore[arg-type]
 
     world = SimulatedWorld(scenario=spec(cleanup=policy), bend=verdict_is).run()
     assert bool(world.actions(Cleanup)) == cleans
@@ -319,18 +320,18 @@ def test_a_machine_that_is_behind_is_offered_less_before_anything_is_broken() ->
         if asked and asked[-1] != offered[-1]:
             offered.append(asked[-1])
             world.offered_since = world.now
-        if world.seen.load.status is None:
+        if world.observed.load.status is None:
             return
         behind, done = offered[-1] > 200, min(200.0, offered[-1])
         p50_ms = 1000.0 if behind else 3.0
         since_s = (world.now - world.offered_since).total_seconds() - 1 if len(offered) > 1 else 3.0
         status = msgspec.structs.replace(
-            world.seen.load.status,
+            world.observed.load.status,
             window=LoadWindow(done, done / 2, int(done), 0, 0, p50_ms, p50_ms),
             offered_per_second=offered[-1],
             pace=LoadPace(min(since_s, 3.0), done, p50_ms) if since_s > 0 else None,
         )
-        world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+        world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     world = SimulatedWorld(bend=slow).run()
     assert offered == [600, 440, 220, 160]
@@ -341,9 +342,9 @@ def test_a_machine_that_is_behind_is_offered_less_before_anything_is_broken() ->
 
 def test_a_load_that_ends_by_itself_in_the_warm_up_is_a_reason_at_once() -> None:
     def ended(world: SimulatedWorld) -> None:
-        if (status := world.seen.load.status) is not None and status.phase == "running":
+        if (status := world.observed.load.status) is not None and status.phase == "running":
             status = msgspec.structs.replace(status, phase="finishing", ended="at the wish of its locustfile")
-            world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+            world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     reasons = SimulatedWorld(bend=ended).run().progress.reasons
     assert reasons[0] == "the load ended at the wish of its locustfile, before anything was broken"
@@ -355,10 +356,10 @@ def test_a_load_that_is_stopped_on_its_page_is_a_reason_at_once(phase: str) -> N
     stop = LoadChange("stopped", "page", 0, format_time(EPOCH), expected)
 
     def stopped(world: SimulatedWorld) -> None:
-        status = world.seen.load.status
+        status = world.observed.load.status
         if status is not None and status.phase == "running" and world.progress.phase == phase:
             status = msgspec.structs.replace(status, phase="stopped", changes=(stop,))
-            world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+            world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     world = SimulatedWorld(bend=stopped).run()
     assert world.progress.reasons[0] == expected
@@ -369,10 +370,10 @@ def test_the_warm_up_waits_for_a_slow_load_but_not_for_ever() -> None:
     slow = SimulatedWorld(spec(warmUp={"duration": "5s", "minimumOperationsPerSecond": 200}))
 
     def starve(world: SimulatedWorld) -> None:
-        if world.seen.load.status is not None:
+        if world.observed.load.status is not None:
             window = LoadWindow(20, 10, 20, 0, 0, 1.0, 2.0)
-            status = msgspec.structs.replace(world.seen.load.status, window=window)
-            world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+            status = msgspec.structs.replace(world.observed.load.status, window=window)
+            world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     slow.bend = starve
     slow.run()
@@ -395,10 +396,10 @@ def test_the_warm_up_waits_for_a_slow_load_but_not_for_ever() -> None:
 )
 def test_one_good_second_does_not_end_a_slow_warm_up(pace, at_most, goes_on) -> None:
     def just_recovered(world: SimulatedWorld) -> None:
-        if world.seen.load.status is not None and world.progress.phase == "WarmUp":
+        if world.observed.load.status is not None and world.progress.phase == "WarmUp":
             window, told = LoadWindow(210, 120, 210, 0, 0, 2.0, 2.0), LoadOffer(at_most=at_most)
-            status = msgspec.structs.replace(world.seen.load.status, window=window, pace=pace, told=told)
-            world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+            status = msgspec.structs.replace(world.observed.load.status, window=window, pace=pace, told=told)
+            world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     scenario = spec(warmUp={"duration": "2s", "minimumOperationsPerSecond": 200})
     progress = SimulatedWorld(scenario, bend=just_recovered).run().progress
@@ -409,8 +410,8 @@ def test_one_good_second_does_not_end_a_slow_warm_up(pace, at_most, goes_on) -> 
 def test_a_run_changes_its_systems_in_order_and_waits_until_each_is_what_it_shall_be() -> None:
     def becomes(world: SimulatedWorld) -> None:
         if world.changed_at is not None and world.now - world.changed_at > timedelta(seconds=4):
-            system = world.seen.systems[DEMO]
-            world.seen = replace(world.seen, systems={DEMO: replace(system, ready=True)})
+            system = world.observed.systems[DEMO]
+            world.observed = replace(world.observed, systems={DEMO: replace(system, ready=True)})
 
     changes = [{"at": "3s", "spec": {"replicas": 3}}, {"at": "1s", "spec": {"replicas": 5}}]
     world = SimulatedWorld(spec(timeline=[], changes=changes), bend=becomes).run()
@@ -430,7 +431,7 @@ def test_a_system_that_does_not_become_what_it_shall_be_ends_the_run_inconclusiv
 def test_a_slow_start_may_take_as_long_as_the_timeout_allows() -> None:
     def volume_binds_late(world: SimulatedWorld) -> None:
         ready = world.now > EPOCH + timedelta(seconds=120)
-        world.seen = replace(world.seen, systems={DEMO: SystemSeen(exists=True, ready=ready)})
+        world.observed = replace(world.observed, systems={DEMO: SystemSeen(exists=True, ready=ready)})
 
     world = SimulatedWorld(bend=volume_binds_late).run()
     assert (world.phases(), world.progress.reasons) == (WAYS, ())
@@ -451,13 +452,13 @@ def test_the_first_fault_waits_for_a_machine_that_fell_behind_after_the_warm_up(
         since_s = (world.now - world.progress.started_at("Fault")).total_seconds()
         p50_ms = 3.0 if lowered else 900.0
         status = msgspec.structs.replace(
-            world.seen.load.status,
+            world.observed.load.status,
             window=LoadWindow(440, 220, 440, 0, 0, p50_ms, p50_ms),
             offered_per_second=440 if lowered else 600,
             told=LoadOffer(at_most=440 if lowered else None),
             pace=LoadPace(since_s - 1 if lowered else 3.0, 440, p50_ms),
         )
-        world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+        world.observed = replace(world.observed, load=replace(world.observed.load, status=status))
 
     world = SimulatedWorld(bend=falls_behind).run()
     assert world.actions(OfferAtMost)[0] == OfferAtMost(440)

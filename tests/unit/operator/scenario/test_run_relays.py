@@ -137,7 +137,7 @@ def test_the_load_is_created_only_once_the_relays_are_in_place() -> None:
         began = world.progress.started_at("WarmUp")
         awaits = began is None or (world.now - began).total_seconds() < 2
         assert not (awaits and world.actions(ApplyLoad))
-        world.seen = replace(world.seen, awaits_relays=awaits)
+        world.observed = replace(world.observed, awaits_relays=awaits)
 
     assert SimulatedWorld(bend=bend).run().actions(ApplyLoad)
 

@@ -168,7 +168,9 @@ def test_outcomes_of_workers_are_merged() -> None:
 def test_settling_lasts_until_all_members_serve(serves_after_s, settles_s) -> None:
     def bend(world: SimulatedWorld) -> None:
         since = world.progress.started_at("Settle") or world.now
-        world.seen = replace(world.seen, awaits_members=(world.now - since).total_seconds() < serves_after_s)
+        world.observed = replace(
+            world.observed, awaits_members=(world.now - since).total_seconds() < serves_after_s
+        )
 
     progress = SimulatedWorld(spec(timeout="1h"), bend=bend).run().progress
     settled = progress.started_at("FinalRead") - progress.started_at("Settle")

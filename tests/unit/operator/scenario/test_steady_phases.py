@@ -26,14 +26,14 @@ def run(
     """The load sends 20 requests a second; `status` changes what it reports."""
 
     def bend(world: SimulatedWorld) -> None:
-        load, faults = world.seen.load, world.seen.faults
+        load, faults = world.observed.load, world.observed.faults
         if load.status is not None:
             fields = {"ok": 20 * load.status.monotonic_ns // 10**9, "pace": HEALTHY, **status(world)}
             load = replace(load, status=msgspec.structs.replace(load.status, **fields), of_requests=True)
         for name, fault in faults.items():
             record = msgspec.structs.replace(fault.record, injected_at=format_time(world.fault_at[name]))
             faults = {**faults, name: replace(fault, record=record)}
-        world.seen = replace(world.seen, load=load, faults=faults)
+        world.observed = replace(world.observed, load=load, faults=faults)
 
     return SimulatedWorld(scenario, bend=bend).run()
 
@@ -57,8 +57,8 @@ def test_the_warm_up_waits_for_the_requests_that_a_bound_needs() -> None:
 @pytest.mark.parametrize(("per_second", "warms_up_s"), [(2, 10), (0, 20)])
 def test_the_requests_of_the_start_up_do_not_shorten_the_warm_up(per_second: int, warms_up_s: int) -> None:
     def after_a_burst(world: SimulatedWorld) -> dict[str, Any]:
-        assert world.seen.load.status is not None
-        later = per_second * world.seen.load.status.monotonic_ns // 10**9
+        assert world.observed.load.status is not None
+        later = per_second * world.observed.load.status.monotonic_ns // 10**9
         return {"ok": 30 + later, "past_start_up": later}
 
     world = run(spec(expect=[RECOVERED], warmUp={"duration": "5s"}), after_a_burst)

@@ -21,8 +21,8 @@ ERRORS = [{"check": "errorRate", "during": "fault", "atMost": "0.05"}]
 
 
 def age_s(world: SimulatedWorld) -> float:
-    assert world.seen.load.status is not None
-    return world.seen.load.status.monotonic_ns / 1e9
+    assert world.observed.load.status is not None
+    return world.observed.load.status.monotonic_ns / 1e9
 
 
 def open_since_the_fault(world: SimulatedWorld, answered_after_s: float) -> dict[str, Any]:
@@ -70,7 +70,7 @@ def test_a_load_of_polls_alone_may_be_silent_until_their_timeout() -> None:
 )
 def test_the_warm_up_waits_for_the_setup_of_the_load(setup_s: int, first_answer_s: int, reason: str) -> None:
     def status(world: SimulatedWorld) -> dict[str, Any]:
-        fields = {"setup_ns": min(world.seen.load.status.monotonic_ns, setup_s * 10**9)}
+        fields = {"setup_ns": min(world.observed.load.status.monotonic_ns, setup_s * 10**9)}
         if age_s(world) < first_answer_s:
             return {**fields, "ok": 0, "running_since_monotonic_ns": None}
         return {**fields, "running_since_monotonic_ns": first_answer_s * 10**9}

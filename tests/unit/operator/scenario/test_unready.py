@@ -86,7 +86,7 @@ def test_a_run_that_expects_recovery_settles_until_ready_or_its_timeout(
 ) -> None:
     def bend(world: SimulatedWorld) -> None:
         since = world.progress.started_at("Settle") or world.now
-        world.seen = replace(world.seen, starting=(world.now - since).total_seconds() < ready_after_s)
+        world.observed = replace(world.observed, starting=(world.now - since).total_seconds() < ready_after_s)
 
     scenario = spec(expect=[{"check": check, "atMost": "5s"}], timeout="117s")
     progress = SimulatedWorld(scenario, bend=bend).run().progress
@@ -139,7 +139,7 @@ def test_a_store_s_crash_decides_only_where_recovery_is_expected(expect, action,
 )
 def test_a_run_that_expects_recovery_makes_up_for_a_starved_start(check, starved_s, settles_s) -> None:
     def starve(world: SimulatedWorld) -> None:
-        world.seen = replace(world.seen, starved_start_s=starved_s)
+        world.observed = replace(world.observed, starved_start_s=starved_s)
 
     progress = SimulatedWorld(spec(expect=[{"check": check, "atMost": "5s"}]), bend=starve).run().progress
     settled = progress.started_at("FinalRead") - progress.started_at("Settle")

@@ -153,7 +153,7 @@ async def test_the_next_operator_continues_the_samples(node: FakeNode) -> None:
 
 def test_a_run_settles_while_usage_drains_but_not_past_its_timeout() -> None:
     def keep_draining(world: SimulatedWorld) -> None:
-        world.seen = replace(world.seen, draining=True)
+        world.observed = replace(world.observed, draining=True)
 
     progress = SimulatedWorld(spec(expect=[NO_LEAKS], timeout="90s"), bend=keep_draining).run().progress
     assert (

@@ -81,9 +81,9 @@ def test_a_systems_own_check_does_not_pass_on_a_malformed_history(
 
 def test_no_fault_is_injected_unless_a_write_has_succeeded() -> None:
     def writes_fail(world: SimulatedWorld) -> None:
-        if (load := world.seen.load).status is not None:
+        if (load := world.observed.load).status is not None:
             status = msgspec.structs.replace(load.status, write_problem="ERR unknown command")
-            world.seen = replace(world.seen, load=replace(load, status=status))
+            world.observed = replace(world.observed, load=replace(load, status=status))
 
     world = SimulatedWorld(bend=writes_fail).run()
     assert world.progress.reasons == ("no write succeeded during the warm-up: ERR unknown command",)
@@ -92,9 +92,9 @@ def test_no_fault_is_injected_unless_a_write_has_succeeded() -> None:
 
 def test_a_system_that_defers_its_writes_gets_its_fault() -> None:
     def writes_wait(world: SimulatedWorld) -> None:
-        if (load := world.seen.load).status is not None:
+        if (load := world.observed.load).status is not None:
             status = msgspec.structs.replace(load.status, write_problem="NOTYET")
-            world.seen = replace(world.seen, load=replace(load, status=status, defers_writes=True))
+            world.observed = replace(world.observed, load=replace(load, status=status, defers_writes=True))
 
     assert SimulatedWorld(bend=writes_wait).run().actions(CreateFault)
 

@@ -18,7 +18,7 @@ from typer.testing import CliRunner, Result
 from faultlab.sim.campaign import Tally, run_campaign
 from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, read_case, shrink_case, write_case
 from faultlab.systems.raft.simulation import run_seed, simulate
-from faultlab.systems.raft.simulation.case import RaftCase, case_of
+from faultlab.systems.raft.simulation.case import RaftCase, draw_case
 from faultlab.systems.simulations import simulation_of
 from faultlab_cli import campaigns
 from faultlab_cli.main import app
@@ -35,7 +35,7 @@ def _failing_seed() -> int:
 
 
 def test_a_failing_seed_is_shrunk_written_and_fails_alike_when_its_file_is_run(tmp_path: Path) -> None:
-    case = case_of(_failing_seed(), RULE)
+    case = draw_case(_failing_seed(), RULE)
     violation = case.run().violation
     assert violation is not None
 
@@ -108,7 +108,7 @@ def test_an_exception_in_a_run_is_a_failure_with_its_seed() -> None:
 
 
 def test_a_run_with_fewer_faults_does_not_draw_differently_from_the_rest() -> None:
-    case = case_of(7)
+    case = draw_case(7)
 
     whole, without_any = simulate(7, case.options, plan=case.plan), simulate(7, case.options, plan=())
 

@@ -27,7 +27,7 @@ class _Draft:
     essential: bool
     routine: bool = False
     arrows: list[Message] = field(default_factory=list)
-    picture: Picture = field(default_factory=Picture)
+    snapshot: Picture = field(default_factory=Picture)
 
 
 class Storyboard:
@@ -51,7 +51,7 @@ class Storyboard:
         """Adds an inessential step whose snapshot does not yet show what the arrows cause."""
         if self._loop.now >= self._from_ns:
             self._drafts.append(
-                _Draft(self._loop.now, text, False, arrows=list(arrows), picture=self._picture())
+                _Draft(self._loop.now, text, False, arrows=list(arrows), snapshot=self._picture())
             )
 
     def first(self, topic: object, times: int = 1) -> bool:
@@ -100,10 +100,10 @@ class Storyboard:
             Step(
                 at_ms=round(draft.at_ns / MS, 1),
                 text=draft.text,
-                members=draft.picture.members,
+                members=draft.snapshot.members,
                 messages=tuple(draft.arrows),
-                cut=draft.picture.cut,
-                state=draft.picture.state,
+                cut=draft.snapshot.cut,
+                state=draft.snapshot.state,
                 routine=draft.routine,
             )
             for draft in kept
@@ -112,7 +112,7 @@ class Storyboard:
     def _draw_soon(self, draft: _Draft) -> None:
         # The simulator reports a message before its receiver has handled it, and a step shows the result.
         def take() -> None:
-            draft.picture = self._picture()
+            draft.snapshot = self._picture()
 
         self._loop.after(0, take)
 

@@ -66,7 +66,7 @@ class Trace:
         if to_node:
             return self._dropped(to_node)
         evidence = self._carriers or self._sent_instead()
-        return Fate(f"{self._node} never got {self._value}: {self._unsent()}", evidence, self._holders())
+        return Fate(f"{self._node} never got {self._value}: {self._unsent()}", evidence, self._find_holders())
 
     def _sent_instead(self) -> list[Message]:
         """Returns the first message that the client's node sent another node after it took the value."""
@@ -76,7 +76,7 @@ class Trace:
                 return [message]
         return []
 
-    def _holders(self) -> list[tuple[str, int]]:
+    def _find_holders(self) -> list[tuple[str, int]]:
         """Returns the nodes that got the value from another, and when they first did, the latest first."""
         got_ns: dict[str, int] = {}
         for message in self._carriers:

@@ -26,7 +26,7 @@ MAX_HANDSHAKE_BYTES = 4096
 _HEADER = struct.Struct("<IB")
 
 
-def frame(channel: int, payload: bytes) -> bytes:
+def encode_frame(channel: int, payload: bytes) -> bytes:
     """Encodes a frame. Raises ValueError if `payload` is longer than MAX_FRAME_BYTES."""
     if len(payload) > MAX_FRAME_BYTES:
         raise ValueError(f"a frame of {len(payload)} bytes; at most {MAX_FRAME_BYTES} are allowed")

@@ -29,7 +29,7 @@ from typing import Literal, TypeVar
 import msgspec
 
 from ..errors import ProtocolError
-from .frames import CHALLENGE, HELLO, PROOF, REFUSED, REFUSED_IDENTITY, WELCOME, frame
+from .frames import CHALLENGE, HELLO, PROOF, REFUSED, REFUSED_IDENTITY, WELCOME, encode_frame
 
 PROTOCOL_VERSION = 2
 NONCE_BYTES = 32
@@ -131,7 +131,7 @@ def _decode(kind: type[_T], payload: bytes) -> _T:
 
 def encode_hello(hello: Hello) -> bytes:
     """Encodes a HELLO frame."""
-    return frame(HELLO, msgspec.msgpack.encode(hello))
+    return encode_frame(HELLO, msgspec.msgpack.encode(hello))
 
 
 def prove(key: bytes | None, role: _Role, hello: Hello, nonce: bytes, uuid: str, message: str = "") -> bytes:
@@ -212,7 +212,7 @@ class Dialling:
         if problem is not None:
             raise Refusal("identity", problem)
         self._challenge = challenge
-        return frame(PROOF, prove(own.key, "dialling", hello, challenge.nonce, challenge.uuid))
+        return encode_frame(PROOF, prove(own.key, "dialling", hello, challenge.nonce, challenge.uuid))
 
     def _identity_refused(self, refusal: _IdentityRefusal, challenge: Challenge) -> None:
         """Raises IdentityRefused if the refusal is authentic, and Refusal otherwise."""
@@ -255,8 +255,8 @@ class Answering:
         if isinstance(refusal, Refusal) and refusal.reason == "identity" and self._hello is not None:
             message = message[:_MAX_REASON_BYTES]
             proof = prove(self._own.key, "refusing", self._hello, self._nonce, self._own.uuid, message)
-            return frame(REFUSED_IDENTITY, msgspec.msgpack.encode(_IdentityRefusal(message, proof)))
-        return frame(REFUSED, message.encode("utf-8", "replace")[:_MAX_REASON_BYTES])
+            return encode_frame(REFUSED_IDENTITY, msgspec.msgpack.encode(_IdentityRefusal(message, proof)))
+        return encode_frame(REFUSED, message.encode("utf-8", "replace")[:_MAX_REASON_BYTES])
 
     def _greeted(self, hello: Hello) -> bytes:
         """Checks the peer's HELLO and returns the CHALLENGE frame. Raises Refusal."""
@@ -278,7 +278,7 @@ class Answering:
         proof = prove(own.key, "answering", hello, self._nonce, own.uuid)
         language_proof = prove(own.key, "announcing", hello, self._nonce, "", str(own.language))
         challenge = Challenge(self._nonce, own.uuid, proof, own.language, language_proof)
-        return frame(CHALLENGE, msgspec.msgpack.encode(challenge))
+        return encode_frame(CHALLENGE, msgspec.msgpack.encode(challenge))
 
     def _proved(self, hello: Hello, proof: bytes) -> bytes:
         """Verifies the peer's proof and uuid, and returns the WELCOME frame. Raises Refusal."""
@@ -292,4 +292,4 @@ class Answering:
         if problem is not None:
             raise Refusal("identity", problem)
         self.peer = hello
-        return frame(WELCOME, _WANTS_CLOCKS if own.keeps_clocks else b"")
+        return encode_frame(WELCOME, _WANTS_CLOCKS if own.keeps_clocks else b"")

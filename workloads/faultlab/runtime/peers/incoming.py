@@ -29,7 +29,7 @@ class Reception(Protocol):
         """Handles a frame from an authenticated peer. Raises ProtocolError for a bad frame."""
         ...
 
-    def refused(self, error: ProtocolError, who: str) -> None:
+    def on_refused(self, error: ProtocolError, who: str) -> None:
         """Called when the connection is closed for what the other side sent or failed to send."""
         ...
 
@@ -111,7 +111,7 @@ class Incoming(asyncio.Protocol):
         self._transport.write(reply)
 
     def _refuse(self, error: ProtocolError) -> None:
-        self._reception.refused(error, self.who())
+        self._reception.on_refused(error, self.who())
         self._ended_here = True
         if self._transport is not None and self._answering is not None:
             self._transport.write(self._answering.refusal_frame(error))
@@ -119,7 +119,7 @@ class Incoming(asyncio.Protocol):
 
     def _give_up(self) -> None:
         if self.peer is None and not self._ended_here:
-            self._reception.refused(
+            self._reception.on_refused(
                 Refusal("timeout", f"no handshake within {HANDSHAKE_TIMEOUT_S:.0f} s"), self.who()
             )
         self.abort()

@@ -26,7 +26,7 @@ from faultlab.contract.addresses import format_host_port
 from ..errors import ProtocolError
 from ..logical_clocks import LogicalClocks, encode_clocks
 from .connector import Connector
-from .frames import CLOCKS, MAX_HANDSHAKE_BYTES, FrameReader, frame
+from .frames import CLOCKS, MAX_HANDSHAKE_BYTES, FrameReader, encode_frame
 from .handshake import Dialling
 from .sockets import SilenceDetector
 
@@ -78,7 +78,7 @@ class LinkCallbacks(Protocol):
         """Returns the handshake for a new connection to `peer`."""
         ...
 
-    def refused(self, error: ProtocolError, who: str) -> None:
+    def on_refused(self, error: ProtocolError, who: str) -> None:
         """Called when the handshake failed, whichever side caused it."""
         ...
 
@@ -109,7 +109,7 @@ class PeerLink:
         self._rng = rng
         self._callbacks = callbacks
         self._clocks = clocks
-        self._frame: Callable[[int, bytes], bytes] = frame
+        self._frame: Callable[[int, bytes], bytes] = encode_frame
         self._resolved: list[_Place] = []
         self._resolved_at_s = 0.0
         self._turn = 0
@@ -217,7 +217,7 @@ class PeerLink:
     def _frame_with_clocks(self, channel: int, payload: bytes) -> bytes:
         """Encodes a CLOCKS frame and the frame together, so that both are queued or dropped as one."""
         assert self._clocks is not None
-        return frame(CLOCKS, encode_clocks(self._clocks.tick())) + frame(channel, payload)
+        return encode_frame(CLOCKS, encode_clocks(self._clocks.tick())) + encode_frame(channel, payload)
 
     def _open(self) -> asyncio.Transport | None:
         """Returns the transport to write to, or None if it is not open.
@@ -240,7 +240,7 @@ class PeerLink:
             except (OSError, ProtocolError, TimeoutError) as error:
                 self._complain(error)
                 if isinstance(error, ProtocolError):
-                    self._callbacks.refused(error, self.peer)
+                    self._callbacks.on_refused(error, self.peer)
                 if isinstance(error, TimeoutError):  # a timeout has already waited
                     delay_s = self._times.retry_min_s
                 await asyncio.sleep(delay_s * self._rng.uniform(0.5, 1.0))
@@ -306,7 +306,9 @@ class PeerLink:
         transport = connection.transport
         transport.set_write_buffer_limits(high=_HIGH_WATER_BYTES)
         self._writable = True
-        self._frame = self._frame_with_clocks if self._clocks and connection.dialling.wants_clocks else frame
+        self._frame = (
+            self._frame_with_clocks if self._clocks and connection.dialling.wants_clocks else encode_frame
+        )
         self._transport = transport
         log.info("connected to %s", self.peer)
         self._callbacks.up(self.peer, connection.dialling.uuid, connection.dialling.language)

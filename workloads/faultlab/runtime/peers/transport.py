@@ -179,7 +179,7 @@ class PeerTransport:
         """Handles a link that has gone down."""
         self._on_down(peer)
 
-    def refused(self, error: ProtocolError, who: str) -> None:
+    def on_refused(self, error: ProtocolError, who: str) -> None:
         """Handles a refused handshake, outgoing or incoming."""
         if isinstance(error, IdentityRefused):
             self._on_refused_identity(str(error))
@@ -193,7 +193,7 @@ class PeerTransport:
         if len(self._strangers) >= MAX_STRANGERS:
             oldest = next(iter(self._strangers))
             del self._strangers[oldest]
-            self.refused(Refusal("crowded", f"{MAX_STRANGERS} others had not shaken hands"), oldest.who())
+            self.on_refused(Refusal("crowded", f"{MAX_STRANGERS} others had not shaken hands"), oldest.who())
             oldest.abort()
         self._strangers[connection] = None
         return Answering(self._identity, self._authenticator.check_sender, self._check_uuid)

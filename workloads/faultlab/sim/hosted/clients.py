@@ -74,7 +74,7 @@ class _Slot(NamedTuple):
         del member, term
         simulation = self.pool.world
         simulation.loop.after(
-            simulation.network.delay_ns(self.member, "clients"), self.pool.answered, self, result
+            simulation.network.delay_ns(self.member, "clients"), self.pool.on_reply, self, result
         )
 
 
@@ -99,7 +99,7 @@ class ClientPool:
         for client in idle:
             self.world.loop.after(int(self._pause_ns() * self._rng.random()), self._ask, client)
 
-    def answered(self, slot: _Slot, result: Result) -> None:
+    def on_reply(self, slot: _Slot, result: Result) -> None:
         """Handles one member's reply. The observer also sees one that arrives after the client gave up."""
         operation, observer = slot.operation, self.world.observer
         operation.unanswered -= 1

@@ -71,7 +71,16 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
         return tuple(names)
 
 
-_FAULTS = {"crash": 4, "power": 6, "powerAll": 1.5, "pause": 4, "cut": 6, "clog": 3, "loss": 1, "slow": 2}
+_MEAN_FAULT_COUNTS = {
+    "crash": 4,
+    "power": 6,
+    "powerAll": 1.5,
+    "pause": 4,
+    "cut": 6,
+    "clog": 3,
+    "loss": 1,
+    "slow": 2,
+}
 """The mean number of faults of each kind in a run of medium intensity."""
 
 
@@ -88,7 +97,7 @@ def draw_options(rng: Random, roles: Mapping[str, Sequence[int]]) -> Options:
         ),
         disk_ns=rng.choice((MS // 5, 2 * MS, 20 * MS)),
         clients=ClientOptions(count=rng.randint(2, 6), pause_ns=rng.choice((2, 20, 100)) * MS),
-        faults={kind: mean * intensity for kind, mean in _FAULTS.items() if rng.random() < 0.7},
+        faults={kind: mean * intensity for kind, mean in _MEAN_FAULT_COUNTS.items() if rng.random() < 0.7},
     )
 
 
@@ -98,13 +107,13 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
     for kind, mean in options.faults.items():
         elapsed = rng.expovariate(1)
         while elapsed < mean:  # The count is Poisson distributed.
-            drafts.append(_draw(rng, kind, options))
+            drafts.append(_draw_action(rng, kind, options))
             elapsed += rng.expovariate(1)
     drafts.sort(key=lambda action: action.at_ns)
     return tuple(msgspec.structs.replace(action, id=index) for index, action in enumerate(drafts))
 
 
-def _draw(rng: Random, kind: str, options: Options) -> Action:
+def _draw_action(rng: Random, kind: str, options: Options) -> Action:
     names = options.names
     changes: dict[str, Any] = {}
     if kind == "cut":

@@ -139,7 +139,9 @@ def _recover(world: HostedWorld, faults: Faults, pool: ClientPool) -> None:
     while world.loop.now < end and pool.answers < before + 3 and world.violation is None:
         world.loop.run(world.loop.now + step_ns)
     if pool.answers == before and world.violation is None:
-        world.violated("", f"liveness: nobody was answered within {world.options.recovery_ns / 1e9:.1f} s")
+        world.report_violation(
+            "", f"liveness: nobody was answered within {world.options.recovery_ns / 1e9:.1f} s"
+        )
 
 
 def _settle(world: HostedWorld, pool: ClientPool) -> None:
@@ -159,7 +161,9 @@ def _settle(world: HostedWorld, pool: ClientPool) -> None:
             world.observer.calm(world.final_states())
             return
         if world.loop.now >= deadline:
-            world.violated("", f"liveness: members still write {limit_ns / 1e9:.0f} s after the last request")
+            world.report_violation(
+                "", f"liveness: members still write {limit_ns / 1e9:.0f} s after the last request"
+            )
             return
         world.loop.run(quiet_at)
 

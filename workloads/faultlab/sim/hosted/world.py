@@ -104,7 +104,7 @@ class HostedWorld(World[HostedNode]):
         self.roles: dict[str, str] = {}
         for role, names in options.group.items():
             self.roles |= dict.fromkeys(names, role)
-        self.observer = observer(self.violated, self.marks.reach, self.roles)
+        self.observer = observer(self.report_violation, self.marks.reach, self.roles)
         self.observer.configured(self.settings, self._rules)
         self.violation: str | None = None
         self.last_write_ns = 0
@@ -130,7 +130,7 @@ class HostedWorld(World[HostedNode]):
             storage = self._storages[name] = _Storage(self, name, f"{rng.getrandbits(128):032x}")
         except (OSError, MemberError) as error:
             machine.files.release_locks()
-            self.violated(name, f"storage: {name} cannot recover its data: {error}")
+            self.report_violation(name, f"storage: {name} cannot recover its data: {error}")
             return False
         role = self.roles[name]
         context = MemberContext(
@@ -185,7 +185,7 @@ class HostedWorld(World[HostedNode]):
         leading = [process for process in self.processes() if self._leads(process)]
         return max(leading, key=lambda process: cast("_Watch", process.watch).term or 0, default=None)
 
-    def violated(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, what: str) -> None:
         """Records an invariant violation and stops the run."""
         self.recorder.record("violation", member, text=what)
         self.violation = self.violation or what

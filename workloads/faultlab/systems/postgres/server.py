@@ -104,11 +104,11 @@ class LocalServer:
         settled = self._is_settled(int(lsn), int(received), idle=idle and not attached)
         return Server(history, int(lsn), primary, attached, streaming, settled)
 
-    def progress(self, seen: Server) -> Progress:
+    def progress(self, observed: Server) -> Progress:
         """Describes the server for the lab's page. `observed` is the latest result of `observe`."""
-        epochs = [None, None, *(f"{epoch.term}/{epoch.leader}" for epoch in seen.history)]
+        epochs = [None, None, *(f"{epoch.term}/{epoch.leader}" for epoch in observed.history)]
         return Progress(
-            self._writes, epochs[-1], epochs[-2], self._writes_at_promotion if seen.primary else None
+            self._writes, epochs[-1], epochs[-2], self._writes_at_promotion if observed.primary else None
         )
 
     async def perform(self, action: Action) -> None:

@@ -19,17 +19,17 @@ from faultlab.systems.raft.core.configuration import name_of
 from faultlab.systems.raft.errors import RaftError
 from faultlab.systems.raft.node.membership import Goal, HandOver, Reached, Wait
 from faultlab.systems.raft.node.raft_node import RaftNode
-from faultlab.systems.raft.status import configuration_status
+from faultlab.systems.raft.status import build_configuration_status
 
 if TYPE_CHECKING:  # Not imported at run time, because aiohttp is slow to load (member.py).
     from faultlab.runtime.admin import Action
 
 _POLL_S = 0.002
-_DECISION_S = 1.0
+_COMMIT_WAIT_S = 1.0
 _T = TypeVar("_T")
 
 
-def proof_of(cluster: str, key: bytes) -> str:
+def compute_admin_token(cluster: str, key: bytes) -> str:
     """Returns the value that admin commands must carry in KEY_HEADER if the cluster has a peer key."""
     return hmac.new(key, f"admin {cluster}".encode(), hashlib.sha256).hexdigest()
 
@@ -50,23 +50,23 @@ class AdminCommands:
         """
         request = _decode(body or b"{}", TransferRequest)
         if self._core.role != "leader":
-            return 409, self._leader()
+            return 409, self._make_leader_reply()
         candidates = None
         if request.to is not None:
-            voter = self._node.changes.voter_named(request.to)
+            voter = self._node.changes.find_voter(request.to)
             if voter is None:
                 voters = ", ".join(map(name_of, self._core.configuration.voters))
                 raise ValueError(f"to: {request.to!r} is not a voter; one of {voters} can lead")
             if voter == self._core.leader:
-                return 200, self._leader()
+                return 200, self._make_leader_reply()
             candidates = [voter]
         try:
-            started = self._node.changes.hand_over(candidates) is not None
+            started = self._node.changes.transfer_leadership(candidates) is not None
         except RaftError:
             started = True  # an earlier transfer to another member is in progress: wait for it
-        if started and await self._another_leads():
-            return 200, self._leader()
-        return 409, self._leader()
+        if started and await self._wait_for_successor():
+            return 200, self._make_leader_reply()
+        return 409, self._make_leader_reply()
 
     async def membership(self, body: bytes) -> tuple[int, msgspec.Struct]:
         """Handles `POST /membership`; raises ValueError for an invalid request.
@@ -74,20 +74,20 @@ class AdminCommands:
         The status is 200 once the goal is reached, 202 while the change is in progress, and 409 from a
         non-leader or an outgoing leader.
         """
-        goal = Goal.of(_decode(body, MembershipRequest))
+        goal = Goal.from_request(_decode(body, MembershipRequest))
         if self._core.role != "leader":
-            return 409, self._leader()
-        step = self._node.changes.want(goal)
+            return 409, self._make_leader_reply()
+        step = self._node.changes.set_goal(goal)
         if isinstance(step, HandOver):
-            await self._another_leads()
-            return 409, self._leader()
-        await _until(self._is_decided, min(self._timeout_s, _DECISION_S))
+            await self._wait_for_successor()
+            return 409, self._make_leader_reply()
+        await _wait_until(self._is_change_settled, min(self._timeout_s, _COMMIT_WAIT_S))
         if self._core.role != "leader":
             return 409, self._leader()
         reached = isinstance(step, Reached)
         waiting_for = step.reason if isinstance(step, Wait) else None
         return (200 if reached else 202), MembershipReply(
-            reached, configuration_status(self._core), waiting_for, self._is_decided()
+            reached, build_configuration_status(self._core), waiting_for, self._is_change_settled()
         )
 
     async def hand_over(self) -> None:
@@ -98,32 +98,32 @@ class AdminCommands:
         if self._core.role != "leader":
             return
         try:
-            if self._node.changes.hand_over() is not None:
-                await self._another_leads()
+            if self._node.changes.transfer_leadership() is not None:
+                await self._wait_for_successor()
         except RaftError:
             return
 
-    def _is_decided(self) -> bool:
+    def _is_change_settled(self) -> bool:
         """Returns whether the current configuration is committed, or this member no longer leads."""
         core = self._core
         return core.role != "leader" or core.configuration_index <= core.commit
 
-    def _leader(self) -> TransferReply:
+    def _make_leader_reply(self) -> TransferReply:
         leader = self._core.leader
         return TransferReply(None if leader is None else name_of(leader))
 
-    async def _another_leads(self) -> bool:
+    async def _wait_for_successor(self) -> bool:
         """Waits until another member leads or the transfer has failed; returns whether another leads."""
         core = self._core
 
         def is_over() -> bool:
-            return not core.transferring if core.role == "leader" else core.leader is not None
+            return not core.is_transferring if core.role == "leader" else core.leader is not None
 
-        await _until(is_over, self._timeout_s)
+        await _wait_until(is_over, self._timeout_s)
         return core.role != "leader" and core.leader is not None
 
 
-async def _until(condition: Callable[[], bool], timeout_s: float) -> None:
+async def _wait_until(condition: Callable[[], bool], timeout_s: float) -> None:
     """Polls until `condition` is true, or returns silently after about `timeout_s`."""
     for _ in range(int(timeout_s / _POLL_S)):
         if condition():

@@ -17,7 +17,7 @@ from faultlab.systems.raft.core.configuration import Configuration, NodeId
 from faultlab.systems.raft.node.membership import address_of
 
 from .errors import RaftError
-from .storage.directories import age_of, ids_of, is_initialised
+from .storage.directories import is_initialised, list_ids, parse_join_index
 
 
 class IdentityRefused(RaftError):
@@ -42,8 +42,8 @@ def choose_identity(files: FileSystem, config: RaftConfig, name: str) -> Identit
     """
     data_dir = Path(config.data_dir)
     configured = next((peer.id for peer in config.members if peer.name == name), None)
-    stored_ids = ids_of(files, data_dir, name)
-    member_id = max((*stored_ids, configured or name), key=age_of)
+    stored_ids = list_ids(files, data_dir, name)
+    member_id = max((*stored_ids, configured or name), key=parse_join_index)
     if is_initialised(files, data_dir, member_id):
         return Identity(member_id, "restart")
     if member_id != name:
@@ -59,7 +59,7 @@ def choose_identity(files: FileSystem, config: RaftConfig, name: str) -> Identit
     )
 
 
-def first_configuration(config: RaftConfig, identity: Identity) -> Configuration | None:
+def make_initial_configuration(config: RaftConfig, identity: Identity) -> Configuration | None:
     """Returns the initial configuration of a new cluster, in which all members vote. Returns None for a
     member that joins or restarts."""
     if identity.start != "bootstrap":

@@ -24,15 +24,15 @@ class Equivocator:
     def __init__(self, node: RaftNode, switch: LieSwitch) -> None:
         self._node, self._switch = node, switch
 
-    def ticks(self, count: int) -> None:
+    def advance_ticks(self, count: int) -> None:
         """Installs or removes the lying encoder according to the switch, and ticks the node."""
         self._node.encode_entries = encode if self._switch.current() is None else self._encode
         self._node.ticks(count)
 
     def _encode(self, messages: list[Message]) -> bytes:
-        return encode(messages if self._switch.current() is None else list(map(self._retell, messages)))
+        return encode(messages if self._switch.current() is None else list(map(self._forge_append, messages)))
 
-    def _retell(self, message: Message) -> Message:
+    def _forge_append(self, message: Message) -> Message:
         """Returns the message with forged values if it is an append to a deceived follower."""
         if not isinstance(message, Append) or not self._is_deceived(message.to):
             return message

@@ -28,7 +28,7 @@ from faultlab.runtime.resp.handler import CommandSpec
 from faultlab.runtime.resp.server import RespServer
 from faultlab.runtime.shell import Components, MemberShell
 from faultlab.runtime.ticker import Ticker
-from faultlab.systems.raft.admin_commands import AdminCommands, proof_of
+from faultlab.systems.raft.admin_commands import AdminCommands, compute_admin_token
 from faultlab.systems.raft.kv.commands import COMMANDS, confine, prepare_transaction, unwrap
 from faultlab.systems.raft.kv.data.table import LOG_VERSION
 from faultlab.systems.raft.node.events import EventReporter
@@ -41,8 +41,8 @@ from .identity import choose_identity
 from .lies import LIES, Equivocator
 from .peer_versions import PeerVersions
 from .settings import TICKS_PER_HEARTBEAT, check_config, tick_s
-from .status import counters_of, gauges_of, info_of, not_ready, status_of
-from .storage.directories import remove_older
+from .status import build_info, build_status, collect_counters, collect_gauges, explain_not_ready
+from .storage.directories import remove_older_ids
 from .storage.errors import StorageError
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ class RaftMember(MemberShell):
             f"log of {len(recovered.entries)} entries behind a snapshot of {recovered.snapshot.index},"
             f" term {recovered.hard_state.term}"
         )
-        self._reporter.started(recovered.hard_state.term, detail)
+        self._reporter.report_start(recovered.hard_state.term, detail)
         log.info("recovered a %s", detail)
         if config.break_rule is not None:
             log.warning("breakRule %s: this member is broken on purpose", config.break_rule)
@@ -109,7 +109,7 @@ class RaftMember(MemberShell):
         self._transport = PeerTransport(
             config.cluster,
             self._id,
-            self._first_peers(),
+            self._list_configured_peers(),
             LinkTimes.for_heartbeat(config.heartbeat_interval_ms / 1000),
             rng,
             on_frame=lambda peer, channel, payload: self._node.received(peer, channel, payload),
@@ -134,15 +134,17 @@ class RaftMember(MemberShell):
             Host(asyncio.get_running_loop(), self._clock, self._storage, self._disk, self._transport),
             self._reporter,
             on_broken=_exit_broken,
-            on_vote=self._remove_older,
+            on_vote=self._remove_older_ids,
             expected_log_version=versions.expected,
         )
         self.submit = self._node.submit
         self._admin_commands = AdminCommands(config, self._node)
         self.actions = self._admin_commands.actions
-        self.proof = None if key is None else proof_of(config.cluster, key)
+        self.proof = None if key is None else compute_admin_token(config.cluster, key)
         self._resp = RespServer(self, software="faultlab-raft", version=__version__, access=access)
-        ticker = Ticker(tick_s(config), TICKS_PER_HEARTBEAT, Equivocator(self._node, LieSwitch(LIES)).ticks)
+        ticker = Ticker(
+            tick_s(config), TICKS_PER_HEARTBEAT, Equivocator(self._node, LieSwitch(LIES)).advance_ticks
+        )
         servers = {self._address.client_port: self._resp}
         super().__init__(log, self._address, listen, Components(self._transport, servers, ticker, self._disk))
 
@@ -164,11 +166,11 @@ class RaftMember(MemberShell):
 
     def info(self) -> dict[str, dict[str, object]]:
         """Returns the sections of the INFO reply."""
-        return info_of(self.status(), len(self._node.store), self._node.store.expiring)
+        return build_info(self.status(), len(self._node.store), self._node.store.expiring_count)
 
     def status(self) -> RaftStatus:
         """Returns the document served at `/status`."""
-        status = status_of(
+        status = build_status(
             self._node, self._storage, self._config.cluster, self._started_at, self.not_ready()
         )
         return msgspec.structs.replace(
@@ -180,21 +182,21 @@ class RaftMember(MemberShell):
 
     def not_ready(self) -> str | None:
         """Returns why the member is not ready, or None if it is."""
-        return not_ready(self._node, self._replay_until)
+        return explain_not_ready(self._node, self._replay_until)
 
     def own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
         access = self._resp.access
         counters = {
-            **counters_of(self._node),
+            **collect_counters(self._node),
             "failed_logins": ("Failed logins.", access.failed_logins if access else 0),
             "denied_commands": (
                 "Commands refused for lack of a login or a permission.",
                 access.denied if access else 0,
             ),
         }
-        return gauges_of(self._node, self._storage), counters, {}
+        return collect_gauges(self._node, self._storage), counters, {}
 
-    def _first_peers(self) -> dict[str, tuple[str, int]]:
+    def _list_configured_peers(self) -> dict[str, tuple[str, int]]:
         """Returns the peers in the configuration file. A joining member knows no others yet."""
         return {
             peer.id or peer.name: (peer.host, peer.peer_port)
@@ -202,9 +204,9 @@ class RaftMember(MemberShell):
             if peer.name != self._address.name
         }
 
-    def _remove_older(self) -> None:
+    def _remove_older_ids(self) -> None:
         """Deletes the data of this name's earlier ids. Called once the current id is a voter."""
-        job = partial(remove_older, self._files, Path(self._config.data_dir), self._id)
+        job = partial(remove_older_ids, self._files, Path(self._config.data_dir), self._id)
         self._disk.run(lambda: _log_removed(job()), lambda: None)
 
 

@@ -34,7 +34,7 @@ class PeerVersions:
         files: FileSystem,
         data_dir: Path,
         disk: DiskQueue,
-        met: Callable[[], Collection[NodeId]],
+        get_known_peers: Callable[[], Collection[NodeId]],
     ) -> None:
         """`get_known_peers()` returns every peer that this member has ever been connected to, under any
         version.
@@ -43,7 +43,7 @@ class PeerVersions:
         self._files = files
         self._path = data_dir / FILE
         self._disk = disk
-        self._met = met
+        self._get_known_peers = get_known_peers
         try:
             self._versions = msgspec.json.decode(files.read(self._path), type=dict[NodeId, int])
         except (OSError, ValueError, msgspec.MsgspecError):
@@ -57,7 +57,7 @@ class PeerVersions:
 
     def expected(self, peer: NodeId) -> int:
         """Returns the version that an absent peer is expected to come back with."""
-        known_peers = self._met()
+        known_peers = self._get_known_peers()
         if peer in self._versions or peer in known_peers:
             return self._versions.get(peer, 0)
         if peer != name_of(peer) or self._member != name_of(self._member):

@@ -26,7 +26,7 @@ from faultlab.contract.member import (
     RaftStatus,
 )
 from faultlab.runtime.peers.key import read_key
-from faultlab.systems.raft.admin_commands import proof_of
+from faultlab.systems.raft.admin_commands import compute_admin_token
 from faultlab.systems.raft.errors import RaftError
 
 log = logging.getLogger("faultlab.raft")
@@ -47,8 +47,8 @@ def replace(config: RaftConfig, name: str) -> RaftConfig:
     Returns once a committed configuration contains the new id. A thread then repeats the request until the
     member is a voter, because a leader change loses the request. Raises NotReplaced after half a minute.
     """
-    cluster = _Cluster(config, name)
-    status = cluster.leaders_status()
+    cluster = _AdminClient(config, name)
+    status = cluster.fetch_leader_status()
     configuration = status.configuration
     assert configuration is not None
     lost = [member.id for member in (*configuration.voters, *configuration.learners) if member.name == name]
@@ -62,26 +62,28 @@ def replace(config: RaftConfig, name: str) -> RaftConfig:
         )
     request = MembershipRequest(tuple(by_name[voter_name] for voter_name in sorted(voter_names)), tuple(lost))
     log.info("asking the leader %s to replace %s", status.leader, ", ".join(lost) or name)
-    ids = cluster.ask_until_new(request, lost)
-    threading.Thread(target=cluster.ask_until_reached, args=(request,), daemon=True).start()
+    ids = cluster.request_until_new_id(request, lost)
+    threading.Thread(target=cluster.request_until_reached, args=(request,), daemon=True).start()
     members = tuple(msgspec.structs.replace(peer, id=ids.get(peer.name, peer.id)) for peer in config.members)
     return msgspec.structs.replace(config, members=members, initial_state="existing")
 
 
-class _Cluster:
+class _AdminClient:
     """Calls the admin ports of the other members."""
 
     def __init__(self, config: RaftConfig, name: str) -> None:
         self._config = config
         self._name = name
         self._others = [peer for peer in config.members if peer.name != name]
-        self._strangers: set[str] = set()
+        self._non_members: set[str] = set()
         """Servers that respond on a member's admin port but are not members."""
         self._headers = {"Content-Type": "application/json"}
         if config.peer_key_file is not None:
-            self._headers[KEY_HEADER] = proof_of(config.cluster, read_key(Path(config.peer_key_file)))
+            self._headers[KEY_HEADER] = compute_admin_token(
+                config.cluster, read_key(Path(config.peer_key_file))
+            )
 
-    def leaders_status(self) -> RaftStatus:
+    def fetch_leader_status(self) -> RaftStatus:
         """Finds the current leader and returns its status."""
         names = ", ".join(peer.name for peer in self._others)
         log.info(
@@ -89,25 +91,25 @@ class _Cluster:
         )
         for _ in self._attempts("a leader to be found"):
             for peer in self._others:
-                status = self._status(peer)
+                status = self._fetch_status(peer)
                 if status is not None and status.role == "leader":
                     return status
         raise AssertionError
 
-    def _status(self, peer: PeerAddress) -> RaftStatus | None:
+    def _fetch_status(self, peer: PeerAddress) -> RaftStatus | None:
         response = self._call(peer, "/status", None)
         if response is None:
             return None
         try:
             return msgspec.json.decode(response[1], type=RaftStatus)
         except msgspec.MsgspecError:
-            self._strangers.add(_place(peer))
+            self._non_members.add(_format_admin_address(peer))
             return None
 
-    def ask_until_new(self, request: MembershipRequest, lost: list[str]) -> dict[str, str]:
+    def request_until_new_id(self, request: MembershipRequest, lost: list[str]) -> dict[str, str]:
         """Repeats the request until the member has an id that is not in `lost`; returns all ids by name."""
         for _ in self._attempts(f"a new id of {self._name}"):
-            reply = self._ask(request)
+            reply = self._request_membership(request)
             if reply is not None and reply.committed:
                 configuration = reply.configuration
                 ids = {member.name: member.id for member in (*configuration.voters, *configuration.learners)}
@@ -115,12 +117,12 @@ class _Cluster:
                     return ids
         raise AssertionError
 
-    def ask_until_reached(self, request: MembershipRequest) -> None:
+    def request_until_reached(self, request: MembershipRequest) -> None:
         """Repeats the request until the membership change is complete."""
-        while (reply := self._ask(request)) is None or not reply.reached:
+        while (reply := self._request_membership(request)) is None or not reply.reached:
             time.sleep(_REPEAT_S)
 
-    def _ask(self, request: MembershipRequest) -> MembershipReply | None:
+    def _request_membership(self, request: MembershipRequest) -> MembershipReply | None:
         """Sends the request to the members in turn, and returns the leader's reply; None if none of them
         leads.
         """
@@ -138,7 +140,7 @@ class _Cluster:
                     raise NotReplaced(f"{peer.name} refuses: {reason}")
                 return msgspec.json.decode(response_body, type=MembershipReply)
             except (ValueError, AttributeError, msgspec.MsgspecError):
-                self._strangers.add(_place(peer))
+                self._non_members.add(_format_admin_address(peer))
         return None
 
     def _call(self, peer: PeerAddress, path: str, body: bytes | None) -> tuple[int, bytes] | None:
@@ -153,24 +155,24 @@ class _Cluster:
         except urllib.error.HTTPError as error:
             return error.code, error.read()
         except http.client.HTTPException:
-            self._strangers.add(_place(peer))
+            self._non_members.add(_format_admin_address(peer))
             return None
         except OSError:
             return None
 
-    def _attempts(self, what: str) -> Iterator[None]:
+    def _attempts(self, waiting_for: str) -> Iterator[None]:
         """Yields once per attempt, with pauses, and raises NotReplaced at the deadline."""
         end_s = time.monotonic() + _DEADLINE_S
         while time.monotonic() < end_s:
             yield
             time.sleep(_RETRY_S)
-        strangers = ", ".join(sorted(self._strangers))
+        strangers = ", ".join(sorted(self._non_members))
         raise NotReplaced(
-            f"waited {_DEADLINE_S:.0f} s for {what} of {self._config.cluster!r}; a majority of the other"
+            f"waited {_DEADLINE_S:.0f} s for {waiting_for} of {self._config.cluster!r}; a majority of the other"
             f" members ({', '.join(peer.name for peer in self._others)}) has to run"
             + (f", and what answers at {strangers} is not a member's adminPort" if strangers else "")
         )
 
 
-def _place(peer: PeerAddress) -> str:
+def _format_admin_address(peer: PeerAddress) -> str:
     return format_host_port(peer.host, peer.admin_port)

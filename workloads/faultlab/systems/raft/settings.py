@@ -9,7 +9,7 @@ from faultlab.systems.raft.core.configuration import NodeId
 from faultlab.systems.raft.kv.data.table import LOG_VERSION
 from faultlab.systems.raft.node.membership import MAX_MEMBERS, check_addresses
 
-from .rules import RULES, rule_named
+from .rules import RULES, parse_rule
 from .storage.log_writer import StorageSettings
 
 log = logging.getLogger("faultlab.raft")
@@ -83,7 +83,7 @@ def tick_s(config: RaftConfig) -> float:
     return config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
 
 
-def core_config(config: RaftConfig, member_id: NodeId) -> CoreConfig:
+def make_core_config(config: RaftConfig, member_id: NodeId) -> CoreConfig:
     tick = tick_s(config)
     return CoreConfig(
         id=member_id,
@@ -98,10 +98,10 @@ def core_config(config: RaftConfig, member_id: NodeId) -> CoreConfig:
         priorities=config.priorities,
         max_uncommitted_bytes=config.max_uncommitted_bytes,
         log_version=LOG_VERSION,
-        break_rule=rule_named(config.break_rule),
+        break_rule=parse_rule(config.break_rule),
     )
 
 
-def storage_settings(config: RaftConfig) -> StorageSettings:
+def make_storage_settings(config: RaftConfig) -> StorageSettings:
     segment = config.snapshot_log_bytes // _SEGMENTS_PER_SNAPSHOT
     return StorageSettings(segment_bytes=min(max(segment, _MIN_SEGMENT_BYTES), _MAX_SEGMENT_BYTES))

@@ -12,22 +12,22 @@ from faultlab.systems.raft.node.raft_node import RaftNode
 from .storage.store import Storage
 
 
-def configuration_status(core: Raft) -> ConfigurationStatus:
+def build_configuration_status(core: Raft) -> ConfigurationStatus:
     """Returns the configuration in force, with each member's name and id."""
     configuration = core.configuration
     return ConfigurationStatus(
         core.configuration_index,
-        _identities(configuration.voters),
-        _identities(configuration.outgoing),
-        _identities(configuration.learners),
+        _to_identities(configuration.voters),
+        _to_identities(configuration.outgoing),
+        _to_identities(configuration.learners),
     )
 
 
-def _identities(ids: Iterable[NodeId]) -> tuple[MemberIdentity, ...]:
+def _to_identities(ids: Iterable[NodeId]) -> tuple[MemberIdentity, ...]:
     return tuple(MemberIdentity(name_of(member_id), member_id) for member_id in ids)
 
 
-def not_ready(node: RaftNode, replay_until: int) -> str | None:
+def explain_not_ready(node: RaftNode, replay_until: int) -> str | None:
     """Returns why the member cannot serve, or None if it can.
 
     `replay_until` is the commit index at start-up, which must have been applied again.
@@ -46,7 +46,7 @@ def not_ready(node: RaftNode, replay_until: int) -> str | None:
     return None
 
 
-def status_of(
+def build_status(
     node: RaftNode, storage: Storage, cluster: str, started_at: str, reason: str | None
 ) -> RaftStatus:
     """Returns the document served at `/status`. `reason` is why the member is not ready, or None."""
@@ -66,7 +66,7 @@ def status_of(
         started_at=started_at,
         ready=reason is None,
         id=node.member_id,
-        configuration=configuration_status(core),
+        configuration=build_configuration_status(core),
         snapshot_index=core.snapshot.index,
         first_index=core.first_index,
         log_bytes=storage.log_bytes,
@@ -75,7 +75,7 @@ def status_of(
     )
 
 
-def info_of(status: RaftStatus, keys: int, expiring: int) -> dict[str, dict[str, object]]:
+def build_info(status: RaftStatus, keys: int, expiring: int) -> dict[str, dict[str, object]]:
     """Returns the sections of the INFO reply."""
     return {
         "Raft": {
@@ -96,7 +96,7 @@ def info_of(status: RaftStatus, keys: int, expiring: int) -> dict[str, dict[str,
     }
 
 
-def gauges_of(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
+def collect_gauges(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
     """Returns the node's gauges by name, each as (help text, value)."""
     core = node.core
     configuration = core.configuration
@@ -115,10 +115,10 @@ def gauges_of(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
             float(configuration.joint),
         ),
         "kv_keys": ("Keys held.", len(node.store)),
-        "kv_expiring_keys": ("Keys with a deadline.", node.store.expiring),
-        "kv_sessions": ("Client sessions open.", node.store.sessions),
+        "kv_expiring_keys": ("Keys with a deadline.", node.store.expiring_count),
+        "kv_sessions": ("Client sessions open.", node.store.session_count),
         "waiting_writes": ("Writes proposed and undecided.", len(node.proposals)),
-        "waiting_reads": ("Reads under way.", node.reads.reads),
+        "waiting_reads": ("Reads under way.", node.reads.read_count),
         "waiting_forwards": ("Requests forwarded to the leader.", len(node.forwarder)),
         "wal_bytes": ("Length of the write-ahead log.", storage.log_bytes),
         "wal_pending_bytes": ("Bytes buffered while the disk is busy.", storage.pending_bytes),
@@ -129,7 +129,7 @@ def gauges_of(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
     }
 
 
-def counters_of(node: RaftNode) -> dict[str, tuple[str, float]]:
+def collect_counters(node: RaftNode) -> dict[str, tuple[str, float]]:
     """Returns the node's counters by name, each as (help text, value)."""
     return {
         "wal_syncs": ("Group commits since the start.", node.syncs),
@@ -139,5 +139,5 @@ def counters_of(node: RaftNode) -> dict[str, tuple[str, float]]:
             "Snapshots from a leader that did not match their checksum, since the start.",
             node.core.snapshots_refused,
         ),
-        "snapshot_parts_sent": ("Parts of snapshots sent to followers.", node.snapshots.parts_sent),
+        "snapshot_parts_sent": ("Parts of snapshots sent to followers.", node.snapshots.chunks_sent),
     }

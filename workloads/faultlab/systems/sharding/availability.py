@@ -3,35 +3,35 @@
 from faultlab.runtime.resp.encoder import error_line
 from faultlab.systems.raft.core.quorum import majority
 
-from .directory.maps import Maps
+from .directory.maps import MapCache
 from .placement.shard_map import DIRECTORY, GroupId
 
 
-def why_unavailable(maps: Maps, group: GroupId | None) -> str:
+def explain_unavailable(maps: MapCache, group: GroupId | None) -> str:
     """Returns why this node finds no leader of `group`, or if `group` is None why it has no map."""
     if group is None:
-        return f"this node has no shard map yet: {_quorum_problem(maps, DIRECTORY) or 'it is starting'}"
-    return _quorum_problem(maps, group) or f"{_label(maps, group)} has no leader at the moment"
+        return f"this node has no shard map yet: {_explain_no_quorum(maps, DIRECTORY) or 'it is starting'}"
+    return _explain_no_quorum(maps, group) or f"{_describe_group(maps, group)} has no leader at the moment"
 
 
-def unavailable_error(maps: Maps, group: GroupId | None) -> str:
+def make_unavailable_error(maps: MapCache, group: GroupId | None) -> str:
     """Returns `explain_unavailable` as a NOTLEADER error reply."""
-    return error_line(f"NOTLEADER {why_unavailable(maps, group)}; nothing happened, try again")
+    return error_line(f"NOTLEADER {explain_unavailable(maps, group)}; nothing happened, try again")
 
 
-def _quorum_problem(maps: Maps, group: GroupId) -> str | None:
+def _explain_no_quorum(maps: MapCache, group: GroupId) -> str | None:
     """Returns a sentence if too many of the group's nodes are unreachable for a majority, or else None."""
-    members, unreachable = maps.members_of(group), maps.unreachable(group)
+    members, unreachable = maps.members_of(group), maps.list_unreachable(group)
     needed = majority(len(members))
     if not unreachable or len(members) - len(unreachable) >= needed:
         return None
     return (
-        f"{_label(maps, group)} needs {needed} of its nodes ({', '.join(members)}),"
+        f"{_describe_group(maps, group)} needs {needed} of its nodes ({', '.join(members)}),"
         f" but {', '.join(unreachable)} cannot be reached"
     )
 
 
-def _label(maps: Maps, group: GroupId) -> str:
+def _describe_group(maps: MapCache, group: GroupId) -> str:
     if group == DIRECTORY:
         return "the directory"
     shard = maps.shard_of_group(group)

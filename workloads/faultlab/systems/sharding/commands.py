@@ -25,7 +25,7 @@ from faultlab.systems.raft.kv.data.instruction import (
     parse_integer,
 )
 from faultlab.systems.sharding.router.cross_shard import CrossShardCommand
-from faultlab.systems.sharding.router.scans.ranges import END, start_of
+from faultlab.systems.sharding.router.scans.ranges import END_CURSOR, parse_cursor
 from faultlab.systems.sharding.router.scatter_gather import CONNECTION_MODES, COUNT_IN_SLOT
 
 from .placement.space import SLOTS
@@ -48,13 +48,15 @@ def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
     return CrossShardCommand(raft.confine(command, prefixes))
 
 
-def _cross_shard(prepare_it: _Prepare, alone: int = 0) -> _Prepare:
+def _mark_cross_shard(prepare_command: _Prepare, single_key_length: int = 0) -> _Prepare:
     """Wraps a `prepare` function so that it marks commands as cross-shard, unless they have a single key."""
 
     def run(args: list[bytes]) -> Prepared:
         count = len(args)
-        command = prepare_it(args)
-        return command if count == alone or isinstance(command, str) else CrossShardCommand(command)
+        command = prepare_command(args)
+        return (
+            command if count == single_key_length or isinstance(command, str) else CrossShardCommand(command)
+        )
 
     return run
 
@@ -75,16 +77,18 @@ def _prepare_range(args: list[bytes]) -> Prepared:
                     return NOT_AN_INTEGER
                 limit = min(number, MAX_RANGE_KEYS)
             case b"CURSOR" if options:
-                begin = start_of(options.pop())
+                begin = parse_cursor(options.pop())
                 if begin is None:
-                    return error_line(f"ERR invalid cursor: {END.decode()}, or what the last RANGE answered")
+                    return error_line(
+                        f"ERR invalid cursor: {END_CURSOR.decode()}, or what the last RANGE answered"
+                    )
                 start = max(start, begin)
             case _:
                 return SYNTAX_ERROR
-    return _range_commands(b"RANGE", start, end, limit, values, stats)
+    return _encode_range_command(b"RANGE", start, end, limit, values, stats)
 
 
-def _prepare_numbers(args: list[bytes]) -> Prepared:
+def _prepare_aggregate(args: list[bytes]) -> Prepared:
     """Prepares COUNT or SUM."""
     name, *bounds = args
     stats = len(bounds) % 2 == 1 and bounds[-1].upper() == b"STATS"
@@ -93,7 +97,7 @@ def _prepare_numbers(args: list[bytes]) -> Prepared:
     if len(bounds) not in (0, 2):
         return SYNTAX_ERROR
     start, end = bounds or (b"", b"")
-    return _range_commands(name.upper(), start, end, 0, False, stats)
+    return _encode_range_command(name.upper(), start, end, 0, False, stats)
 
 
 def _prepare_cluster(args: list[bytes]) -> Prepared:
@@ -110,33 +114,35 @@ def _prepare_cluster(args: list[bytes]) -> Prepared:
     return error_line(f"ERR unknown subcommand or wrong number of arguments; CLUSTER knows {known}")
 
 
-def _prepare_word(args: list[bytes]) -> Prepared:
+def _prepare_connection_mode(args: list[bytes]) -> Prepared:
     return CrossShardCommand(encode((args[0].upper(),)))
 
 
-def _range_commands(name: bytes, start: bytes, end: bytes, limit: int, values: bool, stats: bool) -> Prepared:
+def _encode_range_command(
+    name: bytes, start: bytes, end: bytes, limit: int, values: bool, stats: bool
+) -> Prepared:
     if max(len(start) - 1, len(end)) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     return CrossShardCommand(encode((name, start, end or None, limit, values, stats, None)))
 
 
-def _read(
-    name: str, arity: int, summary: str, prepare_it: _Prepare, *, names_keys: bool = True
+def _define_read(
+    name: str, arity: int, summary: str, prepare_command: _Prepare, *, names_keys: bool = True
 ) -> tuple[CommandSpec, _Prepare]:
-    return CommandSpec(name, arity, Kind.READ, summary, READ_FLAGS, names_keys=names_keys), prepare_it
+    return CommandSpec(name, arity, Kind.READ, summary, READ_FLAGS, names_keys=names_keys), prepare_command
 
 
-_OWN = (
-    _read(
+_EXTRA_COMMANDS = (
+    _define_read(
         "RANGE",
         -3,
         "START END [LIMIT N] [VALUES] [CURSOR C] [STATS]: a cursor, and keys in order, from START up to but"
         ' without END; "" is the end of all.',
         _prepare_range,
     ),
-    _read("COUNT", -1, "[START END] [STATS]: how many keys there are.", _prepare_numbers),
-    _read("SUM", -1, "[START END] [STATS]: the sum of the integer values.", _prepare_numbers),
-    _read(
+    _define_read("COUNT", -1, "[START END] [STATS]: how many keys there are.", _prepare_aggregate),
+    _define_read("SUM", -1, "[START END] [STATS]: the sum of the integer values.", _prepare_aggregate),
+    _define_read(
         "CLUSTER",
         -2,
         "SLOTS, SHARDS, NODES, INFO, MYID, KEYSLOT KEY: the map, for clients of Redis Cluster.",
@@ -144,18 +150,27 @@ _OWN = (
         names_keys=False,
     ),
     *(
-        _read(
+        _define_read(
             name.decode(),
             1,
             "Has no effect: every node accepts every command.",
-            _prepare_word,
+            _prepare_connection_mode,
             names_keys=False,
         )
         for name in CONNECTION_MODES
     ),
 )
 
-_ALONE = {"MGET": 2, "MSET": 3, "DEL": 2, "UNLINK": 2, "EXISTS": 2, "DBSIZE": 0, "KEYS": 0, "SCAN": 0}
+_SINGLE_KEY_LENGTHS = {
+    "MGET": 2,
+    "MSET": 3,
+    "DEL": 2,
+    "UNLINK": 2,
+    "EXISTS": 2,
+    "DBSIZE": 0,
+    "KEYS": 0,
+    "SCAN": 0,
+}
 """The cross-shard commands, each with the request length at which it has a single key; 0 if it never has."""
 _SUMMARIES = {
     "MGET": "The values of several keys; those of different shards are read one after another.",
@@ -168,15 +183,17 @@ COMMANDS: Mapping[str, CommandSpec] = MappingProxyType(
             name: msgspec.structs.replace(command.spec, summary=_SUMMARIES.get(name, command.spec.summary))
             for name, command in table.COMMANDS.items()
         },
-        **{spec.name: spec for spec, _ in _OWN},
+        **{spec.name: spec for spec, _ in _EXTRA_COMMANDS},
     }
 )
 """All commands, by upper-case name."""
 
 _PREPARE: Mapping[str, _Prepare] = {
     **{
-        name: _cross_shard(command.prepare, _ALONE[name]) if name in _ALONE else command.prepare
+        name: _mark_cross_shard(command.prepare, _SINGLE_KEY_LENGTHS[name])
+        if name in _SINGLE_KEY_LENGTHS
+        else command.prepare
         for name, command in table.COMMANDS.items()
     },
-    **{spec.name: prepare_command for spec, prepare_command in _OWN},
+    **{spec.name: prepare_command for spec, prepare_command in _EXTRA_COMMANDS},
 }

@@ -23,34 +23,34 @@ MAX_TICKS = 5
 class CutoverPause:
     """Holds one group's requests for moving keys until the cutover ends."""
 
-    def __init__(self, concerns: Callable[[bytes], bool]) -> None:
+    def __init__(self, is_moving: Callable[[bytes], bool]) -> None:
         """`is_moving(key)` returns whether a key is among those that move."""
-        self._concerns = concerns
+        self._is_moving = is_moving
         self._waiting: list[Slot] = []
-        self._gone: str | None = None
+        self._redirect: str | None = None
         self._ticks = 0
 
     @property
-    def passed(self) -> bool:
+    def is_redirecting(self) -> bool:
         """Whether the target has taken over, so that requests are redirected instead of held."""
-        return self._gone is not None
+        return self._redirect is not None
 
-    def holds(self, command: bytes, slot: Slot) -> bool:
+    def intercept(self, command: bytes, slot: Slot) -> bool:
         """Holds, redirects or refuses a request if it has a moving key; returns whether it did."""
-        if command[0] == COVERED or not any(map(self._concerns, all_keys(command))):
+        if command[0] == COVERED or not any(map(self._is_moving, all_keys(command))):
             return False
-        if self._gone is not None or len(self._waiting) >= MAX_WAITING:
-            slot.resolve(self._gone or CLOSED, None, None)
+        if self._redirect is not None or len(self._waiting) >= MAX_WAITING:
+            slot.resolve(self._redirect or CLOSED, None, None)
         else:
             self._waiting.append(slot)
         return True
 
-    def gone(self, to: GroupId) -> None:
+    def redirect_to(self, to: GroupId) -> None:
         """Redirects all waiting and future requests, now that the takeover command has been sent to `to`."""
-        self._gone = f"{ELSEWHERE}{to}"
-        self._resolve_waiting(self._gone)
+        self._redirect = f"{ELSEWHERE}{to}"
+        self._resolve_waiting(self._redirect)
 
-    def over(self) -> None:
+    def release(self) -> None:
         """Releases all waiting requests with a retryable error."""
         self._resolve_waiting(CLOSED)
 

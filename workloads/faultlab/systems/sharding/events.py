@@ -60,10 +60,10 @@ class EventEmitter:
 
 
 def emit_handover(
-    emitter: EventEmitter, move: int, group: GroupId, shard: ShardId, places: Intervals, *, owned: bool
+    emitter: EventEmitter, move: int, group: GroupId, shard: ShardId, ranges: Intervals, *, owned: bool
 ) -> None:
     """Emits the event that a group led by this node has started or stopped owning `ranges`."""
-    pieces = tuple((start.hex(), None if end is None else end.hex()) for start, end in places)
+    pieces = tuple((start.hex(), None if end is None else end.hex()) for start, end in ranges)
     handover = Handover(move, group, shard, pieces)
     detail = msgspec.json.encode(handover).decode()
     verb = "begins to own" if owned else "ceases to own"
@@ -72,14 +72,14 @@ def emit_handover(
     emitter.emit("Took" if owned else "Gave", message, "detail", index=move, detail=detail, facts=handover)
 
 
-def directory_watch(emitter: EventEmitter, tick_s: float) -> EventReporter:
+def make_directory_reporter(emitter: EventEmitter, tick_s: float) -> EventReporter:
     """Returns the reporter for the directory, which emits all the events of a RaftCluster."""
     reporter = EventReporter(emitter.node, emitter.clock, tick_s, emitter.incarnation)
     reporter.events = emitter.events
     return reporter
 
 
-class GroupWatch(EventReporter):
+class GroupEventReporter(EventReporter):
     """Suppresses most events of a shard's group, because there are many groups and each holds elections."""
 
     def __init__(self, emitter: EventEmitter, tick_s: float, group: GroupId) -> None:
@@ -91,7 +91,7 @@ class GroupWatch(EventReporter):
         self._group = group
         self._emitter = emitter
 
-    def core(self, event: CoreEvent) -> None:
+    def report_core_event(self, event: CoreEvent) -> None:
         """Emits only elections and violated invariants."""
         if event.type == "LeaderElected":
             self._emitter.emit(
@@ -106,8 +106,8 @@ class GroupWatch(EventReporter):
             message = f"detected a broken invariant ({self.shard}, {event.detail})"
             self._emitter.emit(event.type, message, "alarm", event.term, detail=event.detail)
 
-    def checkpoint(self, store: KeyValueStore) -> None:
+    def report_checkpoint(self, store: KeyValueStore) -> None:
         """Ignores checkpoints."""
 
-    def snapshot_taken(self, meta: SnapshotMeta, detail: str) -> None:
+    def report_snapshot(self, meta: SnapshotMeta, detail: str) -> None:
         """Ignores snapshots."""

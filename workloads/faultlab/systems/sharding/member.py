@@ -24,22 +24,22 @@ from faultlab.runtime.resp.acl import AccessControl
 from faultlab.runtime.resp.server import RespServer
 from faultlab.runtime.shell import Components, MemberShell
 from faultlab.runtime.ticker import Ticker
-from faultlab.systems.raft.admin_commands import proof_of
+from faultlab.systems.raft.admin_commands import compute_admin_token
 from faultlab.systems.raft.errors import RaftError
 from faultlab.systems.raft.storage.errors import StorageError
 from faultlab.systems.raft.storage.store import random_uuid
 from faultlab.systems.sharding.directory.admin_commands import AdminCommands
 from faultlab.systems.sharding.events import EventEmitter
-from faultlab.systems.sharding.router.endpoints import ClientEndpoint, RedirectingEndpoint, Sections
+from faultlab.systems.sharding.router.endpoints import ClientEndpoint, InfoSections, RedirectingEndpoint
 from faultlab.systems.sharding.router.scatter_gather import ScatterGather
 
 from .groups.shared_log import open_shared_log
 from .node import TICKS_PER_HEARTBEAT, NodeHost, ShardNode
 from .placement.shard_map import DIRECTORY
 from .replacement import disks
-from .router.topology import map_port
+from .router.topology import compute_cluster_port
 from .settings import check_config
-from .status import not_ready, status_of
+from .status import build_status, explain_not_ready
 from .versions import NODE_VERSION
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("faultlab.sharding")
 
-_HAND_OVER_S = 1.0
+_HAND_OVER_TIMEOUT_S = 1.0
 _POLL_S = 0.01
 
 
@@ -68,7 +68,7 @@ class ShardMember(MemberShell):
         log.info("node %s of %s, version %s, seed %d", member, config.cluster, __version__, seed)
         loop = asyncio.get_running_loop()
         self._disk = DiskThread()
-        directory = disks.current_directory(RealFiles(), Path(config.data_dir), member)
+        directory = disks.find_current_directory(RealFiles(), Path(config.data_dir), member)
         self._log = open_shared_log(
             RealFiles(),
             Path(config.data_dir),
@@ -76,7 +76,7 @@ class ShardMember(MemberShell):
             directory,
             loop,
             self._disk,
-            make_uuid=lambda: disks.disk_uuid(directory, random_uuid()),
+            make_uuid=lambda: disks.make_disk_uuid(directory, random_uuid()),
         )
         emitter = EventEmitter(member, clock, secrets.token_hex(8))
         self.incarnation, self.events = emitter.incarnation, emitter.events
@@ -96,7 +96,7 @@ class ShardMember(MemberShell):
             known=self._log.known_peers,
             address=(self._address.host, self._address.peer_port),
             on_incoming_lost=lambda peer: self._node.process_ended(peer),
-            on_refused_identity=self._refused,
+            on_refused_identity=self._on_identity_refused,
             check_uuid=lambda peer, uuid: disks.check_disk(self._log.known_peers, peer, uuid),
             language=NODE_VERSION,
             on_language=versions.__setitem__,
@@ -121,7 +121,7 @@ class ShardMember(MemberShell):
             lambda: self._node.leads_directory,
             lambda: self._node.router.leader_of(DIRECTORY),
         ).actions
-        self.proof = None if key is None else proof_of(config.cluster, key)
+        self.proof = None if key is None else compute_admin_token(config.cluster, key)
         self._node.enable_hot_key_rules()
         scatter_gather = ScatterGather(member, self._node.router, self._node.maps, loop)
         client_server, cluster_server = (
@@ -135,18 +135,21 @@ class ShardMember(MemberShell):
         )
         tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
         ticker = Ticker(tick_s, TICKS_PER_HEARTBEAT, self._node.ticks)
-        servers = {self._address.client_port: client_server, map_port(self._address): cluster_server}
+        servers = {
+            self._address.client_port: client_server,
+            compute_cluster_port(self._address): cluster_server,
+        }
         super().__init__(log, self._address, listen, Components(self._transport, servers, ticker, self._disk))
 
     async def hand_over(self) -> None:
         """Transfers the leadership of all groups that this node leads."""
-        leaders = [member.node for member in self._node.groups.values() if member.leads]
+        leaders = [member.node for member in self._node.groups.values() if member.is_leader]
         for node in leaders:
             try:
-                node.changes.hand_over()
+                node.changes.transfer_leadership()
             except RaftError:
                 continue
-        for _ in range(int(_HAND_OVER_S / _POLL_S)):
+        for _ in range(int(_HAND_OVER_TIMEOUT_S / _POLL_S)):
             if not any(node.core.role == "leader" for node in leaders):
                 return
             await asyncio.sleep(_POLL_S)
@@ -160,7 +163,7 @@ class ShardMember(MemberShell):
         else:
             self._log.abandon()
 
-    def _refused(self, message: str) -> None:
+    def _on_identity_refused(self, message: str) -> None:
         """Retires this disk after a peer refused it, unless it is a replacement that the peer is too old to
         accept.
         """
@@ -176,24 +179,24 @@ class ShardMember(MemberShell):
             end_refused(log, f"{reason}; cannot prepare its replacement: {error}")
         end_refused(log, f"{reason}. Start it again: it will rejoin under a new id and copy its shards")
 
-    def _info(self) -> Sections:
+    def _info(self) -> InfoSections:
         return {"Shards": {"map_version": self._node.maps.version, "groups": len(self._node.groups)}}
 
     # The admin port (runtime/admin.py).
 
     def status(self) -> ShardsStatus:
         """Returns the document served at `/status`."""
-        return status_of(self._node, self._config.cluster, self._address.name, self._started_at)
+        return build_status(self._node, self._config.cluster, self._address.name, self._started_at)
 
     def not_ready(self) -> str | None:
         """Returns why the process is not ready, or None if it is."""
-        return not_ready(self._node)
+        return explain_not_ready(self._node)
 
     def own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
         groups = self._node.groups.values()
         gauges = {
             "groups": ("Raft groups that this node is a member of.", len(groups)),
-            "groups_led": ("Raft groups that this node leads.", sum(member.leads for member in groups)),
+            "groups_led": ("Raft groups that this node leads.", sum(member.is_leader for member in groups)),
             "kv_keys": ("Keys held.", sum(len(member.store) for member in groups)),
             "map_version": ("Version of the store's map.", self._node.maps.version),
             "wal_bytes": ("Length of the write-ahead log.", self._log.log_bytes),

@@ -25,30 +25,35 @@ from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
 from faultlab.systems.sharding.cutover_pause import CutoverPause
 from faultlab.systems.sharding.directory.rebalancer import Rebalancer
-from faultlab.systems.sharding.events import EventEmitter, GroupWatch, directory_watch, emit_handover
+from faultlab.systems.sharding.events import (
+    EventEmitter,
+    GroupEventReporter,
+    emit_handover,
+    make_directory_reporter,
+)
 
 from .directory.controller import MAP_KEY, Controller
-from .directory.loads import Loads, decode_sample, encode_sample
-from .directory.maps import MAP_CHANNEL, Maps
+from .directory.loads import LoadSamples, decode_sample, encode_sample
+from .directory.maps import MAP_CHANNEL, MapCache
 from .groups.ledger import Founding
-from .groups.links import ADDRESSED, CONTROL, GROUPS_CHANNEL, GroupLinks, read_addressed, read_parts
-from .groups.member import GroupMember, Shared
+from .groups.links import ADDRESSED, CONTROL, GROUPS_CHANNEL, GroupLinks, read_addressed, read_group_payloads
+from .groups.member import GroupMember, SharedResources
 from .groups.shared_log import SharedLog
 from .mitigator.meter import Meter
 from .mitigator.mitigator import Mitigator
 from .placement.intervals import Intervals
-from .placement.partition import space_of
+from .placement.partition import make_token_space
 from .placement.shard_map import DIRECTORY, GroupId, ShardMap
-from .replacement.rejoin import Rejoin
+from .replacement.rejoin import RejoinManager
 from .router.hot_keys.dispatch import HotKeyDispatcher
 from .router.router import TIMEOUT_S, Router
-from .service import Service
-from .settings import group_settings
-from .store.mover import Channels, Mover, Pace
-from .store.ownership import key_filter
-from .store.rules import rule_named
+from .service import AdmissionControl
+from .settings import make_group_settings
+from .store.mover import Mover, MoverChannels, Pace
+from .store.ownership import make_key_filter
+from .store.rules import parse_rule
 from .store.shard_store import FIRST_LOG_VERSION, ShardStore
-from .versions import NODE_VERSION, version_problem
+from .versions import NODE_VERSION, check_versions
 
 LOAD_CHANNEL = FIRST_CHANNEL + 4
 TICKS_PER_HEARTBEAT = 5
@@ -79,7 +84,7 @@ class NodeHost(NamedTuple):
     """Called when the map says that another disk has replaced this node's."""
 
 
-class _Callback:
+class _CallbackSlot:
     """A reply slot that passes its result to a callback."""
 
     __slots__ = ("_call",)
@@ -100,43 +105,43 @@ class ShardNode:
         self,
         config: ShardsConfig,
         name: str,
-        under: NodeHost,
+        host: NodeHost,
         emitter: EventEmitter,
         on_broken: Callable[[BaseException], None],
     ) -> None:
         """Starts the groups in the node's log. Raises StorageError or BadState if its data is damaged."""
-        self._config, self._name, self._under, self._emitter = config, name, under, emitter
-        self._space = space_of(config.partitioning)
-        self._rule = rule_named(config.break_rule)
+        self._config, self._name, self._host, self._emitter = config, name, host, emitter
+        self._space = make_token_space(config.partitioning)
+        self._rule = parse_rule(config.break_rule)
         self._tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
         self.groups: dict[GroupId, GroupMember] = {}
         self._movers: dict[GroupId, Mover] = {}
-        self.maps = Maps(under.peers.links, config.directory, self._follow)
-        self._shared = Shared(
+        self.maps = MapCache(host.peers.links, config.directory, self._on_new_map)
+        self._shared = SharedResources(
             name,
-            under.log,
-            GroupLinks(under.peers, under.timer),
-            under.timer,
-            under.clock,
-            under.disk,
-            under.rng,
-            under.group_settings(group_settings(config)),
+            host.log,
+            GroupLinks(host.peers, host.timer),
+            host.timer,
+            host.clock,
+            host.disk,
+            host.rng,
+            host.group_settings(make_group_settings(config)),
             on_broken,
-            under.core_settings,
+            host.core_settings,
         )
-        self.meter = Meter(name, now_s=under.timer.time(), chance=under.rng)
-        self.service = Service(name, self.maps, under.timer, self.meter)
+        self.meter = Meter(name, now_s=host.timer.time(), rng=host.rng)
+        self.service = AdmissionControl(name, self.maps, host.timer, self.meter)
         self.router = Router(
             name,
             self.groups,
             self.maps,
-            under.peers.links,
-            under.timer,
-            under.clock.monotonic_ns(),
+            host.peers.links,
+            host.timer,
+            host.clock.monotonic_ns(),
             self.service.serve,
         )
-        self.controller = Controller(config, self.maps, self.ask, emitter)
-        self.loads = Loads()
+        self.controller = Controller(config, self.maps, self.send_internal, emitter)
+        self.loads = LoadSamples()
         """The load of all nodes, kept by the directory's leader."""
         self.rebalancer = Rebalancer(
             self.controller,
@@ -144,60 +149,62 @@ class ShardNode:
             emitter,
             lambda settings, readers: Mitigator(settings, readers=readers),
         )
-        self.rejoin = Rejoin(
-            self._shared, self.groups, self.maps, self.controller, self.loads, emitter, under.version_of
+        self.rejoin = RejoinManager(
+            self._shared, self.groups, self.maps, self.controller, self.loads, emitter, host.version_of
         )
         self._ticks = 0
         self._stopped = False
-        under.peers.update_peers(
+        host.peers.update_peers(
             {
                 node.address.name: (node.address.host, node.address.peer_port)
                 for node in config.settings.nodes
                 if node.address.name != name
             }
         )
-        if name in config.directory and DIRECTORY not in under.log.groups and self.rejoin.admitted:
-            under.log.found(DIRECTORY, Founding(0, Configuration(tuple(config.directory))))
-        for group in list(under.log.groups):
+        if name in config.directory and DIRECTORY not in host.log.groups and self.rejoin.is_admitted:
+            host.log.create_group(DIRECTORY, Founding(0, Configuration(tuple(config.directory))))
+        for group in list(host.log.groups):
             self._run_group(group)
 
     def now_s(self) -> float:
         """Returns the current time on the clock that timestamps the load samples."""
-        return self._under.timer.time()
+        return self._host.timer.time()
 
     @property
     def leads_directory(self) -> bool:
         """Whether this node is the directory's leader."""
         directory = self.groups.get(DIRECTORY)
-        return directory is not None and directory.leads
+        return directory is not None and directory.is_leader
 
     def submit(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
         """Routes a client's command for one key, or for several keys of one shard."""
         self.router.submit(kind, command, key, slot)
 
-    def ask(self, group: GroupId, kind: Kind, command: bytes, reply: Callable[[Result], None]) -> None:
+    def send_internal(
+        self, group: GroupId, kind: Kind, command: bytes, reply: Callable[[Result], None]
+    ) -> None:
         """Sends a command of the store itself to one of its groups, and calls `reply` with the result."""
-        self.router.ask(group, kind, command, _Callback(reply))
+        self.router.send_internal(group, kind, command, _CallbackSlot(reply))
 
     # Inputs from peers and timers; matches Node in sim/hardware/machine.py.
 
     def received(self, peer: str, channel: int, payload: bytes) -> None:
         """Handles a frame from `peer`; raises ProtocolError if it is malformed."""
         if channel == GROUPS_CHANNEL:
-            for group, data in read_parts(payload):
+            for group, data in read_group_payloads(payload):
                 self._deliver(peer, group, data)
         elif channel == MAP_CHANNEL:
-            self.maps.received(peer, payload)
+            self.maps.on_frame(peer, payload)
         elif channel == LOAD_CHANNEL:
             self._receive_load(peer, payload)
         else:
-            self.router.received(peer, channel, payload)
+            self.router.on_frame(peer, channel, payload)
 
     def _deliver(self, peer: str, group: GroupId, data: bytes) -> None:
         """Passes one payload of a multiplexed frame to its group's member, or to the rejoin manager."""
         sender, to = peer, self._name
         if group == CONTROL:
-            self.rejoin.received(peer, data)
+            self.rejoin.on_message(peer, data)
         elif group == ADDRESSED:
             group, sender, to, data = read_addressed(data)
             if name_of(sender) != peer:
@@ -209,7 +216,7 @@ class ShardNode:
 
     def disconnected(self, peer: str) -> None:
         """Fails the requests forwarded to `peer`, because the link to it is down and they may be lost."""
-        self.router.lost(peer)
+        self.router.on_disconnected(peer)
 
     def process_ended(self, peer: str) -> None:
         """Lets the groups that `peer` led campaign early, because its process has probably exited."""
@@ -220,7 +227,7 @@ class ShardNode:
 
     def learned(self, peer: str, uuid: str) -> None:
         """Stores the uuid of the disk that `peer` presented."""
-        self.rejoin.remember(peer, uuid)
+        self.rejoin.remember_disk(peer, uuid)
 
     def ticks(self, count: int) -> None:
         """Advances all groups, moves and the directory's controller by `count` ticks."""
@@ -230,7 +237,7 @@ class ShardNode:
             member.node.ticks(count)
             mover = self._movers.get(group)
             if mover is not None:
-                if member.leads:
+                if member.is_leader:
                     mover.advance(member.node.core.term)
                 else:
                     mover.stop()
@@ -243,7 +250,7 @@ class ShardNode:
             self.router.expire()
             self._report_load()
             self.rejoin.advance()
-            self.maps.ask_around([self._under.rng.choice([*self._under.peers.links, self._name])])
+            self.maps.gossip([self._host.rng.choice([*self._host.peers.links, self._name])])
 
     def stop(self) -> None:
         """Stops the node, and fails all pending requests."""
@@ -252,24 +259,24 @@ class ShardNode:
         # Cleared first, or requests that are retried at once would wait again.
         pauses, self.service.pauses = self.service.pauses, {}
         for pause in pauses.values():
-            pause.over()
+            pause.release()
         for member in self.groups.values():
             member.node.stop()
 
     def enable_hot_key_rules(self) -> None:
         """Routes client requests for cached, scattered and sub-sharded keys by the rules of the map."""
         self.router.rule_handler = HotKeyDispatcher(
-            self.router, self.maps, self._under.timer, self.service
-        ).take
+            self.router, self.maps, self._host.timer, self.service
+        ).handle
 
     def _tick_pauses(self) -> None:
         """Advances the cutover pauses, and ends those whose group is no longer in a cutover led by
         this node."""
         for group, pause in list(self.service.pauses.items()):
             member = self.groups.get(group)
-            if member is None or not member.leads or not _is_closed(member.store):
+            if member is None or not member.is_leader or not _has_closed_ranges(member.store):
                 del self.service.pauses[group]
-                pause.over()
+                pause.release()
             else:
                 pause.tick()
 
@@ -281,67 +288,67 @@ class ShardNode:
         if directory is None:
             return
         encoded = directory.store.value(MAP_KEY)
-        leads = directory.leads
+        leads = directory.is_leader
         if encoded is not None:
-            self.maps.take(encoded, spread=leads)
+            self.maps.adopt(encoded, broadcast=leads)
         if not leads:
             self.controller.stop()
             self.rebalancer.stop()
             return
         self.controller.advance()
         current = self.maps.current
-        if current is not None and self.controller.is_free:
-            self.rebalancer.advance(self._under.timer.time(), current)
+        if current is not None and self.controller.is_idle:
+            self.rebalancer.advance(self._host.timer.time(), current)
 
-    def _follow(self, new: ShardMap) -> None:
+    def _on_new_map(self, new: ShardMap) -> None:
         """Updates the peers, and starts and ends groups, so that they match a new map."""
-        self._under.peers.update_peers(
+        self._host.peers.update_peers(
             {
                 name: (node.address.host, node.address.peer_port)
                 for name, node in new.nodes.items()
                 if name != self._name
             }
         )
-        if not self.rejoin.admitted:
-            if self.rejoin.superseded:
-                self._under.on_superseded()
+        if not self.rejoin.is_admitted:
+            if self.rejoin.is_superseded:
+                self._host.on_superseded()
             return
         desired_groups = new.groups_of(self._name)
         if self._name in self._config.directory:
             desired_groups[DIRECTORY] = self._config.directory
-        for group, founding in self._under.log.groups.items():
+        for group, founding in self._host.log.groups.items():
             if group not in desired_groups and group != DIRECTORY and founding.version < new.version:
                 # Keep the group for a while, so that its log can give pending writes a definite refusal.
-                self._under.timer.call_later(_GRACE_S, self._end_group, group)
+                self._host.timer.call_later(_GRACE_S, self._end_group, group)
         for group, members in desired_groups.items():
-            if group not in self.groups and new.version >= self._under.log.version:
-                self._under.log.found(group, self.rejoin.founding(new, group, members))
+            if group not in self.groups and new.version >= self._host.log.min_map_version:
+                self._host.log.create_group(group, self.rejoin.make_founding(new, group, members))
                 self._run_group(group)
-                if members[0] == self._name and self.groups[group].votes:
-                    self.groups[group].node.core.hurry()
+                if members[0] == self._name and self.groups[group].is_voter:
+                    self.groups[group].node.core.campaign_early()
         if self.leads_directory:
             self.controller.emit_changes(new)
         for shard, placement in new.shards.items():
             member = self.groups.get(placement.group)
             if member is not None:
-                member.prefer(placement.nodes[0])
+                member.set_preferred_leader(placement.nodes[0])
                 member.shard = shard
 
     def _report_load(self) -> None:
         """Sends this node's load sample to the directory's leader."""
-        now_s = self._under.timer.time()
+        now_s = self._host.timer.time()
         key_counts = {
             member.shard: len(member.store)
             for member in self.groups.values()
-            if member.leads and member.shard is not None
+            if member.is_leader and member.shard is not None
         }
-        sample = self.meter.sample(now_s, key_counts, self._under.cpu_s())
+        sample = self.meter.sample(now_s, key_counts, self._host.cpu_s())
         if self.leads_directory:
-            self.loads.take(now_s, sample)
+            self.loads.add(now_s, sample)
             return
         leader = self.router.leader_of(DIRECTORY)
         for name in self._config.directory if leader is None else (leader,):
-            link = self._under.peers.links.get(name)
+            link = self._host.peers.links.get(name)
             if link is not None:
                 link.send_bulk(LOAD_CHANNEL, encode_sample(sample))
 
@@ -352,25 +359,30 @@ class ShardNode:
             raise ProtocolError(f"invalid load sample: {error}") from error
         if sample.node != peer:
             raise ProtocolError(f"the load of {sample.node!r} from {peer!r}")
-        self.loads.take(self._under.timer.time(), sample)
+        self.loads.add(self._host.timer.time(), sample)
 
     def _run_group(self, group: GroupId) -> None:
         """Starts this node's member of a group, and for a shard also its mover."""
         if group == DIRECTORY:
-            reporter = directory_watch(self._emitter, self._tick_s)
+            reporter = make_directory_reporter(self._emitter, self._tick_s)
             state = KeyValueStore()
             state.log_version = FIRST_LOG_VERSION
             self.groups[group] = GroupMember(group, self._shared, state, reporter)
             return
         store = ShardStore(
-            self._space, partial(self._owns, group), rule=self._rule, knows=lambda: self.maps.version
+            self._space,
+            partial(self._on_ownership_changed, group),
+            rule=self._rule,
+            get_map_version=lambda: self.maps.version,
         )
-        member = GroupMember(group, self._shared, store, GroupWatch(self._emitter, self._tick_s, group))
+        member = GroupMember(
+            group, self._shared, store, GroupEventReporter(self._emitter, self._tick_s, group)
+        )
         self.groups[group] = member
-        channels = Channels(
-            lambda command, reply: self.ask(group, Kind.WRITE, command, reply),
-            lambda other, command, reply: self.ask(other, Kind.WRITE, command, reply),
-            self._chunk_problem,
+        channels = MoverChannels(
+            lambda command, reply: self.send_internal(group, Kind.WRITE, command, reply),
+            lambda other, command, reply: self.send_internal(other, Kind.WRITE, command, reply),
+            self._check_chunk_support,
             lambda move, reason: self._emitter.emit(
                 "MoveBlocked", f"cannot finish move {move}: {reason}", index=move
             ),
@@ -379,49 +391,49 @@ class ShardNode:
             group,
             store,
             channels,
-            self._under.timer.time,
-            self._under.pace,
-            partial(self._pause_at, group),
+            self._host.timer.time,
+            self._host.pace,
+            partial(self._on_cutover, group),
             self._rule,
         )
 
-    def _chunk_problem(self, group: GroupId) -> str | None:
+    def _check_chunk_support(self, group: GroupId) -> str | None:
         """Returns why the group cannot be sent chunked steps, or None if it can."""
         nodes = self.maps.members_of(group)
-        return version_problem(nodes, self._under.version_of) if nodes else "this node's map is out of date"
+        return check_versions(nodes, self._host.version_of) if nodes else "this node's map is out of date"
 
-    def _owns(self, group: GroupId, move: int, places: Intervals, owned: bool) -> None:
+    def _on_ownership_changed(self, group: GroupId, move: int, ranges: Intervals, owned: bool) -> None:
         """Handles a change of a group's ownership; only its leader emits the event."""
         pause = self.service.pauses.pop(group, None) if owned else None
         if pause is not None:
-            pause.over()
+            pause.release()
         member = self.groups.get(group)
-        if member is not None and member.leads:
+        if member is not None and member.is_leader:
             if not owned:
-                self._pause_at(group, places, None)
+                self._on_cutover(group, ranges, None)
             shard = self.maps.shard_of_group(group)
-            emit_handover(self._emitter, move, group, shard, places, owned=owned)
+            emit_handover(self._emitter, move, group, shard, ranges, owned=owned)
 
-    def _pause_at(self, group: GroupId, places: Intervals, target: GroupId | None) -> None:
+    def _on_cutover(self, group: GroupId, ranges: Intervals, target: GroupId | None) -> None:
         """Holds requests for the ranges that a group led here hands over; with `target`, redirects them."""
         pause = self.service.pauses.get(group)
-        if pause is None or (target is None and pause.passed):
-            pause = self.service.pauses[group] = CutoverPause(key_filter(self._space, places))
+        if pause is None or (target is None and pause.is_redirecting):
+            pause = self.service.pauses[group] = CutoverPause(make_key_filter(self._space, ranges))
         if target is not None:
-            pause.gone(target)
+            pause.redirect_to(target)
 
     def _end_group(self, group: GroupId) -> None:
         """Stops this node's member of a group, and deletes the group's data."""
-        if self._stopped or group not in self._under.log.groups:
+        if self._stopped or group not in self._host.log.groups:
             return
         member = self.groups.pop(group, None)
         self._movers.pop(group, None)
         if member is not None:
             member.node.stop()
-        self._under.log.end(group, self.maps.version)
+        self._host.log.end(group, self.maps.version)
 
 
-def _is_closed(store: KeyValueStore) -> bool:
+def _has_closed_ranges(store: KeyValueStore) -> bool:
     """Returns whether the store has closed ranges for a move, so that nobody serves them."""
     giving = store.ownership.giving if isinstance(store, ShardStore) else None
     return giving is not None and giving.closed

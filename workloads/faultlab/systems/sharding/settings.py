@@ -4,7 +4,7 @@ from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.runtime.errors import ConfigError
 
-from .placement.partition import PlacementError, first_map
+from .placement.partition import PlacementError, make_initial_map
 
 MAX_NODES = 32
 
@@ -32,13 +32,13 @@ def check_config(config: ShardsConfig, member: str) -> PeerAddress:
             f" {config.heartbeat_interval_ms}, and that at least 5"
         )
     try:
-        first_map(config.partitioning, config.shards, config.replicas, config.settings.nodes)
+        make_initial_map(config.partitioning, config.shards, config.replicas, config.settings.nodes)
     except PlacementError as error:
         raise ConfigError(str(error)) from error
     return config.settings.nodes[names.index(member)].address
 
 
-def group_settings(config: ShardsConfig) -> RaftConfig:
+def make_group_settings(config: ShardsConfig) -> RaftConfig:
     """Returns the settings of a group's Raft node, with small limits because the groups share a process."""
     return RaftConfig(
         cluster=config.cluster,

@@ -5,31 +5,31 @@ from msgspec.structs import replace
 from faultlab import __version__
 from faultlab.contract.sharding import MoveStatus, NodeStatus, ShardsStatus, ShardStatus
 
-from .availability import why_unavailable
-from .directory.loads import Loads
+from .availability import explain_unavailable
+from .directory.loads import LoadSamples
 from .node import ShardNode
 from .placement.shard_map import DIRECTORY, ShardId, ShardMap
 
 
-def not_ready(node: ShardNode) -> str | None:
+def explain_not_ready(node: ShardNode) -> str | None:
     """Returns why the node cannot serve, or None if it can."""
     if (waiting := node.rejoin.waiting_for()) is not None:
         return waiting
     if node.maps.current is None:
-        return why_unavailable(node.maps, None)
+        return explain_unavailable(node.maps, None)
     leaderless = [member.group for member in node.groups.values() if member.shard and member.leader is None]
     if leaderless:
         count = f" ({len(leaderless)} shards have no leader)" if len(leaderless) > 1 else ""
-        return why_unavailable(node.maps, leaderless[0]) + count
+        return explain_unavailable(node.maps, leaderless[0]) + count
     return None
 
 
-def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> ShardsStatus:
+def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> ShardsStatus:
     """Returns the document served at `/status`."""
     directory, current = node.groups.get(DIRECTORY), node.maps.current
     core = None if directory is None else directory.node.core
     leader = node.router.leader_of(DIRECTORY)
-    reason = not_ready(node)
+    reason = explain_not_ready(node)
     status = ShardsStatus(
         system="shards",
         member=name,
@@ -50,21 +50,21 @@ def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> Shar
     now_s = node.now_s()
     return replace(
         status,
-        shards=_shards(current, node.loads, now_s),
-        nodes=_nodes(current, node.loads, now_s),
+        shards=_build_shard_statuses(current, node.loads, now_s),
+        nodes=_build_node_statuses(current, node.loads, now_s),
         moves=tuple(
             MoveStatus(move.id, move.kind, move.source, move.target, move.nodes, move.reason)
             for move in current.moves
         ),
         max_to_mean=node.loads.max_to_mean(now_s),
-        hot_keys=node.loads.hot_keys(now_s),
+        hot_keys=node.loads.find_hot_keys(now_s),
         decisions=tuple(node.rebalancer.decisions),
     )
 
 
-def _shards(current: ShardMap, loads: Loads, now_s: float) -> tuple[ShardStatus, ...]:
-    rates, keys, leaders = loads.by_shard(now_s), loads.keys(now_s), loads.leaders(now_s)
-    costs = loads.costs(now_s)
+def _build_shard_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -> tuple[ShardStatus, ...]:
+    rates, keys, leaders = loads.get_shard_rates(now_s), loads.get_key_counts(now_s), loads.get_leaders(now_s)
+    costs = loads.get_shard_costs(now_s)
     statuses: list[ShardStatus] = []
     for shard, placement in sorted(current.shards.items()):
         data_bytes, cpu = costs.get(shard, (0.0, 0.0))
@@ -73,7 +73,7 @@ def _shards(current: ShardMap, loads: Loads, now_s: float) -> tuple[ShardStatus,
                 shard,
                 placement.nodes,
                 leaders.get(shard),
-                places_in_words(current, shard),
+                describe_ranges(current, shard),
                 round(rates.get(shard, 0.0), 1),
                 keys.get(shard, 0),
                 round(data_bytes, 3),
@@ -83,9 +83,9 @@ def _shards(current: ShardMap, loads: Loads, now_s: float) -> tuple[ShardStatus,
     return tuple(statuses)
 
 
-def _nodes(current: ShardMap, loads: Loads, now_s: float) -> tuple[NodeStatus, ...]:
-    samples = {sample.node: sample for sample in loads.samples(now_s)}
-    leaders = loads.leaders(now_s)
+def _build_node_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -> tuple[NodeStatus, ...]:
+    samples = {sample.node: sample for sample in loads.get_recent(now_s)}
+    leaders = loads.get_leaders(now_s)
     statuses: list[NodeStatus] = []
     for name, node in current.nodes.items():
         shards_led = sum(leader == name for leader in leaders.values())
@@ -99,9 +99,9 @@ def _nodes(current: ShardMap, loads: Loads, now_s: float) -> tuple[NodeStatus, .
     return tuple(statuses)
 
 
-def places_in_words(current: ShardMap, shard: ShardId) -> str:
+def describe_ranges(current: ShardMap, shard: ShardId) -> str:
     """Describes the ranges that a shard owns, such as `slots 0-1023` or `b to before f`."""
-    ranges = current.places_of(shard)
+    ranges = current.ranges_of(shard)
     if current.space.kind == "keys":
         return ", ".join(
             f"{start.decode('utf-8', 'replace') or 'the first'} to"

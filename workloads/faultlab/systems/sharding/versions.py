@@ -9,7 +9,7 @@ NODE_VERSION = 1
 """The format version of this node. Version 1 supports `Step.CHUNK` and `ShardMap.replacements`."""
 
 
-def version_problem(nodes: Iterable[str], version_of: Callable[[str], int | None]) -> str | None:
+def check_versions(nodes: Iterable[str], version_of: Callable[[str], int | None]) -> str | None:
     """Returns why the features of NODE_VERSION cannot be used with these nodes, or None if they can.
 
     `version_of(node)` returns None for a node that this process has never been connected to.

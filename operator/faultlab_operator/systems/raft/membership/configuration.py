@@ -38,7 +38,7 @@ def known_configuration(cluster: RaftCluster, leader: RaftStatus | None) -> Conf
     if last is None:
         return None
     return ConfigurationStatus(
-        last.index, _identities(last.voters), _identities(last.outgoing), _identities(last.learners)
+        last.index, _to_identities(last.voters), _to_identities(last.outgoing), _to_identities(last.learners)
     )
 
 
@@ -113,7 +113,7 @@ def _term(status: RaftStatus) -> int:
     return status.term
 
 
-def _identities(members: Iterable[ConfigurationMember]) -> tuple[MemberIdentity, ...]:
+def _to_identities(members: Iterable[ConfigurationMember]) -> tuple[MemberIdentity, ...]:
     return tuple(MemberIdentity(member.name, member.id) for member in members)
 
 

@@ -21,7 +21,7 @@ from faultlab.runtime.peers.frames import (
     REFUSED_IDENTITY,
     WELCOME,
     FrameReader,
-    frame,
+    encode_frame,
 )
 from faultlab.runtime.peers.handshake import (
     NONCE_BYTES,
@@ -44,7 +44,11 @@ from tests.support.mutations import cut, mutated, shuffled_and_repeated
 KEY = bytes(range(32))
 A = Identity("demo", "a", "uuid-a", KEY, ("127.0.0.1", 1))
 B = Identity("demo", "b", "uuid-b", KEY, ("127.0.0.1", 2))
-APPLICATION = [frame(FIRST_CHANNEL, b"one"), frame(FIRST_CHANNEL + 1, b""), frame(255, b"x" * 3000)]
+APPLICATION = [
+    encode_frame(FIRST_CHANNEL, b"one"),
+    encode_frame(FIRST_CHANNEL + 1, b""),
+    encode_frame(255, b"x" * 3000),
+]
 
 channels = st.one_of(
     st.sampled_from([HELLO, WELCOME, REFUSED, CHALLENGE, PROOF, REFUSED_IDENTITY, FIRST_CHANNEL]),
@@ -85,7 +89,7 @@ payloads = st.one_of(
     st.just(bytes(MAX_HANDSHAKE_BYTES)),
     st.just(bytes(MAX_HANDSHAKE_BYTES + 1)),
 )
-frames = st.builds(frame, channels, payloads)
+frames = st.builds(encode_frame, channels, payloads)
 streams = st.one_of(
     st.binary(max_size=300),
     st.lists(frames, max_size=6).map(b"".join),
@@ -191,7 +195,9 @@ def test_strangers_get_a_challenge_or_a_refusal_and_never_in(data: st.DataObject
 @given(st.data())
 def test_whoever_comes_without_a_key_breaks_nothing(data: st.DataObject) -> None:
     hello = encode_hello(data.draw(hellos))
-    sent = data.draw(st.lists(st.one_of(frames, st.just(frame(PROOF, b"")), st.just(hello)), max_size=6))
+    sent = data.draw(
+        st.lists(st.one_of(frames, st.just(encode_frame(PROOF, b"")), st.just(hello)), max_size=6)
+    )
     chunks = data.draw(cut(hello + b"".join(sent)))
     known = data.draw(st.sampled_from([{}, {"a": "other"}, {"c": "uuid-a"}]))
 
@@ -259,7 +265,7 @@ def test_a_peer_whose_bytes_are_bent_is_accepted_up_to_there_and_cut_off(data: s
             connection.data_received(chunk)
         before = len(member.delivered)
         connection.connection_lost(ConnectionResetError())
-        connection.data_received(frame(FIRST_CHANNEL, b"after the end"))
+        connection.data_received(encode_frame(FIRST_CHANNEL, b"after the end"))
         assert len(member.delivered) == before
         assert before <= 1 or not broken, "more was delivered of a peer that had sent nonsense"
 

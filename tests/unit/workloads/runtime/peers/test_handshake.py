@@ -22,7 +22,7 @@ from faultlab.runtime.peers.frames import (
     REFUSED_IDENTITY,
     WELCOME,
     FrameReader,
-    frame,
+    encode_frame,
 )
 from faultlab.runtime.peers.handshake import (
     NONCE_BYTES,
@@ -193,7 +193,7 @@ async def test_a_stranger_is_refused_with_the_reason_and_counted(
 
 async def test_a_member_of_the_version_before_gets_an_error(pair: Members) -> None:
     await pair.start("a")
-    old = frame(HELLO, msgspec.msgpack.encode((1, "demo", "b", "a")))
+    old = encode_frame(HELLO, msgspec.msgpack.encode((1, "demo", "b", "a")))
     channel, reply = await first_answer(pair.ports["a"], old)
     assert channel == REFUSED
     assert b"version 1" in reply
@@ -201,9 +201,9 @@ async def test_a_member_of_the_version_before_gets_an_error(pair: Members) -> No
 
 @pytest.mark.parametrize(
     "first",
-    [frame(HELLO, b"garbage"), frame(FIRST_CHANNEL, b"no handshake"), b"GET / HTTP/1.1\r\n\r\n" * 3,
-     b"\xff" * 64, frame(HELLO, b"x" * (MAX_HANDSHAKE_BYTES + 1)), frame(PROOF, bytes(32)),
-     frame(WELCOME, b""), frame(CHALLENGE, b""), frame(HELLO, b"\x91" * 4000)],
+    [encode_frame(HELLO, b"garbage"), encode_frame(FIRST_CHANNEL, b"no handshake"), b"GET / HTTP/1.1\r\n\r\n" * 3,
+     b"\xff" * 64, encode_frame(HELLO, b"x" * (MAX_HANDSHAKE_BYTES + 1)), encode_frame(PROOF, bytes(32)),
+     encode_frame(WELCOME, b""), encode_frame(CHALLENGE, b""), encode_frame(HELLO, b"\x91" * 4000)],
 )  # fmt: skip
 async def test_garbage_instead_of_a_handshake_is_refused_and_counted(pair: Members, first: bytes) -> None:
     a = await pair.start("a")
@@ -216,7 +216,7 @@ async def test_garbage_instead_of_a_handshake_is_refused_and_counted(pair: Membe
 async def test_no_frame_is_delivered_before_the_handshake_is_done(pair: Members) -> None:
     a = await pair.start("a", key=KEY)
     stranger = await Stranger.connect(pair.ports["a"])
-    early = frame(FIRST_CHANNEL, b"let me in")
+    early = encode_frame(FIRST_CHANNEL, b"let me in")
     assert (await stranger.exchange(encode_hello(hello()) + early))[0] == CHALLENGE
     assert (await stranger.answer())[0] == REFUSED
     assert a.received == []
@@ -376,12 +376,12 @@ async def test_who_does_not_finish_the_handshake_is_dropped_however_slowly_it_ta
 async def test_a_stranger_makes_us_hold_no_more_than_a_handshake(pair: Members) -> None:
     a = await pair.start("a", key=KEY)
     stranger = await Stranger.connect(pair.ports["a"])
-    stranger.writer.write(frame(HELLO, bytes(MAX_HANDSHAKE_BYTES))[:-1])
+    stranger.writer.write(encode_frame(HELLO, bytes(MAX_HANDSHAKE_BYTES))[:-1])
     await until(lambda: a.transport._strangers)
     [served] = a.transport._strangers
     await until(lambda: served._reader.held_bytes == MAX_HANDSHAKE_BYTES - 1)
     greedy = await Stranger.connect(pair.ports["a"])
-    assert (await greedy.exchange(frame(HELLO, bytes(1_000_000))))[0] == REFUSED
+    assert (await greedy.exchange(encode_frame(HELLO, bytes(1_000_000))))[0] == REFUSED
 
 
 async def test_a_peer_that_answers_nothing_or_nonsense_is_dialled_again(pair: Members) -> None:
@@ -392,7 +392,12 @@ async def test_a_peer_that_answers_nothing_or_nonsense_is_dialled_again(pair: Me
         seen += 1
         await reader.read(65536)
         writer.write(
-            [frame(WELCOME, b""), b"\xff" * 100, frame(CHALLENGE, b"\x93"), frame(99, b"")][seen % 4]
+            [
+                encode_frame(WELCOME, b""),
+                b"\xff" * 100,
+                encode_frame(CHALLENGE, b"\x93"),
+                encode_frame(99, b""),
+            ][seen % 4]
         )
         await reader.read()
         writer.close()

@@ -12,7 +12,14 @@ import uvloop
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.logical_clocks import LogicalClocks
 from faultlab.runtime.peers import link as link_module
-from faultlab.runtime.peers.frames import FIRST_CHANNEL, MAX_FRAME_BYTES, REFUSED, WELCOME, FrameReader, frame
+from faultlab.runtime.peers.frames import (
+    FIRST_CHANNEL,
+    MAX_FRAME_BYTES,
+    REFUSED,
+    WELCOME,
+    FrameReader,
+    encode_frame,
+)
 from faultlab.runtime.peers.handshake import Identity
 
 from tests.support.polling import until
@@ -97,7 +104,7 @@ async def test_bulk_over_the_bound_drops_the_oldest_and_requests_are_refused(
 
 async def test_a_frame_too_long_is_refused_by_both_sides() -> None:
     with pytest.raises(ValueError, match="at most"):
-        frame(FIRST_CHANNEL, bytes(MAX_FRAME_BYTES + 1))
+        encode_frame(FIRST_CHANNEL, bytes(MAX_FRAME_BYTES + 1))
     with pytest.raises(ProtocolError, match="at most"):
         FrameReader().feed(b"\xff\xff\xff\xff\x10")
 
@@ -106,7 +113,7 @@ async def test_a_frame_too_long_is_refused_by_both_sides() -> None:
 def test_frames_come_out_as_they_went_in_however_they_are_cut(seed: int) -> None:
     rng = random.Random(seed)
     frames = [(rng.randrange(256), rng.randbytes(rng.choice([0, 1, 5, 300]))) for _ in range(50)]
-    data = b"".join(frame(*item) for item in frames)
+    data = b"".join(encode_frame(*item) for item in frames)
     reader, found, at = FrameReader(), [], 0
     while at < len(data):
         size = rng.choice([1, 4, 5, 17, 1000])
@@ -117,10 +124,10 @@ def test_frames_come_out_as_they_went_in_however_they_are_cut(seed: int) -> None
 
 def test_a_reader_holds_one_frame_and_nothing_of_one_too_long() -> None:
     reader = FrameReader(1000)
-    for byte in frame(FIRST_CHANNEL, bytes(900))[:-1]:
+    for byte in encode_frame(FIRST_CHANNEL, bytes(900))[:-1]:
         assert reader.feed(bytes([byte])) == []
     assert reader.held_bytes == 899
-    assert reader.feed(b"x" + frame(17, b"next"))[1] == (17, b"next")
+    assert reader.feed(b"x" + encode_frame(17, b"next"))[1] == (17, b"next")
     assert reader.held_bytes == 0
     with pytest.raises(ProtocolError):
         reader.feed(b"\xe9\x03\x00\x00\x10" + bytes(1001))
@@ -171,7 +178,7 @@ async def test_a_peers_connection_that_a_newer_one_replaces_is_not_lost(pair: Me
     assert (await new.shake_hands(Identity("demo", "b"), "a"))[0] == WELCOME
     assert await old.answer() == (0, b"")
     old.writer.close()
-    new.writer.write(frame(FIRST_CHANNEL, b"still here"))
+    new.writer.write(encode_frame(FIRST_CHANNEL, b"still here"))
     await until(lambda: a.received == [("b", FIRST_CHANNEL, b"still here")])
     assert a.lost == []
     if reset:
@@ -186,7 +193,7 @@ async def test_a_connection_that_we_end_ourselves_is_not_lost(pair: Members) -> 
     a = await pair.start("a", on_frame=refuse)
     peer = await Stranger.connect(pair.ports["a"])
     assert (await peer.shake_hands(Identity("demo", "b"), "a"))[0] == WELCOME
-    channel, reason = await peer.exchange(frame(FIRST_CHANNEL, b"nonsense"))
+    channel, reason = await peer.exchange(encode_frame(FIRST_CHANNEL, b"nonsense"))
     assert (channel, reason) == (REFUSED, b"not a message")
     assert await peer.answer() == (0, b"")
     await until(lambda: not a.transport._incoming)

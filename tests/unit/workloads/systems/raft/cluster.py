@@ -58,12 +58,12 @@ class Client:
             self._reader.feed(data)
         return reply
 
-    def ask(self, *args: str | bytes) -> Any:
+    def enqueue(self, *args: str | bytes) -> Any:
         self.send(*args)
         return self.reply()
 
     def error(self, *args: str | bytes) -> str:
-        reply = self.ask(*args)
+        reply = self.enqueue(*args)
         assert isinstance(reply, hiredis.ReplyError), reply
         return str(reply)
 
@@ -286,12 +286,12 @@ class Writers:
         times = sorted(at for mine in self.acknowledged for _, at in mine if at >= since)
         return max(b - a for a, b in pairwise(times))
 
-    def lost(self, client: Client) -> list[str]:
+    def on_disconnected(self, client: Client) -> list[str]:
         """Acknowledged writes that are not there."""
         keys = [f"w{n}-{number}" for n, mine in enumerate(self.acknowledged) for number, _ in mine]
         values: list[Any] = []
         for start in range(0, len(keys), 500):
-            values += client.ask("MGET", *keys[start : start + 500])
+            values += client.enqueue("MGET", *keys[start : start + 500])
         return [
             key
             for key, value in zip(keys, values, strict=True)
@@ -306,7 +306,7 @@ class Writers:
                 client = client or self._cluster.client(
                     self._members[at % len(self._members)], timeout_s=5 * SLOWDOWN
                 )
-                reply = client.ask("SET", f"w{n}-{number}", f"{number}{self._value}")
+                reply = client.enqueue("SET", f"w{n}-{number}", f"{number}{self._value}")
             except OSError as error:
                 self.errors.append(str(error))
                 client = None

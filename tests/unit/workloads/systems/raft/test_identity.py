@@ -9,7 +9,12 @@ import pytest
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.runtime.files import RealFiles
 from faultlab.systems.raft.core.configuration import Configuration
-from faultlab.systems.raft.identity import Identity, IdentityRefused, choose_identity, first_configuration
+from faultlab.systems.raft.identity import (
+    Identity,
+    IdentityRefused,
+    choose_identity,
+    make_initial_configuration,
+)
 from faultlab.systems.raft.storage.store import open_storage
 
 from tests.unit.workloads.systems.raft.node.raft_trio import Trio
@@ -70,12 +75,12 @@ def test_a_directory_whose_making_was_interrupted_holds_nothing(tmp_path: Path) 
 
 def test_only_a_new_cluster_begins_with_all_members(tmp_path: Path) -> None:
     settings = config(tmp_path)
-    first = first_configuration(settings, Identity("a", "bootstrap"))
+    first = make_initial_configuration(settings, Identity("a", "bootstrap"))
     assert first is not None
     assert first.voters == ("a", "b")
     assert first.addresses["b"].peer_port == 7001
-    assert first_configuration(settings, Identity("a#3", "join")) is None
-    assert first_configuration(settings, Identity("a", "restart")) is None
+    assert make_initial_configuration(settings, Identity("a#3", "join")) is None
+    assert make_initial_configuration(settings, Identity("a", "restart")) is None
 
 
 def test_whom_a_member_has_met_is_known_after_a_power_cut_though_nobody_writes_anything(

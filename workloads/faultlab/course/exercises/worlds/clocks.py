@@ -101,10 +101,10 @@ class LamportClocks(_Clocks):
         now, then = event.stamp.lamport, latest.stamp.lamport
         if now <= then:
             description = f"{latest.name} led to {event.name}, but their times are {then} and {now}."
-            self.violated(_CLOCK_CONDITION, description, event.stamp.host)
+            self.report_violation(_CLOCK_CONDITION, description, event.stamp.host)
         elif now > then + 1:
             description = f"{event.name} has time {now}, though nothing that led to it has more than {then}."
-            self.violated(_NO_JUMPS, description, event.stamp.host)
+            self.report_violation(_NO_JUMPS, description, event.stamp.host)
 
 
 class VectorClocks(_Clocks):
@@ -134,4 +134,4 @@ class VectorClocks(_Clocks):
             description = (
                 f"Your code denies that {first_text} happened before {second_text}, but it led there."
             )
-        self.violated(_CAUSALITY, description, first.stamp.host, second.stamp.host)
+        self.report_violation(_CAUSALITY, description, first.stamp.host, second.stamp.host)

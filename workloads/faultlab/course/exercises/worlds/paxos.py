@@ -115,7 +115,7 @@ class ThreeAcceptors(Hosted):
             description = (
                 f"{answer.sender} has a majority's promises and a value of its own, but proposes nothing."
             )
-            self.violated(_LIVENESS, description, answer.sender)
+            self.report_violation(_LIVENESS, description, answer.sender)
 
     def label(self, message: Message) -> str:
         match message:
@@ -158,12 +158,12 @@ class ThreeAcceptors(Hosted):
         if value != self._chosen:
             self.say(f"A majority has accepted {_text(value)}, so it is chosen.")
         if _text(value) not in _VALUES.values():
-            self.violated(_VALIDITY, f"“{_text(value)}” is chosen, which nobody proposed.", *voters)
+            self.report_violation(_VALIDITY, f"“{_text(value)}” is chosen, which nobody proposed.", *voters)
         elif self._chosen not in (None, value):
             description = (
                 f"Two values are chosen: first {_text(self._chosen or b'')}, and now {_text(value)}."
             )
-            self.violated(_AGREEMENT, description, *voters)
+            self.report_violation(_AGREEMENT, description, *voters)
         self._chosen = value
 
 

@@ -188,16 +188,16 @@ class _Cores(Network):
                 core.persisted(log[-1].index, log[-1].term)
             self.in_flight += [*ready.messages, *ready.after_persist]
             if any(event.type == "LeaderElected" for event in ready.events):
-                self._elected(name, core.term)
+                self._on_elected(name, core.term)
             for entry in ready.committed:
                 self._commit(name, entry)
         if len(self._committed) > commit:
             self.say(f"{name} commits up to entry {len(self._committed)}.")
 
-    def _elected(self, name: str, term: int) -> None:
+    def _on_elected(self, name: str, term: int) -> None:
         self.say(f"{name} is leader, and appends an empty entry.")
         if (first := self._leaders.setdefault(term, name)) != name:
-            self.violated(
+            self.report_violation(
                 _ELECTION_SAFETY, f"{first} and {name} have both been elected in term {term}.", first, name
             )
         for entry, committed_in in self._committed.values():
@@ -205,13 +205,17 @@ class _Cores(Network):
                 description = (
                     f"{name} leads without entry {entry.index} of term {entry.term}, which was committed."
                 )
-                self.violated(_COMPLETENESS, f"{description} It will erase that entry everywhere.", name)
+                self.report_violation(
+                    _COMPLETENESS, f"{description} It will erase that entry everywhere.", name
+                )
 
     def _commit(self, name: str, entry: Entry) -> None:
         if entry.index not in self._committed:
             self._committed[entry.index] = entry, self._cores[name].term
             if sum(entry in log for log in self._logs.values()) <= len(_NAMES) // 2:
-                self.violated(_COMMITMENT, f"{name} commits entry {entry.index}, which only it has.", name)
+                self.report_violation(
+                    _COMMITMENT, f"{name} commits entry {entry.index}, which only it has.", name
+                )
 
 
 class Elections(_Cores):

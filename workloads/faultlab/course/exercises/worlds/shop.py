@@ -268,7 +268,7 @@ class IdempotentConsumer(_Shop):
             self.arrow("payments", "database", f"{order} {effect}")
             text += f" The service commits that {order} is {effect}."
             if after[order, effect] > 1:
-                self.violated(
+                self.report_violation(
                     _AT_MOST_ONCE,
                     f"Ann has been {effect} {after[order, effect]} times for {order}.",
                     "database",

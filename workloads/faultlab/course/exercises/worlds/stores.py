@@ -127,7 +127,7 @@ class QuorumReads(_Replicas):
             description = (
                 f"The client reads {value_read}, though it had been told that x is {self._written[required]}."
             )
-            self.violated(_FRESH_READS, description, coordinator)
+            self.report_violation(_FRESH_READS, description, coordinator)
 
     def _read(self, coordinator: str) -> None:
         client = self.new_client()
@@ -248,7 +248,7 @@ class CausalDelivery(Hosted):
                 description = (
                     f"{name} shows post {post} without {_posts(missing)}, which its author had read."
                 )
-                self.violated(_CAUSALITY, description, name)
+                self.report_violation(_CAUSALITY, description, name)
         self._shown[name] = visible
 
     def label(self, message: Any) -> str:

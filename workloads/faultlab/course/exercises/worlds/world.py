@@ -102,7 +102,7 @@ class World:
         """Adds a consequence to the text of the current step."""
         self._consequences.append(sentence)
 
-    def violated(self, invariant: Invariant, description: str, *culprits: str) -> None:
+    def report_violation(self, invariant: Invariant, description: str, *culprits: str) -> None:
         """Ends the run after the current step, so that the diagram still shows that step."""
         self._disaster = self._disaster or Disaster(invariant, description, *culprits)
 

@@ -27,7 +27,7 @@ from faultlab.systems.raft.core.configuration import Configuration, name_of
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.kv.commands import Op
 from faultlab.systems.raft.node.raft_node import RaftNode
-from faultlab.systems.raft.simulation.world import SimWorld
+from faultlab.systems.raft.simulation.world import RaftSimulation
 
 ROLE_TONES: dict[str, Tone] = {"leader": "main", "candidate": "warn", "pre-candidate": "warn"}
 _LONGEST_TEXT = 10
@@ -37,7 +37,7 @@ _VOTING_RULE = "A member votes once in a term, and only for a log at least as up
 
 
 def raft_state(
-    world: SimWorld, names: Sequence[str] | None = None, labels: Mapping[str, str] | None = None
+    world: RaftSimulation, names: Sequence[str] | None = None, labels: Mapping[str, str] | None = None
 ) -> tuple[Panel, ...]:
     """Returns the state of these members; by default of all that have ever run.
 
@@ -78,7 +78,7 @@ def role_of(node: RaftNode) -> str:
     return "pre-candidate" if node.core.role == "preCandidate" else node.core.role
 
 
-def _member(process: Process[RaftNode], world: SimWorld) -> Row:
+def _member(process: Process[RaftNode], world: RaftSimulation) -> Row:
     core, name = process.node.core, process.machine.name
     voted_for = "nobody" if core.vote is None else name_of(core.vote)
     if process.ended:
@@ -88,7 +88,9 @@ def _member(process: Process[RaftNode], world: SimWorld) -> Row:
     rate = process.machine.clock.rate
     speed = f"its clock runs at {rate:.0%} of the true speed" if abs(rate - 1) >= _VISIBLE_DRIFT else ""
     if role == "leader" and world.options.reads == "lease":
-        timer = Cell(text="thinks its lease holds" if core.lease_valid() else "has no lease", detail=speed)
+        timer = Cell(
+            text="thinks its lease holds" if core.has_valid_lease() else "has no lease", detail=speed
+        )
     elif role == "leader":
         timer = Cell(ticking=True)
     else:

@@ -11,7 +11,7 @@ from faultlab.course.mechanism import Arc, Cell, Panel, Ring, Table, row
 from faultlab.systems.sharding.node import ShardNode
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Cached, GroupId, ShardId, ShardMap
 from faultlab.systems.sharding.placement.space import SLOTS
-from faultlab.systems.sharding.simulation.world import ShardsWorld
+from faultlab.systems.sharding.simulation.world import ShardsSimulation
 from faultlab.systems.sharding.store.shard_store import ShardStore
 
 _MAX_ROWS = 6
@@ -22,7 +22,7 @@ _Requests = Mapping[ShardId, Counter[bytes]]
 
 
 def shard_state(
-    world: ShardsWorld,
+    world: ShardsSimulation,
     first: ShardMap,
     now: ShardMap,
     *,
@@ -35,7 +35,7 @@ def shard_state(
     it, a node's load is the requests for the shards that it leads.
     """
     keys = {shard: _keys_of(world, now, shard) for shard in now.shards}
-    shard_of, kind = now.finder(), world.config.partitioning.type
+    shard_of, kind = now.make_shard_finder(), world.config.partitioning.type
     shard_requests: dict[ShardId, Counter[bytes]] = {shard: Counter() for shard in now.shards}
     for key, count in requests.items():
         shard_requests[shard_of(key)][key] = count
@@ -50,16 +50,16 @@ def shard_state(
 
 def nodes_by_slot(shard_map: ShardMap) -> list[str]:
     """Returns the node that is to lead each slot."""
-    return [shard_map.shards[shard].nodes[0] for shard in shard_map.slot_owners()]
+    return [shard_map.shards[shard].nodes[0] for shard in shard_map.list_slot_owners()]
 
 
-def _keys_of(world: ShardsWorld, shard_map: ShardMap, shard: ShardId) -> list[bytes]:
+def _keys_of(world: ShardsSimulation, shard_map: ShardMap, shard: ShardId) -> list[bytes]:
     """Returns the keys in the shard's fullest copy, even if its node is down."""
     placed, copies = shard_map.shards[shard], []
     for process in filter(None, map(world.latest_process, placed.nodes)):
         member = process.node.groups.get(placed.group)
         if member is not None and isinstance(member.store, ShardStore):
-            copies.append(member.store.keys_in(shard_map.places_of(shard), None))
+            copies.append(member.store.list_keys_in(shard_map.ranges_of(shard), None))
     return max(copies, key=len, default=[])
 
 
@@ -88,7 +88,7 @@ def _ring(first: ShardMap, now: ShardMap, keys: Sequence[bytes]) -> Ring:
     )
 
 
-def _shards(world: ShardsWorld, now: ShardMap, keys: _Keys, asked: _Requests) -> Table:
+def _shards(world: ShardsSimulation, now: ShardMap, keys: _Keys, asked: _Requests) -> Table:
     total, rows = sum(counts.total() for counts in asked.values()), []
     for number, shard in now.shards.items():
         share = _share(asked[number].total(), total)
@@ -108,7 +108,7 @@ def _shards(world: ShardsWorld, now: ShardMap, keys: _Keys, asked: _Requests) ->
 
 
 def _range(shard_map: ShardMap, shard: ShardId) -> Cell:
-    first, *others = shard_map.places_of(shard)
+    first, *others = shard_map.ranges_of(shard)
     if others:
         return Cell(text=f"{1 + len(others)} ranges", detail="of hashes")
     start, end = first
@@ -121,12 +121,12 @@ def _range(shard_map: ShardMap, shard: ShardId) -> Cell:
     return Cell(text=f"from {start.decode(errors='replace')}", detail=below)
 
 
-def _served_by(world: ShardsWorld, group: GroupId, nodes: Sequence[str]) -> Cell:
+def _served_by(world: ShardsSimulation, group: GroupId, nodes: Sequence[str]) -> Cell:
     running = [process for process in world.processes() if process.machine.name in nodes]
     leaders = [
         process.machine.name
         for process in running
-        if group in process.node.groups and process.node.groups[group].leads
+        if group in process.node.groups and process.node.groups[group].is_leader
     ]
     copies = f"{len(running)} of {len(nodes)} copies up" if len(nodes) > 1 else ""
     if leaders:
@@ -148,7 +148,7 @@ def _share(part: float, whole: float) -> Cell:
 
 
 def _nodes(
-    world: ShardsWorld, now: ShardMap, keys: _Keys, asked: _Requests, load: Mapping[str, float] | None
+    world: ShardsSimulation, now: ShardMap, keys: _Keys, asked: _Requests, load: Mapping[str, float] | None
 ) -> Table:
     led = {process.machine.name: _led_by(process.node, now) for process in world.processes()}
     if load is None:
@@ -179,5 +179,5 @@ def _nodes(
 
 
 def _led_by(node: ShardNode, shard_map: ShardMap) -> list[ShardId]:
-    leading = {group for group, member in node.groups.items() if member.leads}
+    leading = {group for group, member in node.groups.items() if member.is_leader}
     return [number for number, shard in shard_map.shards.items() if shard.group in leading]

@@ -16,7 +16,7 @@ from faultlab.systems.raft.core import messages
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
 from faultlab.systems.raft.simulation.options import Options
-from faultlab.systems.raft.simulation.world import SimWorld
+from faultlab.systems.raft.simulation.world import RaftSimulation
 
 from .script import Experiment
 from .store import NETWORK, Content, Store, caption
@@ -32,7 +32,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Raft(Store):
     """One replicated log."""
 
-    world: SimWorld
+    world: RaftSimulation
 
     def __init__(self, experiment: Experiment, seed: int, trace: Trace) -> None:
         settings = decode(experiment.settings, Settings, "simulated.settings")
@@ -45,14 +45,14 @@ class Raft(Store):
             drift=0.0,
             network=NETWORK,
         )
-        self.world = SimWorld(Streams(seed), options, trace=trace)
+        self.world = RaftSimulation(Streams(seed), options, trace=trace)
         self.names = options.names
         self._watched = experiment.watch
         self._leader = self.names[0]
 
     def start(self) -> None:
         super().start()
-        self.world.processes()[0].node.core.hurry()
+        self.world.processes()[0].node.core.campaign_early()
         self.run_until(self.world.leader, "a leader")
 
     def submit(self, member: str, args: list[bytes], slot: Slot) -> None:

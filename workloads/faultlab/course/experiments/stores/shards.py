@@ -18,13 +18,13 @@ from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
 from faultlab.systems.sharding.commands import COMMANDS, prepare
 from faultlab.systems.sharding.directory import changes
-from faultlab.systems.sharding.placement.partition import PlacementError, first_map
+from faultlab.systems.sharding.placement.partition import PlacementError, make_initial_map
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Cached, ShardMap
 from faultlab.systems.sharding.router.endpoints import ClientEndpoint
 from faultlab.systems.sharding.router.scatter_gather import ScatterGather
 from faultlab.systems.sharding.simulation.options import Options
-from faultlab.systems.sharding.simulation.run import unsettled
-from faultlab.systems.sharding.simulation.world import ShardsWorld
+from faultlab.systems.sharding.simulation.run import describe_unfinished_work
+from faultlab.systems.sharding.simulation.world import ShardsSimulation
 
 from .script import Experiment
 from .store import NETWORK, Store, counted
@@ -48,7 +48,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What a node's caption shows: its number of keys, or its share of the requests."""
 
 
-class _World(ShardsWorld):
+class _World(ShardsSimulation):
     """Serves hot keys as a real process does."""
 
     def start(self, name: str) -> bool:
@@ -97,7 +97,9 @@ class Shards(Store):
         )
         self.world.config = replace(config, settings=store_settings)
         try:
-            self._first = first_map(config.partitioning, config.shards, config.replicas, store_settings.nodes)
+            self._first = make_initial_map(
+                config.partitioning, config.shards, config.replicas, store_settings.nodes
+            )
         except PlacementError as error:
             raise ExperimentError(f"simulated.settings: {error}") from error
         self._reported = self._first
@@ -114,8 +116,8 @@ class Shards(Store):
 
     def start(self) -> None:
         super().start()
-        self.world.processes()[0].node.groups[DIRECTORY].node.core.hurry()
-        self.run_until(lambda: unsettled(self.world) is None, "a leader for every shard")
+        self.world.processes()[0].node.groups[DIRECTORY].node.core.campaign_early()
+        self.run_until(lambda: describe_unfinished_work(self.world) is None, "a leader for every shard")
 
     def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
         if args[0] in (b"GET", b"SET"):
@@ -138,7 +140,7 @@ class Shards(Store):
         led, keys = 0, 0
         for shard in self._map.shards.values():
             group = process.node.groups.get(shard.group)
-            if group is not None and group.leads:
+            if group is not None and group.is_leader:
                 led, keys = led + 1, keys + len(group.store)
         text = counted(keys, "key")
         if self._settings.shows == "load":
@@ -159,7 +161,7 @@ class Shards(Store):
 
     def after_traffic(self) -> None:
         if director := self.world.leader():
-            self._load = director.node.loads.picture(director.node.now_s())
+            self._load = director.node.loads.to_heat_map_column(director.node.now_s())
 
     def news(self) -> str:
         before, now = self._reported, self._map
@@ -189,9 +191,9 @@ class Shards(Store):
         if by > 0:
             self.names = self.world.options.names[: self._size]
             self.world.start(changed)
-        self.run_until(lambda: director.node.controller.is_free, "a directory that takes changes")
+        self.run_until(lambda: director.node.controller.is_idle, "a directory that takes changes")
         director.enter(
-            director.node.controller.change, changes.with_settings(self._map, store_settings), lambda _: None
+            director.node.controller.change, changes.apply_settings(self._map, store_settings), lambda _: None
         )
         return f"{changed} joins the store." if by > 0 else f"{changed} is told to leave the store."
 

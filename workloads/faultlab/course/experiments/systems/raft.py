@@ -36,9 +36,9 @@ from faultlab.systems.raft.core.messages import Append, AppendResponse, Heartbea
 from faultlab.systems.raft.core.messages import decode as decode_messages
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL, RaftNode
-from faultlab.systems.raft.rules import rule_named
+from faultlab.systems.raft.rules import parse_rule
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
-from faultlab.systems.raft.simulation.world import SimWorld
+from faultlab.systems.raft.simulation.world import RaftSimulation
 
 from ..clients import Call, Meaning, plain
 from ..experiment import ExperimentError, Table, decode, nanoseconds
@@ -107,9 +107,9 @@ class RaftStage(Stage):
 
     topics = ("elections", "votes", "heartbeats", "appends", "outcomes", "logs", "values")
     own_faults = ("timeout",)
-    world: SimWorld
+    world: RaftSimulation
 
-    def build(self, streams: Streams, network: NetworkOptions, trace: Trace) -> SimWorld:
+    def build(self, streams: Streams, network: NetworkOptions, trace: Trace) -> RaftSimulation:
         experiment = self.experiment
         settings = self._settings = decode(experiment.settings, _Settings, "simulated.settings")
         if list(experiment.members) != ["node"]:
@@ -132,7 +132,7 @@ class RaftStage(Stage):
             disk=DiskOptions(latency_ns=nanoseconds(experiment.disk_ms), segment_bytes=1 << 20),
         )
         streams = _Streams(streams.seed, settings.fixed_timeouts)
-        return SimWorld(streams, options, rule_named(experiment.rule or None), trace, keep_events=True)
+        return RaftSimulation(streams, options, parse_rule(experiment.rule or None), trace, keep_events=True)
 
     def start(self) -> None:
         self._session = _Session()

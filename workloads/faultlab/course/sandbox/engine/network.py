@@ -130,18 +130,18 @@ class Links:
         self._names = tuple(world.machines)
         self._isolated: set[str] = set()
 
-    def is_cut(self, one: str, other: str) -> bool:
+    def is_cut(self, first: str, second: str) -> bool:
         """Returns whether the link carries nothing."""
-        return not self._network.hears(one, other)
+        return not self._network.hears(first, second)
 
-    def cut(self, one: str, other: str) -> None:
+    def cut(self, first: str, second: str) -> None:
         """Cuts one link."""
-        self._set(one, other, cuts=1)
+        self._set(first, second, cuts=1)
 
-    def mend(self, one: str, other: str) -> None:
+    def mend(self, first: str, second: str) -> None:
         """Mends one link, after which neither end is isolated."""
-        self._isolated -= {one, other}
-        self._set(one, other, cuts=0)
+        self._isolated -= {first, second}
+        self._set(first, second, cuts=0)
 
     def isolate(self, name: str) -> None:
         """Cuts all links of a member."""
@@ -169,5 +169,5 @@ class Links:
         for pair in combinations(self._names, 2):
             self.mend(*pair)
 
-    def _set(self, one: str, other: str, cuts: int) -> None:
-        self._network.channel(one, other).cuts = self._network.channel(other, one).cuts = cuts
+    def _set(self, first: str, second: str, cuts: int) -> None:
+        self._network.channel(first, second).cuts = self._network.channel(second, first).cuts = cuts

@@ -25,10 +25,10 @@ from faultlab.systems.raft.core.raft import Raft
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.node.forwarding import REQUEST_CHANNEL
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
-from faultlab.systems.raft.rules import rule_named
+from faultlab.systems.raft.rules import parse_rule
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.supervisor import Supervisor
-from faultlab.systems.raft.simulation.world import SimWorld
+from faultlab.systems.raft.simulation.world import RaftSimulation
 
 from .history import KEY, Call
 from .network import NO_LATENCY, Content, Frame
@@ -53,9 +53,9 @@ class RaftPlayground(Playground):
         "no committed entry is lost": "No member gives up an entry that is committed.",
         "state machine safety": "All members apply the same entry at each index.",
     }
-    world: SimWorld
+    world: RaftSimulation
 
-    def build(self, streams: Streams, trace: Trace) -> SimWorld:
+    def build(self, streams: Streams, trace: Trace) -> RaftSimulation:
         settings = self.settings
         election_ms = int(settings["election_timeout_ms"])
         options = Options(
@@ -77,8 +77,8 @@ class RaftPlayground(Playground):
             # The log's files are allocated in advance, and a checkpoint keeps each one that has changed.
             disk=DiskOptions(latency_ns=1, segment_bytes=8192),
         )
-        rule = None if settings["rule"] == "none" else rule_named(str(settings["rule"]))
-        return SimWorld(streams, options, rule, trace)
+        rule = None if settings["rule"] == "none" else parse_rule(str(settings["rule"]))
+        return RaftSimulation(streams, options, rule, trace)
 
     def start(self) -> None:
         self._roles: dict[str, str] = {}
@@ -99,7 +99,7 @@ class RaftPlayground(Playground):
     # Actions.
 
     def obstacle(self, action: Action) -> str:
-        desired_members = self._supervisor.wanted
+        desired_members = self._supervisor.desired_voters
         match action:
             case Action("add", (name,)):
                 return f"{name} is a member already" if name in desired_members else ""
@@ -115,17 +115,17 @@ class RaftPlayground(Playground):
         return super().obstacle(action)
 
     def perform(self, action: Action) -> str:
-        desired_members = self._supervisor.wanted
+        desired_members = self._supervisor.desired_voters
         match action:
             case Action("timeout", (name,)):
                 self._time_out(name)
                 return f"You let the election timer of {name} run out."
             case Action("add", (name,)):
                 self.world.machines[name].held.clear()
-                self._supervisor.want(sorted([*desired_members, name]))
+                self._supervisor.set_desired_voters(sorted([*desired_members, name]))
                 return f"You ask the leader to add {name}. It gets a vote once it has caught up."
             case Action("remove", (name,)):
-                self._supervisor.want(other for other in desired_members if other != name)
+                self._supervisor.set_desired_voters(other for other in desired_members if other != name)
                 return f"You ask the leader to remove {name}."
         return super().perform(action)
 
@@ -158,7 +158,7 @@ class RaftPlayground(Playground):
     # What a student sees.
 
     def names(self) -> list[str]:
-        in_use = {*self._supervisor.wanted, *map(name_of, self.world.observer.configuration.members)}
+        in_use = {*self._supervisor.desired_voters, *map(name_of, self.world.observer.configuration.members)}
         return [name for name, machine in self.world.machines.items() if machine.process or name in in_use]
 
     def members(self) -> tuple[Member, ...]:
@@ -222,7 +222,7 @@ class RaftPlayground(Playground):
             self._roles.pop(name, None)
             self._campaigns.pop(name, None)
             self._in_touch.pop(name, None)
-            if name not in self._supervisor.wanted and not self.world.machines[name].held:
+            if name not in self._supervisor.desired_voters and not self.world.machines[name].held:
                 self.tell(f"{name} is no longer a member, and is shut down.")
 
     def on_send(self, name: str) -> None:

@@ -50,7 +50,7 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
         """Returns whether the member is a voter, in either half of a joint configuration."""
         return node in self.voters or node in self.outgoing
 
-    def toward(self, target: "Configuration") -> "Configuration":
+    def step_toward(self, target: "Configuration") -> "Configuration":
         """Returns the next configuration on the way to `target`.
 
         That is `target` itself if the voters stay the same, and otherwise the joint configuration.
@@ -61,7 +61,7 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
             target.voters, self.voters, target.learners, {**self.addresses, **target.addresses}
         )
 
-    def left(self) -> "Configuration":
+    def leave_joint(self) -> "Configuration":
         """Returns the configuration that ends joint consensus (C_new)."""
         members = {*self.voters, *self.learners}
         addresses = {node: address for node, address in self.addresses.items() if node in members}
@@ -112,6 +112,6 @@ def name_of(node: NodeId) -> str:
     return node.partition("#")[0]
 
 
-def id_at(name: str, index: int) -> NodeId:
+def make_node_id(name: str, index: int) -> NodeId:
     """Returns the id of a member that the configuration entry at `index` adds."""
     return f"{name}#{index}"

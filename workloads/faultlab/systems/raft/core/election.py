@@ -17,7 +17,7 @@ from faultlab.systems.raft.core.messages import NodeId, VoteRequest, VoteRespons
 from faultlab.systems.raft.core.ready import CoreEvent
 from faultlab.systems.raft.core.state import State
 
-MAX_HURRIED_CAMPAIGNS = 3
+MAX_EARLY_CAMPAIGNS = 3
 """Consecutive early campaigns after the leader's process ends, before the normal timeout applies again."""
 _MAX_RANKS_WAITED = 2
 """The limit on the extra election timeouts that a member of low priority waits."""
@@ -40,8 +40,8 @@ class Election:
     """One member's election timer and vote count."""
 
     __slots__ = (
+        "_early_campaigns_left",
         "_elapsed",
-        "_hurried",
         "_last_leader",
         "_rng",
         "_state",
@@ -53,7 +53,7 @@ class Election:
         self._state = state
         self._rng = rng
         self._votes: dict[NodeId, bool] = {}
-        self._hurried = 0
+        self._early_campaigns_left = 0
         self._last_leader: NodeId | None = None
         self.restart_timer()
 
@@ -65,29 +65,29 @@ class Election:
         config = self._state.config
         ticks = config.election_ticks
         self._elapsed = 0
-        if self._hurried:
-            self._hurried -= 1
+        if self._early_campaigns_left:
+            self._early_campaigns_left -= 1
             ticks = 2 * config.heartbeat_ticks
             self._timeout = 1 + self._rng.randrange(ticks)
         else:
             self._timeout = ticks + self._rng.randrange(ticks)
         if config.priorities:
-            self._timeout += self._rank() * ticks
+            self._timeout += self._count_higher_priorities() * ticks
 
-    def hurry(self) -> None:
+    def campaign_early(self) -> None:
         """Shortens the next few election timeouts to a few ticks, because there is probably no leader."""
-        self._hurried = MAX_HURRIED_CAMPAIGNS
+        self._early_campaigns_left = MAX_EARLY_CAMPAIGNS
         self.restart_timer()
 
-    def put_off(self) -> None:
+    def reset_on_leader_contact(self) -> None:
         """Restarts the timer with the same timeout, and renews the promise not to vote."""
         self._state.promise.renew()
-        self._wait()
+        self._reset_elapsed()
 
     def tick(self) -> bool:
         """Advances a non-leader by one tick; returns whether the election timeout has expired."""
         self._elapsed += 1
-        return self._elapsed >= self._timeout and not self._state.promise.binds
+        return self._elapsed >= self._timeout and not self._state.promise.is_in_force
 
     @property
     def elapsed(self) -> int:
@@ -108,7 +108,7 @@ class Election:
         """Returns whether this member ignores campaigns for a later term because its leader is alive."""
         state = self._state
         config = state.config
-        if state.promise.binds:
+        if state.promise.is_in_force:
             return True
         return (
             (config.pre_vote or config.check_quorum)
@@ -125,12 +125,12 @@ class Election:
         pre_vote = kind == "preVote"
         if pre_vote:
             term = state.term + 1
-            state.become("preCandidate")
+            state.set_role("preCandidate")
         else:
             state.term += 1
             state.vote = state.id
             term = state.term
-            state.become("candidate")
+            state.set_role("candidate")
         state.leader = None
         self.restart_timer()
         self._votes = {state.id: True}
@@ -152,7 +152,7 @@ class Election:
             return False
         return won
 
-    def count(self, response: VoteResponse) -> Literal["won", "lost", "open"]:
+    def record_vote(self, response: VoteResponse) -> Literal["won", "lost", "open"]:
         """Counts a vote, and returns the state of the election.
 
         A vote from an earlier campaign is ignored.
@@ -169,19 +169,19 @@ class Election:
         self._votes.setdefault(response.sender, response.granted)
         return state.quorum.outcome(self._votes)
 
-    def answer(self, request: VoteRequest) -> None:
+    def handle_vote_request(self, request: VoteRequest) -> None:
         """Grants or refuses a vote for the current term, or a pre-vote for the current or a later term."""
         state = self._state
         if not (state.config.votes_unconfigured or state.configuration.voters):
             # This member is waiting to be added, or was added and has lost its state.
             self.refuse(request)
-        elif state.promise.binds and not request.transfer:
+        elif state.promise.is_in_force and not request.transfer:
             # This term may have come from a member that never had contact with the lease holder.
             self.refuse(request)
         elif request.pre_vote:
-            self._answer_pre_vote(request)
+            self._handle_pre_vote(request)
         else:
-            self._answer_vote(request)
+            self._handle_vote(request)
 
     def refuse(self, request: VoteRequest) -> None:
         """Refuses a vote. The response carries this member's term, so that an outdated candidate
@@ -189,7 +189,7 @@ class Election:
         state = self._state
         state.messages.append(VoteResponse(state.id, request.sender, state.term, False, request.pre_vote))
 
-    def may_stand(self) -> bool:
+    def can_campaign(self) -> bool:
         """Returns whether this member is a voter, or was one until a change that is still uncommitted.
 
         In the second case it may be the only member that can commit its removal (thesis, 4.2.2).
@@ -202,14 +202,14 @@ class Election:
             configuration.has_vote(state.id) for configuration in log.history.since(log.commit)
         )
 
-    def _wait(self) -> None:
+    def _reset_elapsed(self) -> None:
         """Restarts the timer and stops early campaigns, because a leader exists or is being elected."""
         self._elapsed = 0
-        if self._hurried:
-            self._hurried = 0
+        if self._early_campaigns_left:
+            self._early_campaigns_left = 0
             self.restart_timer()
 
-    def _rank(self) -> int:
+    def _count_higher_priorities(self) -> int:
         """Returns the number of higher priorities to wait for, excluding that of the lost leader."""
         state = self._state
         self._last_leader = state.leader or self._last_leader
@@ -222,13 +222,13 @@ class Election:
         }
         return min(sum([priority > own_priority for priority in voter_priorities]), _MAX_RANKS_WAITED)
 
-    def _answer_vote(self, request: VoteRequest) -> None:
+    def _handle_vote(self, request: VoteRequest) -> None:
         state = self._state
         if not self._may_grant(request):
             self.refuse(request)
             return
         state.vote = request.sender
-        self._wait()
+        self._reset_elapsed()
         state.after_persist.append(VoteResponse(state.id, request.sender, state.term, True, False))
 
     def _may_grant(self, request: VoteRequest) -> bool:
@@ -252,7 +252,7 @@ class Election:
             return may_vote(request, voted_for, 0, 0)
         return may_vote(request, voted_for, log.last_term, log.last_index)
 
-    def _answer_pre_vote(self, request: VoteRequest) -> None:
+    def _handle_pre_vote(self, request: VoteRequest) -> None:
         state = self._state
         if request.term > state.term and self._may_vote(request, voted_for=None):
             state.messages.append(VoteResponse(state.id, request.sender, request.term, True, True))

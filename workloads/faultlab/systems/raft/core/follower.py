@@ -12,13 +12,13 @@ instead. It then continues like a member without that assertion, so that the dam
 - an entry with the same index and term but different data is kept.
 """
 
-from faultlab.systems.raft.core.log import configurations_in
+from faultlab.systems.raft.core.log import extract_configurations
 from faultlab.systems.raft.core.messages import Append, AppendResponse, Entry, Heartbeat, HeartbeatResponse
 from faultlab.systems.raft.core.state import State
 from faultlab.systems.raft.errors import BadState, MalformedMessage
 
 
-def take_append(state: State, append: Append) -> None:
+def handle_append(state: State, append: Append) -> None:
     """Makes the log match the leader's, and queues the response to be sent after the sync.
 
     Raises BadState for an append that violates an invariant, unless a rule is broken on purpose.
@@ -26,8 +26,8 @@ def take_append(state: State, append: Append) -> None:
     log = state.log
     prev, entries = append.prev_index, append.entries
     _check_shape(append)
-    configurations = configurations_in(entries)
-    if not (log.matches(prev, append.prev_term) or _appends_anywhere(state, prev)):
+    configurations = extract_configurations(entries)
+    if not (log.matches(prev, append.prev_term) or _skips_log_matching(state, prev)):
         _reject(state, append)
         return
     last_new = prev + len(entries)
@@ -50,7 +50,7 @@ def take_append(state: State, append: Append) -> None:
     )
 
 
-def take_heartbeat(state: State, heartbeat: Heartbeat) -> None:
+def handle_heartbeat(state: State, heartbeat: Heartbeat) -> None:
     """Updates the commit index, and confirms that no later term was known when the round arrived."""
     log = state.log
     if heartbeat.commit > log.commit:
@@ -86,7 +86,7 @@ def _check_shape(append: Append) -> None:
         )
 
 
-def _appends_anywhere(state: State, prev: int) -> bool:
+def _skips_log_matching(state: State, prev: int) -> bool:
     """Returns whether the deliberate bug appendAnywhere skips the check of the previous entry's term."""
     return state.config.break_rule == "appendAnywhere" and prev <= state.log.last_index
 
@@ -98,7 +98,7 @@ def _reject(state: State, append: Append) -> None:
     compacted entries, which are committed and therefore match.
     """
     log = state.log
-    hint = max(log.last_not_after(append.prev_index, append.prev_term), log.offset)
+    hint = max(log.find_conflict_by_term(append.prev_index, append.prev_term), log.offset)
     state.after_persist.append(
         AppendResponse(
             state.id,
@@ -128,7 +128,7 @@ def _resolve_overlap(state: State, append: Append, prev: int, entries: list[Entr
     if matching < len(existing):
         conflict = existing[matching]
         if conflict.index <= log.commit:
-            _contradicted(
+            _report_violation(
                 state,
                 "leader completeness",
                 f"entry {conflict.index} of term {conflict.term} was committed, and {append.sender},"
@@ -140,10 +140,10 @@ def _resolve_overlap(state: State, append: Append, prev: int, entries: list[Entr
     return entries[matching:]
 
 
-def _report_mismatch(state: State, append: Append, mine: list[Entry], entries: list[Entry]) -> None:
+def _report_mismatch(state: State, append: Append, existing: list[Entry], entries: list[Entry]) -> None:
     """Reports the first entry that has the same index and term as the leader's, but different data."""
-    differing = next(entry for entry, theirs in zip(mine, entries, strict=False) if entry != theirs)
-    _contradicted(
+    differing = next(entry for entry, theirs in zip(existing, entries, strict=False) if entry != theirs)
+    _report_violation(
         state,
         "log matching",
         f"entry {differing.index} of term {differing.term} holds other data here than at {append.sender},"
@@ -152,11 +152,11 @@ def _report_mismatch(state: State, append: Append, mine: list[Entry], entries: l
     )
 
 
-def _contradicted(state: State, promise: str, detail: str, index: int) -> None:
+def _report_violation(state: State, invariant: str, detail: str, index: int) -> None:
     """Raises BadState for a violated invariant, or only emits an event if a rule is broken on purpose."""
     if state.config.break_rule is None:
         raise BadState(
-            f"{promise}: {detail}; this member exits before it serves anything else. Compare the members' "
+            f"{invariant}: {detail}; this member exits before it serves anything else. Compare the members' "
             "logs and applied digests before it is started again"
         )
-    state.violated(promise, detail, index)
+    state.report_violation(invariant, detail, index)

@@ -24,68 +24,76 @@ from faultlab.systems.raft.core.state import State
 class Lease:
     """One leader's lease: tracks heartbeat send times and how long each voter has promised not to vote."""
 
-    __slots__ = ("_dropped", "_end_ns", "_latest", "_length_ns", "_starts_ns", "_state", "_until_ns")
+    __slots__ = (
+        "_disabled",
+        "_end_ns",
+        "_latest_round",
+        "_length_ns",
+        "_promise_ends_ns",
+        "_send_times_ns",
+        "_state",
+    )
 
     def __init__(self, state: State) -> None:
         config = state.config
         self._state = state
         self._length_ns = config.election_ticks * config.tick_ns
-        self._latest = 0
-        self._starts_ns: deque[int] = deque()
+        self._latest_round = 0
+        self._send_times_ns: deque[int] = deque()
         """Send times of the rounds up to `_latest_round`.
 
         Those older than an election timeout are dropped.
         """
-        self._until_ns: dict[NodeId, int] = {}
+        self._promise_ends_ns: dict[NodeId, int] = {}
         self._end_ns = 0
-        self._dropped = not config.lease
+        self._disabled = not config.lease
 
-    def beat(self, number: int) -> None:
+    def record_heartbeat(self, number: int) -> None:
         """Records the send time of the next heartbeat round."""
-        if self._dropped:
+        if self._disabled:
             return
-        send_times, now = self._starts_ns, self._state.clock_ns()
+        send_times, now = self._send_times_ns, self._state.clock_ns()
         while send_times and now - send_times[0] >= self._length_ns:
             send_times.popleft()
         send_times.append(now)
-        self._latest = number
+        self._latest_round = number
 
-    def answered(self, voter: NodeId, number: int, promise_ns: int) -> None:
+    def record_promise(self, voter: NodeId, number: int, promise_ns: int) -> None:
         """Records a voter's promise for heartbeat `number`, capped at this leader's election timeout."""
-        age = self._latest - number
-        if 0 <= age < len(self._starts_ns):
-            until = self._starts_ns[-1 - age] + self._without_drift(min(promise_ns, self._length_ns))
-            self._until_ns[voter] = max(until, self._until_ns.get(voter, 0))
+        age = self._latest_round - number
+        if 0 <= age < len(self._send_times_ns):
+            until = self._send_times_ns[-1 - age] + self._subtract_drift(min(promise_ns, self._length_ns))
+            self._promise_ends_ns[voter] = max(until, self._promise_ends_ns.get(voter, 0))
 
-    def count(self) -> None:
+    def update_expiry(self) -> None:
         """Recomputes the lease's end from the promises of a quorum."""
-        if not self._dropped:
-            self._end_ns = self._state.quorum.reached(self._until_of)
+        if not self._disabled:
+            self._end_ns = self._state.quorum.agreed_value(self._get_promise_end)
 
-    def forget(self) -> None:
+    def discard_promises(self) -> None:
         """Discards the promises so far, because the voters have changed."""
-        self._until_ns.clear()
+        self._promise_ends_ns.clear()
         self._end_ns = 0
 
-    def drop(self) -> None:
+    def disable(self) -> None:
         """Disables the lease for this term, since a transfer target may campaign at any time."""
-        self._dropped = True
-        self._starts_ns.clear()
+        self._disabled = True
+        self._send_times_ns.clear()
 
     @property
-    def valid(self) -> bool:
+    def is_valid(self) -> bool:
         """Whether no other leader can have been elected until now."""
-        if self._dropped or not self._end_ns:
+        if self._disabled or not self._end_ns:
             return False
         if self._state.config.break_rule == "leaseForever":
             return True
         return self._state.clock_ns() < self._end_ns
 
-    def _until_of(self, voter: NodeId) -> int:
+    def _get_promise_end(self, voter: NodeId) -> int:
         """Returns when the voter's promise ends. The leader itself does not vote while it leads."""
-        if voter == self._state.id and self._starts_ns:
-            return self._starts_ns[-1] + self._without_drift(self._length_ns)
-        return self._until_ns.get(voter, 0)
+        if voter == self._state.id and self._send_times_ns:
+            return self._send_times_ns[-1] + self._subtract_drift(self._length_ns)
+        return self._promise_ends_ns.get(voter, 0)
 
-    def _without_drift(self, promise_ns: int) -> int:
+    def _subtract_drift(self, promise_ns: int) -> int:
         return promise_ns * (100 - self._state.config.max_clock_drift_percent) // 100

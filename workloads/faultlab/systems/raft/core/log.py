@@ -31,7 +31,7 @@ _data = attrgetter("data")
 _kind = attrgetter("kind")
 
 
-def configurations_in(entries: list[Entry]) -> list[tuple[int, Configuration]]:
+def extract_configurations(entries: list[Entry]) -> list[tuple[int, Configuration]]:
     """Returns (index, configuration) for each configuration entry; raises MalformedMessage for a
     bad entry."""
     if not any(map(_kind, entries)):
@@ -45,7 +45,7 @@ def configurations_in(entries: list[Entry]) -> list[tuple[int, Configuration]]:
     return configurations
 
 
-class _Mark:
+class _UnsyncedBatch:
     """A batch of entries that the host is writing. `valid_until` is its last entry that was not truncated."""
 
     __slots__ = ("last_index", "last_term", "valid_until")
@@ -60,10 +60,10 @@ class RaftLog:
     """The entries from `offset` + 1 on, without gaps and with terms that never decrease."""
 
     __slots__ = (
-        "_ends",
+        "_cumulative_bytes",
         "_entries",
-        "_marks",
         "_offset_term",
+        "_unsynced_batches",
         "applied",
         "commit",
         "history",
@@ -81,19 +81,19 @@ class RaftLog:
         Entries that contradict the snapshot or end before it are dropped: a crash came between the sync of
         the snapshot and that of the log. Raises BadState for a gap, or for a log that ends before `commit`.
         """
-        entries = _check_places(entries, snapshot)
+        entries = _check_indexes(entries, snapshot)
         self.snapshot = self.previous_snapshot = snapshot
         self.offset, self._offset_term = snapshot.index, snapshot.term
         if entries and entries[0].index <= snapshot.index:
-            if _holds(entries, snapshot):
+            if _contains_snapshot_end(entries, snapshot):
                 self.offset, self._offset_term = entries[0].index, entries[0].term
                 entries = entries[1:]
             else:
                 entries = []
         self._entries = entries
-        self._ends = list(accumulate(map(len, map(_data, entries)), initial=0))
+        self._cumulative_bytes = list(accumulate(map(len, map(_data, entries)), initial=0))
         """Running totals of payload bytes, so that the size of any range of entries is one subtraction."""
-        self._marks: deque[_Mark] = deque()
+        self._unsynced_batches: deque[_UnsyncedBatch] = deque()
         self.last_index = self.written = self.synced = self.offset + len(entries)
         if commit > self.last_index:
             raise BadState(
@@ -102,7 +102,7 @@ class RaftLog:
         self.commit = max(commit, snapshot.index)
         self.applied = snapshot.index
         self.history = ConfigurationHistory(snapshot.index, snapshot.configuration)
-        self.history.extend(configurations_in(self.range(snapshot.index + 1, self.last_index)))
+        self.history.extend(extract_configurations(self.range(snapshot.index + 1, self.last_index)))
 
     @property
     def last_term(self) -> int:
@@ -122,7 +122,7 @@ class RaftLog:
         """
         return index < self.offset or (index <= self.last_index and self.term(index) == term)
 
-    def last_not_after(self, index: int, term: int) -> int:
+    def find_conflict_by_term(self, index: int, term: int) -> int:
         """Returns the highest index up to `index` whose term is at most `term`.
 
         The terms of compacted entries are unknown, so a result below `offset` only means that the answer is
@@ -137,18 +137,18 @@ class RaftLog:
 
     def bytes_after(self, index: int) -> int:
         """Returns the memory used by the entries after `index`, which must be at least `offset`."""
-        payload = self._ends[-1] - self._ends[index - self.offset]
+        payload = self._cumulative_bytes[-1] - self._cumulative_bytes[index - self.offset]
         return payload + ENTRY_OVERHEAD_BYTES * (self.last_index - index)
 
     def bytes_between(self, after: int, last: int) -> int:
         """Returns the payload bytes of the entries after `after` (or `offset`, if later) up to `last`."""
-        totals, offset = self._ends, self.offset
+        totals, offset = self._cumulative_bytes, self.offset
         return totals[last - offset] - totals[max(after - offset, 0)] if last > offset else 0
 
-    def tail_before(self, index: int, share: float) -> int:
+    def find_compaction_index(self, index: int, share: float) -> int:
         """Returns the index to compact to, keeping `share` of the payload between the snapshot and
         `index`."""
-        totals = self._ends
+        totals = self._cumulative_bytes
         position = min(index, self.last_index) - self.offset
         covered = totals[position] - totals[min(max(self.snapshot.index - self.offset, 0), position)]
         return self.offset + bisect_left(totals, totals[position] - share * covered, hi=position)
@@ -156,13 +156,13 @@ class RaftLog:
     def append(self, entries: list[Entry]) -> None:
         """Adds entries after the last one. The caller must add any configurations among them to `history`."""
         self._entries += entries
-        totals = accumulate(map(len, map(_data, entries)), initial=self._ends.pop())
-        self._ends += totals
+        totals = accumulate(map(len, map(_data, entries)), initial=self._cumulative_bytes.pop())
+        self._cumulative_bytes += totals
         self.last_index += len(entries)
 
     def slice(self, first: int, max_bytes: int) -> list[Entry]:
         """Returns the entries from `first` on that fit into `max_bytes` of payload, but at least one."""
-        totals = self._ends
+        totals = self._cumulative_bytes
         position = first - self.offset
         stop = bisect_right(totals, totals[position - 1] + max_bytes, lo=position) - 1
         return self._entries[position - 1 : max(stop, position)]
@@ -180,12 +180,12 @@ class RaftLog:
         from then on, as it would be in a real system with that bug.
         """
         del self._entries[last - self.offset :]
-        del self._ends[last - self.offset + 1 :]
+        del self._cumulative_bytes[last - self.offset + 1 :]
         self.last_index = last
         self.commit = min(self.commit, last)
         self.written = min(self.written, last)
         self.synced = min(self.synced, last)
-        for batch in self._marks:
+        for batch in self._unsynced_batches:
             batch.valid_until = min(batch.valid_until, last)
         self.history.truncate(last)
 
@@ -196,15 +196,15 @@ class RaftLog:
         """
         rest = self.range(meta.index + 1, self.last_index) if keep_rest else []
         self._entries = rest
-        self._ends = list(accumulate(map(len, map(_data, rest)), initial=0))
-        self._marks.clear()
+        self._cumulative_bytes = list(accumulate(map(len, map(_data, rest)), initial=0))
+        self._unsynced_batches.clear()
         self.snapshot = self.previous_snapshot = meta
         self.offset, self._offset_term = meta.index, meta.term
         self.applied = self.commit = meta.index
         self.written = self.synced = meta.index
         self.last_index = meta.index + len(rest)
         self.history = ConfigurationHistory(meta.index, meta.configuration)
-        self.history.extend(configurations_in(rest))
+        self.history.extend(extract_configurations(rest))
 
     def compact(self, meta: SnapshotMeta, keep_after: int) -> None:
         """Records the durable snapshot `meta`, and drops the entries up to `keep_after`."""
@@ -212,14 +212,14 @@ class RaftLog:
         self.history.compact(meta.index)
         self._drop_until(keep_after)
 
-    def evict(self, kept_bytes: int, at_most: int) -> None:
+    def evict(self, kept_bytes: int, max_index: int) -> None:
         """Drops the oldest entries from memory until `kept_bytes` are left.
 
         Drops only entries that are applied and synced, and none after `max_index`.
         """
         if self.bytes_after(self.offset) <= kept_bytes:
             return
-        last = min(at_most, self.applied, self.commit, self.synced)
+        last = min(max_index, self.applied, self.commit, self.synced)
         candidates = range(self.offset, last)
         too_old = bisect_left(candidates, True, key=lambda index: self.bytes_after(index) <= kept_bytes)
         self._drop_until(self.offset + too_old)
@@ -230,7 +230,7 @@ class RaftLog:
             self._offset_term = self.term(keep_after)
             self.offset = keep_after
             del self._entries[:count]
-            del self._ends[:count]
+            del self._cumulative_bytes[:count]
 
     def take_unwritten(self) -> list[Entry]:
         """Returns the entries that the host must write next."""
@@ -238,7 +238,7 @@ class RaftLog:
             return []
         entries = self._entries[self.written - self.offset :]
         self.written = self.last_index
-        self._marks.append(_Mark(self.last_index, entries[-1].term))
+        self._unsynced_batches.append(_UnsyncedBatch(self.last_index, entries[-1].term))
         return entries
 
     def take_committed(self, limit: int) -> list[Entry]:
@@ -255,17 +255,17 @@ class RaftLog:
         Batches, not indexes, are matched: an entry that was truncated and written again while the first
         write was being synced counts only with the second.
         """
-        for count, batch in enumerate(self._marks, start=1):
+        for count, batch in enumerate(self._unsynced_batches, start=1):
             if batch.last_index == last_index and batch.last_term == last_term:
                 for _ in range(count):
-                    self._marks.popleft()
+                    self._unsynced_batches.popleft()
                 advanced = batch.valid_until > self.synced
                 self.synced = max(self.synced, batch.valid_until)
                 return advanced
         return False
 
 
-def _check_places(entries: list[Entry], snapshot: SnapshotMeta) -> list[Entry]:
+def _check_indexes(entries: list[Entry], snapshot: SnapshotMeta) -> list[Entry]:
     """Returns `entries` unchanged; raises BadState if there is a gap among them or after the snapshot."""
     if not entries:
         return entries
@@ -282,7 +282,7 @@ def _check_places(entries: list[Entry], snapshot: SnapshotMeta) -> list[Entry]:
     return entries
 
 
-def _holds(entries: list[Entry], snapshot: SnapshotMeta) -> bool:
+def _contains_snapshot_end(entries: list[Entry], snapshot: SnapshotMeta) -> bool:
     """Returns whether `entries` contain the last entry that the snapshot covers, with the same term."""
     position = snapshot.index - entries[0].index
     return position < len(entries) and entries[position].term == snapshot.term

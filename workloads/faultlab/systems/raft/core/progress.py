@@ -25,21 +25,21 @@ class Progress:
 
     __slots__ = (
         "_in_flight",
-        "_match_at_nudge",
+        "_match_at_last_check",
         "_round_began",
         "_round_end",
         "caught_up",
-        "inquire",
         "last_contact",
         "log_version",
         "match",
+        "needs_empty_append",
         "next",
         "node",
-        "nudged",
         "paused",
         "probing",
         "round",
-        "sending",
+        "snapshot_sender",
+        "stall_checked",
     )
 
     def __init__(self, node: NodeId, next_index: int, now: int = 0) -> None:
@@ -51,11 +51,11 @@ class Progress:
         self.probing = True
         self.paused = False
         """Whether a probe is waiting for its response."""
-        self.sending: SnapshotSender | None = None
+        self.snapshot_sender: SnapshotSender | None = None
         """The snapshot transfer in progress, if any."""
-        self.inquire = False
+        self.needs_empty_append = False
         """Whether an append without entries is due, to find out whether the appends in flight were lost."""
-        self.nudged = False
+        self.stall_checked = False
         """Whether `retry_if_stalled` has run since the last regular heartbeat."""
         self.round = 0
         """The latest heartbeat round that the follower has responded to."""
@@ -68,19 +68,19 @@ class Progress:
         self._round_began = now
         self._round_end = next_index - 1
         self._in_flight: deque[int] = deque()
-        self._match_at_nudge = -1
+        self._match_at_last_check = -1
 
     def can_send(self, config: CoreConfig, log: RaftLog) -> bool:
         """Returns whether flow control allows another append with entries."""
         if self.probing:
-            return not self.paused and self.sending is None
+            return not self.paused and self.snapshot_sender is None
         in_flight = self._in_flight
         return not in_flight or (
             len(in_flight) < config.max_inflight_messages
             and log.bytes_between(self.match, self.next - 1) < config.max_inflight_bytes
         )
 
-    def sent(self, last_index: int) -> None:
+    def record_sent(self, last_index: int) -> None:
         """Records an append with entries up to `last_index` as in flight."""
         if self.probing:
             self.paused = True
@@ -88,15 +88,15 @@ class Progress:
         self.next = last_index + 1
         self._in_flight.append(last_index)
 
-    def accepted(self, index: int) -> bool:
+    def record_ack(self, index: int) -> bool:
         """Records an acknowledgement up to `index`; returns False if it was stale."""
         advanced = index > self.match
         if advanced:
             self.match = index
-        if self.sending is not None:
-            if self.match < self.sending.meta.index:
+        if self.snapshot_sender is not None:
+            if self.match < self.snapshot_sender.meta.index:
                 return advanced
-            self.sending = None
+            self.snapshot_sender = None
         in_flight = self._in_flight
         while in_flight and in_flight[0] <= index:
             in_flight.popleft()
@@ -107,22 +107,22 @@ class Progress:
             self.next = self.match + 1
         return advanced
 
-    def rejected(self, index: int, agree: int) -> bool:
+    def record_rejection(self, index: int, max_match: int) -> bool:
         """Handles the rejection of an append after `index`; the logs match at most up to `max_match`.
 
         Returns False if the rejection was stale.
         """
-        if index <= self.match or self.sending is not None:
+        if index <= self.match or self.snapshot_sender is not None:
             # The rejection is late, or the follower has lost entries that it had synced. Nothing is resent
             # before the next `retry_if_stalled`.
             return False
         if self.probing:
             if index != self.next - 1:
                 return False
-            self.next = max(min(index, agree + 1), self.match + 1)
+            self.next = max(min(index, max_match + 1), self.match + 1)
         else:
             self.probing = True
-            self.inquire = False
+            self.needs_empty_append = False
             self.next = self.match + 1
             self._in_flight.clear()
         self.paused = False
@@ -130,39 +130,39 @@ class Progress:
 
     def send_snapshot(self, sender: SnapshotSender) -> None:
         """Switches to sending a snapshot, because the entries that the follower needs are compacted."""
-        self.sending = sender
+        self.snapshot_sender = sender
         self.probing = True
-        self.paused = self.inquire = False
+        self.paused = self.needs_empty_append = False
         self._in_flight.clear()
 
-    def nudge(self) -> None:
+    def retry_if_stalled(self) -> None:
         """Recovers from lost messages when a follower answers heartbeats but lacks entries."""
-        self.nudged = True
-        if self.sending is not None:
-            self.sending.nudge()
+        self.stall_checked = True
+        if self.snapshot_sender is not None:
+            self.snapshot_sender.retry_if_stalled()
         elif self.probing:
             self.paused = False
-        elif self.match == self._match_at_nudge:
-            self.inquire = True
-        self._match_at_nudge = self.match
+        elif self.match == self._match_at_last_check:
+            self.needs_empty_append = True
+        self._match_at_last_check = self.match
 
-    def count_round(self, now: int, last_index: int, election_ticks: int) -> None:
+    def track_catch_up(self, now: int, last_index: int, election_ticks: int) -> None:
         """Tracks a learner's catch-up rounds; each replicates the log as of its start (thesis, 4.2.1)."""
         if self.match >= self._round_end:
             self.caught_up = now - self._round_began < election_ticks
             self._round_began = now
             self._round_end = last_index
 
-    def is_recent(self, now: int, config: CoreConfig) -> bool:
+    def is_active(self, now: int, config: CoreConfig) -> bool:
         """Returns whether the follower is in the state replicate and responded within an election timeout."""
         return not self.probing and now - self.last_contact < config.election_ticks
 
-    def snapshot(self, learner: bool = False) -> PeerProgress:
+    def to_status(self, learner: bool = False) -> PeerProgress:
         """Returns this progress as the status document shows it."""
         state: Literal["probe", "replicate", "snapshot"] = "replicate"
         in_flight = len(self._in_flight)
-        if self.sending is not None:
-            state, in_flight = "snapshot", self.sending.in_flight
+        if self.snapshot_sender is not None:
+            state, in_flight = "snapshot", self.snapshot_sender.in_flight
         elif self.probing:
             state, in_flight = "probe", int(self.paused)
         return PeerProgress(

@@ -17,22 +17,22 @@ from faultlab.systems.raft.core.config import CoreConfig
 class Promise:
     """One member's promise, on its monotonic clock. Reads no clock if leases are and were off."""
 
-    __slots__ = ("_before_until_ns", "_clock_ns", "_until_ns", "length_ns", "longest_ns", "synced")
+    __slots__ = ("_clock_ns", "_startup_until_ns", "_until_ns", "length_ns", "longest_ns", "synced")
 
-    def __init__(self, config: CoreConfig, kept_ns: int, clock_ns: Callable[[], int]) -> None:
+    def __init__(self, config: CoreConfig, stored_ns: int, clock_ns: Callable[[], int]) -> None:
         """Initialises the promise at start-up. `stored_ns` is the longest promise made before the restart."""
         self._clock_ns = clock_ns
         self.length_ns = config.election_ticks * config.tick_ns if config.lease else 0
         """The duration of new promises; 0 if it makes none."""
-        self.longest_ns = max(kept_ns, self.length_ns)
+        self.longest_ns = max(stored_ns, self.length_ns)
         """The longest promise that may still be in force, which is kept in the hard state."""
-        self.synced = kept_ns >= self.length_ns
+        self.synced = stored_ns >= self.length_ns
         """Whether the hard state on disk covers `length_ns`."""
         self._until_ns = clock_ns() + self.longest_ns if self.longest_ns else 0
-        self._before_until_ns = self._until_ns
+        self._startup_until_ns = self._until_ns
 
     @property
-    def binds(self) -> bool:
+    def is_in_force(self) -> bool:
         """Whether a promise currently forbids voting."""
         return self._until_ns > 0 and self._clock_ns() < self._until_ns
 
@@ -41,7 +41,7 @@ class Promise:
         if self.length_ns:
             self._until_ns = max(self._until_ns, self._clock_ns() + self.length_ns)
 
-    def outlive(self) -> None:
+    def expire_stored_promise(self) -> None:
         """Forgets the promise made before the restart, once it has expired."""
-        if self.longest_ns > self.length_ns and self._clock_ns() >= self._before_until_ns:
+        if self.longest_ns > self.length_ns and self._clock_ns() >= self._startup_until_ns:
             self.longest_ns = self.length_ns

@@ -46,7 +46,7 @@ from collections.abc import Callable, Mapping
 from faultlab.contract.member import PeerProgress, RaftRole
 from faultlab.systems.raft.core.config import CoreConfig
 from faultlab.systems.raft.core.configuration import Configuration
-from faultlab.systems.raft.core.follower import take_append, take_heartbeat
+from faultlab.systems.raft.core.follower import handle_append, handle_heartbeat
 from faultlab.systems.raft.core.log import RaftLog
 from faultlab.systems.raft.core.messages import (
     Append,
@@ -103,7 +103,7 @@ class Raft:
     Entry 1 is the no-op that every new leader appends.
     """
 
-    __slots__ = ("_handed", "_incoming", "_log", "_roles", "_state")
+    __slots__ = ("_last_hard_state", "_log", "_roles", "_snapshot_receiver", "_state")
 
     def __init__(
         self,
@@ -136,8 +136,10 @@ class Raft:
             initial_state = HardState(snapshot.term, None, hard_state.commit, hard_state.promise_ns)
         self._state = State(config, initial_state, self._log, clock_ns)
         self._roles = Roles(self._state, rng)
-        self._incoming = SnapshotReceiver(self._state)
-        self._handed = HardState(hard_state.term, hard_state.vote, self._log.commit, hard_state.promise_ns)
+        self._snapshot_receiver = SnapshotReceiver(self._state)
+        self._last_hard_state = HardState(
+            hard_state.term, hard_state.vote, self._log.commit, hard_state.promise_ns
+        )
         """The hard state that the host has, either from the start or from the latest Ready."""
 
     def tick(self) -> None:
@@ -160,15 +162,15 @@ class Raft:
             if not self._roles.enter_later_term(message):
                 return
         elif message.term < state.term:
-            self._roles.answer_earlier_term(message)
+            self._roles.reject_earlier_term(message)
             return
         self._dispatch(message)
         # The message may have appended or truncated a configuration entry.
         if self._log.history.latest is not state.configuration:
-            state.configured()
+            state.adopt_configuration()
         leadership = self._roles.leadership
         if leadership is not None and leadership.removed:
-            self._roles.end_leadership_if_over()
+            self._roles.step_down_if_removed()
 
     def propose(self, payloads: list[bytes]) -> tuple[int, int]:
         """Appends one entry for each payload, and returns (index of the first entry, term).
@@ -179,7 +181,7 @@ class Raft:
         Raises NotLeader, or Busy if `max_uncommitted_bytes` is exceeded or a leadership transfer is in
         progress. Nothing is appended in these cases.
         """
-        leadership = self._roles.must_lead()
+        leadership = self._roles.require_leadership()
         if not payloads or not all(payloads):
             raise ValueError("propose at least one payload and none that is empty; empty ones mark no-ops")
         return leadership.propose(payloads), self._state.term
@@ -194,22 +196,22 @@ class Raft:
         Raises NotLeader, Busy during another change or a leadership transfer, or ValueError for an invalid
         configuration. Nothing is appended in these cases.
         """
-        leadership = self._roles.must_lead()
+        leadership = self._roles.require_leadership()
         if target.outgoing:
             raise ValueError(
                 f"propose the target configuration, not the joint configuration {target.describe()}"
             )
-        self._state.configuration.toward(target).check()
+        self._state.configuration.step_toward(target).check()
         return leadership.propose_configuration(target), self._state.term
 
-    def transfer(self, to: NodeId) -> None:
+    def transfer_leadership(self, to: NodeId) -> None:
         """Starts to transfer the leadership to another voter (thesis, 3.10).
 
         Proposals raise Busy until the transfer succeeds, or is aborted after an election timeout.
         LeadershipTransfer events report its start and an abort. Repeating the call for the same member has no
         effect. Raises NotLeader, UnsuitableTarget, or Busy during a transfer to another member.
         """
-        self._roles.must_lead().transfer(to)
+        self._roles.require_leadership().start_transfer(to)
 
     def read_index(self, context: int) -> None:
         """Requests the index at which a read is linearizable (ReadIndex; thesis, 6.4).
@@ -223,38 +225,38 @@ class Raft:
         """
         state = self._state
         if self._roles.leadership is not None:
-            self._roles.leadership.ask_read(context)
+            self._roles.leadership.enqueue_read(context)
         elif state.leader is None:
             raise NotLeader(None)
         elif state.config.break_rule == "readAtOwnCommit":
             state.read_states.append((context, self._log.commit))
         else:
-            self._roles.asking.ask(context)
+            self._roles.follower_reads.enqueue(context)
 
     @property
-    def transferring(self) -> bool:
+    def is_transferring(self) -> bool:
         """Whether this leader is transferring its leadership, so that proposals raise Busy for now."""
         leadership = self._roles.leadership
-        return leadership is not None and leadership.transferring()
+        return leadership is not None and leadership.is_transferring()
 
-    def lease_valid(self) -> bool:
+    def has_valid_lease(self) -> bool:
         """Returns whether this member leads and no other leader can have been elected yet (lease.py)."""
         leadership = self._roles.leadership
-        return leadership is not None and leadership.lease_valid
+        return leadership is not None and leadership.has_valid_lease
 
-    def leader_gone(self) -> None:
+    def on_leader_disconnected(self) -> None:
         """Campaigns early, because the leader's connection closed and its process has probably exited.
 
         A false alarm is harmless: the campaign begins with a pre-vote, which members that still hear the
         leader refuse. Does nothing without pre-vote, or with leases, whose safety depends on waiting.
         """
-        self._roles.leader_gone()
+        self._roles.on_leader_disconnected()
 
-    def hurry(self) -> None:
+    def campaign_early(self) -> None:
         """Campaigns within a few ticks if the term is still 0, so that a new cluster gets a
         leader quickly."""
         if self._state.term == 0:
-            self._roles.election.hurry()
+            self._roles.election.campaign_early()
 
     def compact(self, meta: SnapshotMeta, keep_after_index: int) -> None:
         """Records a durable snapshot, and drops the entries up to `keep_after_index` (at most `meta.index`).
@@ -271,7 +273,7 @@ class Raft:
             return  # It can exceed the commit index only if a broken rule replaced committed entries.
         keep_after = min(keep_after_index, meta.index)
         if self._roles.leadership is not None:
-            keep_after = self._roles.leadership.compactable(keep_after)
+            keep_after = self._roles.leadership.limit_compaction(keep_after)
         self._log.compact(meta, keep_after)
 
     def evict(self, kept_bytes: int) -> None:
@@ -281,7 +283,7 @@ class Raft:
         `needs_snapshot` is true.
         """
         leadership = self._roles.leadership
-        self._log.evict(kept_bytes, self.last_index if leadership is None else leadership.matched_by_all)
+        self._log.evict(kept_bytes, self.last_index if leadership is None else leadership.min_match_index)
 
     @property
     def needs_snapshot(self) -> bool:
@@ -289,10 +291,10 @@ class Raft:
         leadership = self._roles.leadership
         return leadership is not None and leadership.needs_snapshot()
 
-    def tail_before(self, index: int, share: float) -> int:
+    def find_compaction_index(self, index: int, share: float) -> int:
         """Returns the `keep_after_index` for `compact` that keeps `share` of the log between the previous
         snapshot and a new one at `index`."""
-        return self._log.tail_before(index, share)
+        return self._log.find_compaction_index(index, share)
 
     def configuration_at(self, index: int) -> Configuration:
         """Returns the configuration to store in a snapshot up to the applied entry `index`."""
@@ -315,17 +317,17 @@ class Raft:
             or state.lost_reads
             or state.chunks
             or state.received
-            or (roles.asking if roles.leadership is None else roles.leadership).has_work()
-            or self._handed.commit != log.commit
-            or self._handed.term != state.term
-            or self._handed.vote != state.vote
-            or self._handed.promise_ns != state.promise.longest_ns
+            or (roles.follower_reads if roles.leadership is None else roles.leadership).has_work()
+            or self._last_hard_state.commit != log.commit
+            or self._last_hard_state.term != state.term
+            or self._last_hard_state.vote != state.vote
+            or self._last_hard_state.promise_ns != state.promise.longest_ns
         )
 
     def ready(self) -> Ready:
         """Returns the work that has accumulated since the last call. No work is returned twice."""
-        state, log, previous = self._state, self._log, self._handed
-        (self._roles.leadership or self._roles.asking).flush()
+        state, log, previous = self._state, self._log, self._last_hard_state
+        (self._roles.leadership or self._roles.follower_reads).flush()
         entries = log.take_unwritten()
         hard_state = None
         promise_ns = state.promise.longest_ns
@@ -333,7 +335,7 @@ class Raft:
             previous.term != state.term or previous.vote != state.vote or previous.promise_ns != promise_ns
         )
         if must_sync_hard_state or previous.commit != log.commit:
-            hard_state = self._handed = HardState(state.term, state.vote, log.commit, promise_ns)
+            hard_state = self._last_hard_state = HardState(state.term, state.vote, log.commit, promise_ns)
         ready = Ready(
             hard_state=hard_state,
             entries=entries,
@@ -361,8 +363,8 @@ class Raft:
         self._state.promise.synced = True  # The first Ready's hard state contained the promise.
         leadership = self._roles.leadership
         if self._log.mark_synced(last_index, last_term) and leadership is not None:
-            leadership.count()
-            self._roles.end_leadership_if_over()
+            leadership.maybe_commit()
+            self._roles.step_down_if_removed()
 
     @property
     def role(self) -> RaftRole:
@@ -433,16 +435,16 @@ class Raft:
     @property
     def snapshots_refused(self) -> int:
         """The number of received snapshots that failed verification since the start."""
-        return self._incoming.refused
+        return self._snapshot_receiver.refused
 
     @property
-    def restoring_follower(self) -> bool:
+    def is_restoring_follower(self) -> bool:
         """Whether this leader is bringing a follower up to date from a snapshot.
 
         Taking two newer snapshots meanwhile would restart the transfer.
         """
         leadership = self._roles.leadership
-        return leadership is not None and leadership.restoring_follower
+        return leadership is not None and leadership.is_restoring_follower
 
     @property
     def configuration(self) -> Configuration:
@@ -461,13 +463,13 @@ class Raft:
         return frozenset() if leadership is None else leadership.learners_caught_up
 
     @property
-    def following(self) -> frozenset[NodeId]:
+    def active_followers(self) -> frozenset[NodeId]:
         """The members that responded within an election timeout and receive entries as they are appended.
 
         Empty unless this member leads.
         """
         leadership = self._roles.leadership
-        return frozenset() if leadership is None else leadership.following
+        return frozenset() if leadership is None else leadership.active_followers
 
     @property
     def log_versions(self) -> Mapping[NodeId, int | None]:
@@ -488,21 +490,21 @@ class Raft:
         if leadership is None:
             return {}
         learners = self._state.configuration.learners
-        return {node: peer.snapshot(learner=node in learners) for node, peer in leadership.peers.items()}
+        return {node: peer.to_status(learner=node in learners) for node, peer in leadership.peers.items()}
 
     def _dispatch(self, message: Message) -> None:
         """Handles a message of the current term, or a pre-vote for a later one. Common types come first."""
         if type(message) is Append:
-            if self._roles.accepts_leader(message.sender):
+            if self._roles.accept_leader(message.sender):
                 self._state.leader_log_version = message.log_version
-                take_append(self._state, message)
+                handle_append(self._state, message)
         elif type(message) is Heartbeat:
-            if self._roles.accepts_leader(message.sender):
+            if self._roles.accept_leader(message.sender):
                 self._state.leader_log_version = message.log_version
-                take_heartbeat(self._state, message)
+                handle_heartbeat(self._state, message)
         elif isinstance(message, FollowerMessage):
             if self._roles.leadership is not None:
-                self._roles.leadership.take(message)
+                self._roles.leadership.handle_message(message)
         else:
             self._dispatch_rare(message)
 
@@ -510,13 +512,13 @@ class Raft:
         """Handles the message types of elections, snapshots, follower reads and leadership transfers."""
         match message:
             case InstallSnapshot():
-                if self._roles.accepts_leader(message.sender):
-                    self._incoming.take(message)
+                if self._roles.accept_leader(message.sender):
+                    self._snapshot_receiver.handle_chunk(message)
             case VoteRequest():
-                self._roles.election.answer(message)
+                self._roles.election.handle_vote_request(message)
             case VoteResponse():
                 self._roles.count_vote(message)
             case ReadIndexResponse():
-                self._roles.asking.answered(message)
+                self._roles.follower_reads.handle_response(message)
             case TimeoutNow():
-                self._roles.take_over()
+                self._roles.handle_timeout_now()

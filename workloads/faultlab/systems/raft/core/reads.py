@@ -13,7 +13,7 @@ from faultlab.systems.raft.core.messages import NodeId, ReadIndexRequest, ReadIn
 from faultlab.systems.raft.core.state import State
 from faultlab.systems.raft.errors import Busy
 
-Asker: TypeAlias = int | tuple[NodeId, int]
+Requester: TypeAlias = int | tuple[NodeId, int]
 """The origin of a read: a local context, or a follower and its request number."""
 
 _Read = TypeVar("_Read")
@@ -24,48 +24,48 @@ _FIRST_NUMBER_BITS = 61
 class ReadRounds(Generic[_Read]):
     """The reads that wait for the next round, and the reads of the round in flight."""
 
-    __slots__ = ("_asked", "_limit", "_waiting", "can_start", "index", "number", "under_way")
+    __slots__ = ("_in_round", "_limit", "_waiting", "can_start", "in_flight", "index", "number")
 
     def __init__(self, limit: int) -> None:
         self.number = 0
         """The number of the latest round."""
         self.index = 0
         """The commit index when the latest round began."""
-        self.under_way = False
+        self.in_flight = False
         """Whether a round waits for its confirmation."""
         self.can_start = False
         """Whether reads are queued and no round is in flight."""
         self._limit = limit
         self._waiting: list[_Read] = []
-        self._asked: list[_Read] = []
+        self._in_round: list[_Read] = []
 
-    def ask(self, read: _Read) -> None:
+    def enqueue(self, read: _Read) -> None:
         """Queues a read for the next round; raises Busy at the limit."""
-        if len(self._waiting) + len(self._asked) >= self._limit:
+        if len(self._waiting) + len(self._in_round) >= self._limit:
             raise Busy(f"{self._limit} reads wait for the leader to be confirmed; try again later")
         self._waiting.append(read)
-        self.can_start = not self.under_way
+        self.can_start = not self.in_flight
 
     def start(self, number: int, index: int) -> None:
         """Starts a round with all queued reads; `number` must increase."""
         self.number = number
         self.index = index
-        self._asked, self._waiting = self._waiting, []
-        self.under_way, self.can_start = bool(self._asked), False
+        self._in_round, self._waiting = self._waiting, []
+        self.in_flight, self.can_start = bool(self._in_round), False
 
     def confirm(self, number: int) -> list[_Read]:
         """Confirms all rounds up to `number`, and returns their reads."""
-        if number < self.number or not self._asked:
+        if number < self.number or not self._in_round:
             return []
-        confirmed, self._asked = self._asked, []
-        self.under_way, self.can_start = False, bool(self._waiting)
+        confirmed, self._in_round = self._in_round, []
+        self.in_flight, self.can_start = False, bool(self._waiting)
         return confirmed
 
     def abandon(self) -> list[_Read]:
         """Abandons the pending reads, and returns them."""
-        abandoned = self._asked + self._waiting
-        self._asked, self._waiting = [], []
-        self.under_way = self.can_start = False
+        abandoned = self._in_round + self._waiting
+        self._in_round, self._waiting = [], []
+        self.in_flight = self.can_start = False
         return abandoned
 
 
@@ -85,9 +85,9 @@ class FollowerReads:
         # that even if the generator has the same seed.
         self._next_number = rng.getrandbits(_FIRST_NUMBER_BITS) + state.clock_ns()
 
-    def ask(self, context: int) -> None:
+    def enqueue(self, context: int) -> None:
         """Queues a read; raises Busy at the limit."""
-        self._rounds.ask(context)
+        self._rounds.enqueue(context)
 
     def has_work(self) -> bool:
         """Returns whether `flush` would send a request."""
@@ -98,16 +98,16 @@ class FollowerReads:
         if self._rounds.can_start:
             self._next_number += 1
             self._rounds.start(self._next_number, 0)
-            self._request()
+            self._send_request()
 
     def tick(self) -> None:
         """Advances one tick, and repeats a request that has had no response for a heartbeat interval."""
-        if self._rounds.under_way:
+        if self._rounds.in_flight:
             self._ticks += 1
             if self._ticks >= self._state.config.heartbeat_ticks:
-                self._request()
+                self._send_request()
 
-    def answered(self, response: ReadIndexResponse) -> None:
+    def handle_response(self, response: ReadIndexResponse) -> None:
         """Handles the leader's response; a stale one is ignored."""
         if response.number == self._rounds.number:
             reads = self._rounds.confirm(response.number)
@@ -117,14 +117,14 @@ class FollowerReads:
         """Fails all pending reads, because the leader has changed or is unknown."""
         self._state.lost_reads += self._rounds.abandon()
 
-    def _request(self) -> None:
+    def _send_request(self) -> None:
         state = self._state
         self._ticks = 0
         if state.leader is not None:
             state.messages.append(ReadIndexRequest(state.id, state.leader, state.term, self._rounds.number))
 
 
-def answer(state: State, reads: list[Asker], index: int) -> None:
+def release_reads(state: State, reads: list[Requester], index: int) -> None:
     """Notifies each requester that its read is linearizable at `index`."""
     for requester in reads:
         if isinstance(requester, int):

@@ -72,7 +72,7 @@ class SnapshotChunkRequest(msgspec.Struct, frozen=True, gc=False):
     offset: int
     length: int
 
-    def message(self, data: bytes) -> InstallSnapshot:
+    def build_message(self, data: bytes) -> InstallSnapshot:
         """Builds the message that carries `data`."""
         return InstallSnapshot(self.sender, self.to, self.term, self.meta, self.offset, data)
 

@@ -54,11 +54,11 @@ class Leadership:
     """The state of a leader, created anew for each term that it leads."""
 
     __slots__ = (
-        "_beat_elapsed",
-        "_beats",
-        "_dirty",
+        "_heartbeat_elapsed",
+        "_heartbeat_round",
         "_lease",
         "_log",
+        "_needs_flush",
         "_now",
         "_quorum_until",
         "_reads",
@@ -76,19 +76,19 @@ class Leadership:
         self.peers: dict[NodeId, Progress] = {}
         self.removed = False
         """Whether this member has no vote in the latest configuration."""
-        self._reads: ReadRounds[reads.Asker] = ReadRounds(state.config.max_waiting_reads)
+        self._reads: ReadRounds[reads.Requester] = ReadRounds(state.config.max_waiting_reads)
         self._lease = Lease(state)
         self._transfer = Transfer(state)
         self._now = 0
         self._quorum_until = 0
         """The tick until which the responses counted so far satisfy check-quorum."""
-        self._beat_elapsed = 0
-        self._beats = 0
-        self._dirty = True
-        self.configured(log.last_index + 1)
+        self._heartbeat_elapsed = 0
+        self._heartbeat_round = 0
+        self._needs_flush = True
+        self.apply_configuration(log.last_index + 1)
         log.append([Entry(log.last_index + 1, state.term, b"")])
 
-    def configured(self, following: int) -> None:
+    def apply_configuration(self, next_index: int) -> None:
         """Replicates to the members of the current configuration from now on, and counts only its voters.
 
         Replication to a new member starts at `next_index`. That entry must exist by the next `flush`, so that
@@ -96,15 +96,15 @@ class Leadership:
         """
         members = self._state.configuration.members
         self.peers = {
-            node: self.peers.get(node) or Progress(node, following, self._now)
+            node: self.peers.get(node) or Progress(node, next_index, self._now)
             for node in members
             if node != self._state.id
         }
         self.removed = not self._state.configuration.has_vote(self._state.id)
         self._quorum_until = 0
-        self._lease.forget()
+        self._lease.discard_promises()
         self._transfer.cancel_unless_voter()
-        self._dirty = True
+        self._needs_flush = True
 
     def tick(self) -> bool:
         """Advances one tick. Returns False if no majority responded for election_ticks: the leader must step
@@ -112,21 +112,23 @@ class Leadership:
         config = self._state.config
         self._now += 1
         if config.check_quorum and self._now >= self._quorum_until:
-            self._quorum_until = self._state.quorum.reached(self._last_contact_of) + config.election_ticks
+            self._quorum_until = (
+                self._state.quorum.agreed_value(self._get_last_contact) + config.election_ticks
+            )
             if self._now >= self._quorum_until:
                 return False
         if self._transfer.tick(self._now):
-            self._dirty = True
-        self._beat_elapsed += 1
-        if self._beat_elapsed >= config.heartbeat_ticks:
-            self._beat_elapsed = 0
+            self._needs_flush = True
+        self._heartbeat_elapsed += 1
+        if self._heartbeat_elapsed >= config.heartbeat_ticks:
+            self._heartbeat_elapsed = 0
             for peer in self.peers.values():
-                peer.nudged = False
-            self._beat(self.peers.values())
-            self._confirm()
-            preferred = self._transfer.preferred(self.peers, self._now)
+                peer.stall_checked = False
+            self._send_heartbeats(self.peers.values())
+            self._check_read_quorum()
+            preferred = self._transfer.find_preferred_leader(self.peers, self._now)
             if preferred is not None:
-                self.transfer(preferred)
+                self.start_transfer(preferred)
         return True
 
     def propose(self, payloads: list[bytes]) -> int:
@@ -134,7 +136,7 @@ class Leadership:
 
         Raises Busy during a leadership transfer, or if `max_uncommitted_bytes` would be exceeded.
         """
-        self._transfer.check()
+        self._transfer.raise_if_in_progress()
         log, term = self._log, self._state.term
         uncommitted_bytes = log.bytes_after(log.commit)
         limit = self._state.config.max_uncommitted_bytes
@@ -143,7 +145,7 @@ class Leadership:
             raise Busy(f"{uncommitted_bytes} of at most {limit} bytes wait to be committed; try again later")
         first = log.last_index + 1
         log.append([Entry(index, term, data) for index, data in enumerate(payloads, first)])
-        self._dirty = True
+        self._needs_flush = True
         return first
 
     def propose_configuration(self, target: Configuration) -> int:
@@ -151,50 +153,50 @@ class Leadership:
 
         Raises Busy during another membership change or a leadership transfer.
         """
-        self._transfer.check()
+        self._transfer.raise_if_in_progress()
         current = self._state.configuration
         if self._state.config.break_rule != "changeWhilePending" and (
             current.joint or self._log.history.latest_index > self._log.commit
         ):
             raise Busy(f"another membership change is under way ({current.describe()}); try again later")
-        return self._append_configuration(current.toward(target))
+        return self._append_configuration(current.step_toward(target))
 
-    def transfer(self, to: NodeId) -> None:
+    def start_transfer(self, to: NodeId) -> None:
         """Starts to transfer the leadership to the voter `to`."""
         self._transfer.begin(to, self._now)
-        self._dirty = True
+        self._needs_flush = True
 
-    def ask_read(self, asker: reads.Asker) -> None:
+    def enqueue_read(self, requester: reads.Requester) -> None:
         """Queues a read for the next round."""
-        self._reads.ask(asker)
+        self._reads.enqueue(requester)
 
     def abandon_reads(self) -> list[int]:
         """Abandons the pending reads on stepping down, and returns the local ones' contexts."""
         return [requester for requester in self._reads.abandon() if isinstance(requester, int)]
 
-    def transferring(self) -> bool:
+    def is_transferring(self) -> bool:
         """Returns whether a leadership transfer is in progress."""
         return self._transfer.to is not None
 
     @property
-    def lease_valid(self) -> bool:
+    def has_valid_lease(self) -> bool:
         """Whether reads can currently be served without a heartbeat round."""
-        return self._lease.valid and self._leads_in_its_own_right()
+        return self._lease.is_valid and self._has_committed_in_term()
 
     @property
     def learners_caught_up(self) -> frozenset[NodeId]:
         """The responsive learners whose latest catch-up round was short (thesis, 4.2.1)."""
         peers = [self.peers[node] for node in self._state.configuration.learners if node in self.peers]
         return frozenset(
-            peer.node for peer in peers if peer.caught_up and peer.is_recent(self._now, self._state.config)
+            peer.node for peer in peers if peer.caught_up and peer.is_active(self._now, self._state.config)
         )
 
     @property
-    def following(self) -> frozenset[NodeId]:
+    def active_followers(self) -> frozenset[NodeId]:
         """The followers that responded within an election timeout and receive entries as they are
         appended."""
         config = self._state.config
-        return frozenset(node for node, peer in self.peers.items() if peer.is_recent(self._now, config))
+        return frozenset(node for node, peer in self.peers.items() if peer.is_active(self._now, config))
 
     @property
     def log_versions(self) -> dict[NodeId, int | None]:
@@ -205,22 +207,22 @@ class Leadership:
             for node, peer in self.peers.items()
         }
 
-    def take(self, message: FollowerMessage) -> None:
+    def handle_message(self, message: FollowerMessage) -> None:
         """Handles a follower's message; one from a removed member is ignored."""
         peer = self.peers.get(message.sender)
         if peer is None:
             return
         peer.last_contact = self._now
         if type(message) is AppendResponse:
-            self._take_append_response(peer, message)
+            self._handle_append_response(peer, message)
         elif type(message) is HeartbeatResponse:
-            self._take_heartbeat_response(peer, message)
+            self._handle_heartbeat_response(peer, message)
         elif type(message) is SnapshotResponse:
-            self._take_snapshot_response(peer, message)
+            self._handle_snapshot_response(peer, message)
         elif type(message) is ReadIndexRequest:
-            self._take_read_request(message)
+            self._handle_read_request(message)
 
-    def _take_append_response(self, peer: Progress, response: AppendResponse) -> None:
+    def _handle_append_response(self, peer: Progress, response: AppendResponse) -> None:
         """Handles a follower's acknowledgement or rejection of an append."""
         log = self._log
         peer.log_version = response.log_version
@@ -229,112 +231,116 @@ class Leadership:
                 f"{response.sender} answers for entry {response.index}, and the log ends at {log.last_index}"
             )
         if response.rejected:
-            max_match = log.last_not_after(response.hint_index, response.hint_term)
-            if peer.rejected(response.index, max_match):
-                self._dirty = True
+            max_match = log.find_conflict_by_term(response.hint_index, response.hint_term)
+            if peer.record_rejection(response.index, max_match):
+                self._needs_flush = True
             return
-        if peer.accepted(response.index):
+        if peer.record_ack(response.index):
             if peer.match > log.commit:
-                self.count()
+                self.maybe_commit()
             if peer.node in self._state.configuration.learners:
-                peer.count_round(self._now, log.last_index, self._state.config.election_ticks)
+                peer.track_catch_up(self._now, log.last_index, self._state.config.election_ticks)
         if peer.next <= log.last_index or self._transfer.to == peer.node:
-            self._dirty = True
+            self._needs_flush = True
 
-    def _take_heartbeat_response(self, peer: Progress, response: HeartbeatResponse) -> None:
+    def _handle_heartbeat_response(self, peer: Progress, response: HeartbeatResponse) -> None:
         """Handles a follower's confirmation that it knows no later term."""
         peer.log_version = response.log_version
         if response.round > peer.round:
             peer.round = response.round
-            self._lease.answered(peer.node, response.round, response.promise_ns)
-            self._confirm()
+            self._lease.record_promise(peer.node, response.round, response.promise_ns)
+            self._check_read_quorum()
         if peer.node in self._state.configuration.learners:
             # Without writes there is no append response, so a heartbeat response must end the catch-up round.
-            peer.count_round(self._now, self._log.last_index, self._state.config.election_ticks)
-        if not peer.nudged and peer.match < self._log.last_index:
-            peer.nudge()
-            self._dirty = True
+            peer.track_catch_up(self._now, self._log.last_index, self._state.config.election_ticks)
+        if not peer.stall_checked and peer.match < self._log.last_index:
+            peer.retry_if_stalled()
+            self._needs_flush = True
 
-    def _take_snapshot_response(self, peer: Progress, response: SnapshotResponse) -> None:
+    def _handle_snapshot_response(self, peer: Progress, response: SnapshotResponse) -> None:
         """Handles a follower's acknowledgement of snapshot chunks."""
-        if peer.sending is not None and peer.sending.meta.index == response.index:
-            peer.sending.answered(response)
-            self._dirty = True
+        if peer.snapshot_sender is not None and peer.snapshot_sender.meta.index == response.index:
+            peer.snapshot_sender.handle_response(response)
+            self._needs_flush = True
 
-    def _take_read_request(self, request: ReadIndexRequest) -> None:
+    def _handle_read_request(self, request: ReadIndexRequest) -> None:
         """Queues a follower's read request. Over the limit it is dropped, and the follower retries."""
         with contextlib.suppress(Busy):
-            self._reads.ask((request.sender, request.number))
+            self._reads.enqueue((request.sender, request.number))
 
-    def count(self) -> None:
+    def maybe_commit(self) -> None:
         """Advances the commit index to the last entry that a majority has synced, if it is of this term
         (5.4.2).
         """
         log, state = self._log, self._state
         rule = state.config.break_rule
-        index = log.synced if rule == "commitWithoutMajority" else state.quorum.reached(self._match_of)
+        index = (
+            log.synced
+            if rule == "commitWithoutMajority"
+            else state.quorum.agreed_value(self._get_match_index)
+        )
         if rule != "commitOldTerms":
             index = next_commit(log.commit, index, log.term, state.term)
         if index > log.commit:
             log.commit = index
             if state.configuration.joint:
-                self._dirty = True
+                self._needs_flush = True
 
     @property
-    def is_over(self) -> bool:
+    def must_step_down(self) -> bool:
         """Whether this member's removal is committed, so that it must step down (thesis, 4.2.2)."""
         return self.removed and self._log.history.latest_index <= self._log.commit
 
     def has_work(self) -> bool:
         """Returns whether `flush` would send a message or release a read."""
-        return self._dirty or self._can_start_round()
+        return self._needs_flush or self._can_start_round()
 
     def flush(self) -> None:
         """Sends each follower the entries that it lacks, as flow control allows, and starts the next read
         round.
         """
-        if self._dirty:
-            self._dirty = False
+        if self._needs_flush:
+            self._needs_flush = False
             if self._state.configuration.outgoing:
                 self._leave_joint()
             for peer in self.peers.values():
-                self._send(peer)
+                self._replicate_to(peer)
             if self._transfer.to is not None and self._transfer.advance(self.peers):
-                self._lease.drop()
+                self._lease.disable()
         if self._can_start_round():
             # The deliberate bug staleReads skips the confirmation that this member is still the leader.
-            if self._lease.valid or self._state.config.break_rule == "staleReads":
-                self._reads.start(self._beats, self._log.commit)
-                self._answer(self._beats)
+            if self._lease.is_valid or self._state.config.break_rule == "staleReads":
+                self._reads.start(self._heartbeat_round, self._log.commit)
+                self._release_reads(self._heartbeat_round)
             else:
-                self._beat(self._latest_responders())
-                self._reads.start(self._beats, self._log.commit)
-                self._confirm()
+                self._send_heartbeats(self._choose_read_quorum())
+                self._reads.start(self._heartbeat_round, self._log.commit)
+                self._check_read_quorum()
 
-    def hand_on(self) -> None:
+    def appoint_successor(self) -> None:
         """Asks the most up-to-date voter to campaign, so that this leader's exit costs no
         election timeout."""
         state = self._state
         voters = [node for node in state.configuration.voters if node in self.peers]
         if voters:
-            successor = max(voters, key=self._match_of)
+            successor = max(voters, key=self._get_match_index)
             state.messages.append(TimeoutNow(state.id, successor, state.term))
 
     @property
-    def restoring_follower(self) -> bool:
+    def is_restoring_follower(self) -> bool:
         """Whether a responsive follower is receiving a snapshot, or lacks entries that the latest snapshot
         covers and the next compaction may drop."""
         log, now, config = self._log, self._now, self._state.config
         for peer in self.peers.values():
-            if peer.sending is not None:
-                if peer.sending.answering:
+            if peer.snapshot_sender is not None:
+                if peer.snapshot_sender.is_responsive:
                     return True
-            elif log.offset <= peer.match < log.snapshot.index and peer.is_recent(now, config):
+            elif log.offset <= peer.match < log.snapshot.index and peer.is_active(now, config):
                 return True
         return False
 
     @property
-    def matched_by_all(self) -> int:
+    def min_match_index(self) -> int:
         """The last entry that every follower is known to have."""
         return min((peer.match for peer in self.peers.values()), default=self._log.last_index)
 
@@ -345,13 +351,15 @@ class Leadership:
             peer.next <= log.offset for peer in self.peers.values()
         )
 
-    def compactable(self, keep_after: int) -> int:
+    def limit_compaction(self, keep_after: int) -> int:
         """Returns `keep_after`, lowered so that a follower keeps the entries after the snapshot it is
         receiving.
         """
         latest = self._log.snapshot.index
         indexes_in_transfer = (
-            peer.sending.meta.index for peer in self.peers.values() if peer.sending is not None
+            peer.snapshot_sender.meta.index
+            for peer in self.peers.values()
+            if peer.snapshot_sender is not None
         )
         return min([keep_after, *(index for index in indexes_in_transfer if index >= latest)])
 
@@ -359,7 +367,7 @@ class Leadership:
         """Ends joint consensus once it is committed (thesis, 4.3)."""
         state, history = self._state, self._log.history
         if history.latest_index <= self._log.commit and self._transfer.to is None:
-            self._append_configuration(state.configuration.left())
+            self._append_configuration(state.configuration.leave_joint())
 
     def _append_configuration(self, configuration: Configuration) -> int:
         log, state = self._log, self._state
@@ -367,11 +375,11 @@ class Leadership:
         data = encode_configuration(configuration)
         log.append([Entry(index, state.term, data, EntryKind.CONFIGURATION)])
         log.history.extend([(index, configuration)])
-        state.configured()
-        self.configured(index)
+        state.adopt_configuration()
+        self.apply_configuration(index)
         return index
 
-    def _leads_in_its_own_right(self) -> bool:
+    def _has_committed_in_term(self) -> bool:
         """Returns whether an entry of this term is committed.
 
         Until then the commit index may be stale (6.4).
@@ -380,19 +388,19 @@ class Leadership:
         return log.term(log.commit) == state.term or state.config.break_rule == "readBeforeOwnTerm"
 
     def _can_start_round(self) -> bool:
-        return self._reads.can_start and self._leads_in_its_own_right()
+        return self._reads.can_start and self._has_committed_in_term()
 
-    def _confirm(self) -> None:
+    def _check_read_quorum(self) -> None:
         """Updates the lease, and completes the read round if a quorum has confirmed it."""
-        self._lease.count()
-        if self._reads.under_way:
-            self._answer(self._state.quorum.reached(self._round_of))
+        self._lease.update_expiry()
+        if self._reads.in_flight:
+            self._release_reads(self._state.quorum.agreed_value(self._get_confirmed_round))
 
-    def _answer(self, number: int) -> None:
+    def _release_reads(self, number: int) -> None:
         """Releases the reads in flight if heartbeat round `number` is late enough to confirm them."""
-        reads.answer(self._state, self._reads.confirm(number), self._reads.index)
+        reads.release_reads(self._state, self._reads.confirm(number), self._reads.index)
 
-    def _latest_responders(self) -> Collection[Progress]:
+    def _choose_read_quorum(self) -> Collection[Progress]:
         """Returns the followers that responded last, as many as a read round needs besides the leader.
 
         If one of them stays silent, the next regular heartbeat confirms the round, because it goes to all
@@ -406,11 +414,11 @@ class Leadership:
         needed = majority(len(configuration.voters)) - (len(configuration.voters) - len(voters))
         return sorted(voters, key=_round, reverse=True)[:needed]
 
-    def _beat(self, peers: Iterable[Progress]) -> None:
+    def _send_heartbeats(self, peers: Iterable[Progress]) -> None:
         """Starts a new heartbeat round, and sends its heartbeat to `peers`."""
         state, commit = self._state, self._log.commit
-        self._beats += 1
-        self._lease.beat(self._beats)
+        self._heartbeat_round += 1
+        self._lease.record_heartbeat(self._heartbeat_round)
         for peer in peers:
             state.messages.append(
                 Heartbeat(
@@ -418,27 +426,27 @@ class Leadership:
                     peer.node,
                     state.term,
                     min(peer.match, commit),
-                    self._beats,
+                    self._heartbeat_round,
                     state.config.log_version,
                 )
             )
 
-    def _send(self, peer: Progress) -> None:
+    def _replicate_to(self, peer: Progress) -> None:
         """Sends the follower the entries that it lacks, or the snapshot if they are compacted."""
         config, log = self._state.config, self._log
         while peer.next <= log.last_index and peer.next > log.offset and peer.can_send(config, log):
             first = peer.next
             entries = log.slice(first, config.max_entries_bytes_per_message)
-            self._append(peer, first - 1, entries)
-            peer.sent(first + len(entries) - 1)
-            peer.inquire = False
-        if peer.next <= log.offset or peer.sending is not None:
+            self._send_append(peer, first - 1, entries)
+            peer.record_sent(first + len(entries) - 1)
+            peer.needs_empty_append = False
+        if peer.next <= log.offset or peer.snapshot_sender is not None:
             self._send_snapshot(peer)
-        elif peer.inquire:
-            peer.inquire = False
-            self._append(peer, peer.next - 1, [])
+        elif peer.needs_empty_append:
+            peer.needs_empty_append = False
+            self._send_append(peer, peer.next - 1, [])
 
-    def _append(self, peer: Progress, prev: int, entries: list[Entry]) -> None:
+    def _send_append(self, peer: Progress, prev: int, entries: list[Entry]) -> None:
         state, log = self._state, self._log
         state.messages.append(
             Append(
@@ -458,9 +466,9 @@ class Leadership:
         state, log = self._state, self._log
         if log.snapshot.index < log.offset:
             return  # The log does not continue the snapshot, so the host must take a new one.
-        sender = peer.sending
+        sender = peer.snapshot_sender
         usable = [log.snapshot]
-        if sender is not None and not sender.begins:
+        if sender is not None and not sender.is_at_start:
             usable.append(log.previous_snapshot)
         if sender is None or sender.meta not in usable:
             config = state.config
@@ -468,17 +476,17 @@ class Leadership:
                 log.snapshot, config.snapshot_chunk_bytes, config.max_inflight_chunks
             )
             peer.send_snapshot(sender)
-        for offset, length in sender.next_parts():
-            snapshots.request(state, peer.node, sender.meta, offset, length)
+        for offset, length in sender.take_next_chunks():
+            snapshots.request_chunk(state, peer.node, sender.meta, offset, length)
 
-    def _match_of(self, node: NodeId) -> int:
+    def _get_match_index(self, node: NodeId) -> int:
         peer = self.peers.get(node)
         return self._log.synced if peer is None else peer.match
 
-    def _round_of(self, node: NodeId) -> int:
+    def _get_confirmed_round(self, node: NodeId) -> int:
         peer = self.peers.get(node)
-        return self._beats if peer is None else peer.round
+        return self._heartbeat_round if peer is None else peer.round
 
-    def _last_contact_of(self, node: NodeId) -> int:
+    def _get_last_contact(self, node: NodeId) -> int:
         peer = self.peers.get(node)
         return self._now if peer is None else peer.last_contact

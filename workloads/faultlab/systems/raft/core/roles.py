@@ -27,18 +27,18 @@ from faultlab.systems.raft.errors import NotLeader
 class Roles:
     """Switches one member between the roles, and holds the state of its current role."""
 
-    __slots__ = ("_state", "asking", "election", "leadership")
+    __slots__ = ("_state", "election", "follower_reads", "leadership")
 
     def __init__(self, state: State, rng: random.Random) -> None:
         """Starts as a follower that knows no leader."""
         self._state = state
         self.election = Election(state, rng)
-        self.asking = FollowerReads(state, rng)
+        self.follower_reads = FollowerReads(state, rng)
         """The reads of a member that does not lead."""
         self.leadership: Leadership | None = None
         """The leader state; None unless this member leads."""
 
-    def must_lead(self) -> Leadership:
+    def require_leadership(self) -> Leadership:
         """Returns the leader state; raises NotLeader if this member does not lead."""
         if self.leadership is None:
             raise NotLeader(self._state.leader)
@@ -46,23 +46,23 @@ class Roles:
 
     def tick(self) -> None:
         """Advances one tick, which may make a leader step down or another member campaign."""
-        self._state.promise.outlive()
+        self._state.promise.expire_stored_promise()
         if self.leadership is not None:
             if not self.leadership.tick():
-                self._resign("no majority was heard", self._state.config.election_ticks)
+                self._step_down("no majority was heard", self._state.config.election_ticks)
             return
-        self.asking.tick()
+        self.follower_reads.tick()
         if self.election.tick():
-            self._time_out()
+            self._on_election_timeout()
 
-    def leader_gone(self) -> None:
+    def on_leader_disconnected(self) -> None:
         """Campaigns early because the leader's process ended. Applies only with pre-vote and without
         leases."""
         state = self._state
         config = state.config
         if self.leadership is None and state.leader is not None and config.pre_vote and not config.lease:
-            self._lose_leader(f"{state.leader} has closed its connection", None)
-            self.election.hurry()
+            self._forget_leader(f"{state.leader} has closed its connection", None)
+            self.election.campaign_early()
 
     def enter_later_term(self, message: Message) -> bool:
         """Enters a message's later term if required; returns whether to handle the message."""
@@ -70,14 +70,14 @@ class Roles:
             if not message.transfer and self.election.ignores_campaigns():
                 return False
             if not message.pre_vote:
-                self._follow(message.term, None)
+                self._become_follower(message.term, None)
         elif isinstance(message, Append | Heartbeat | InstallSnapshot):
-            self._follow(message.term, message.sender)
+            self._become_follower(message.term, message.sender)
         elif not (isinstance(message, VoteResponse) and message.pre_vote and message.granted):
-            self._follow(message.term, None)
+            self._become_follower(message.term, None)
         return True
 
-    def answer_earlier_term(self, message: Message) -> None:
+    def reject_earlier_term(self, message: Message) -> None:
         """Tells a candidate or leader of an earlier term that its term is over (paper, 5.1)."""
         state = self._state
         if isinstance(message, VoteRequest):
@@ -85,7 +85,7 @@ class Roles:
         elif isinstance(message, Append | Heartbeat | InstallSnapshot):
             state.messages.append(HeartbeatResponse(state.id, message.sender, state.term, 0))
 
-    def accepts_leader(self, sender: NodeId) -> bool:
+    def accept_leader(self, sender: NodeId) -> bool:
         """Records contact with the leader of this term, and returns whether to handle its message.
 
         A second leader in one term violates election safety, which is reported. This member then follows the
@@ -95,74 +95,76 @@ class Roles:
         if state.leader != sender:
             if state.leader is not None:
                 first, second = sorted((state.leader, sender))
-                state.violated("election safety", f"term {state.term} has two leaders, {first} and {second}")
+                state.report_violation(
+                    "election safety", f"term {state.term} has two leaders, {first} and {second}"
+                )
             if self.leadership is not None:
                 return False
-            self._follow(state.term, sender)
-        self.election.put_off()
+            self._become_follower(state.term, sender)
+        self.election.reset_on_leader_contact()
         return True
 
     def count_vote(self, response: VoteResponse) -> None:
         """Counts a vote, and changes the role if that decides the election."""
-        result = self.election.count(response)
+        result = self.election.record_vote(response)
         if result == "won":
-            self._win()
+            self._on_election_won()
         elif result == "lost":
-            self._follow(self._state.term, None)
+            self._become_follower(self._state.term, None)
 
-    def _win(self) -> None:
+    def _on_election_won(self) -> None:
         if self._state.role == "preCandidate":
             self._campaign("vote")
         else:
-            self._lead()
+            self._become_leader()
 
     def _campaign(self, kind: CampaignKind) -> None:
-        self.asking.abandon()
+        self.follower_reads.abandon()
         if self.election.campaign(kind):
-            self._win()
+            self._on_election_won()
 
-    def _time_out(self) -> None:
+    def _on_election_timeout(self) -> None:
         """Handles the election timeout: forgets the leader and campaigns, if eligible."""
         state = self._state
         if state.leader is not None:
-            self._lose_leader(f"{state.leader} was not heard", self.election.elapsed)
-        if self.election.may_stand():
+            self._forget_leader(f"{state.leader} was not heard", self.election.elapsed)
+        if self.election.can_campaign():
             self._campaign("preVote" if state.config.pre_vote else "vote")
         else:
             self.election.restart_timer()
 
-    def take_over(self) -> None:
+    def handle_timeout_now(self) -> None:
         """Campaigns immediately and without a pre-vote, at the leader's request (thesis, 3.10)."""
-        if self.leadership is None and self.election.may_stand():
+        if self.leadership is None and self.election.can_campaign():
             self._campaign("transfer")
 
-    def _resign(self, detail: str, ticks: int | None = None) -> None:
-        self._lose_leader(detail, ticks)
-        self._follow(self._state.term, None)
+    def _step_down(self, detail: str, ticks: int | None = None) -> None:
+        self._forget_leader(detail, ticks)
+        self._become_follower(self._state.term, None)
 
-    def end_leadership_if_over(self) -> None:
+    def step_down_if_removed(self) -> None:
         """Steps down if this leader's removal from the cluster is committed (thesis, 4.2.2)."""
-        if self.leadership is not None and self.leadership.is_over:
-            self.leadership.hand_on()
-            self._resign("this member was removed")
+        if self.leadership is not None and self.leadership.must_step_down:
+            self.leadership.appoint_successor()
+            self._step_down("this member was removed")
 
-    def _lose_leader(self, detail: str, ticks: int | None) -> None:
+    def _forget_leader(self, detail: str, ticks: int | None) -> None:
         """Emits LeaderLost, forgets the leader and fails the reads that were waiting for it."""
         state = self._state
         state.events.append(
             CoreEvent(type="LeaderLost", term=state.term, leader=state.leader, detail=detail, ticks=ticks)
         )
         state.leader = None
-        self.asking.abandon()
+        self.follower_reads.abandon()
 
-    def _lead(self) -> None:
+    def _become_leader(self) -> None:
         state = self._state
         state.leader = state.id
-        state.become("leader")
+        state.set_role("leader")
         state.events.append(CoreEvent(type="LeaderElected", term=state.term, leader=state.id))
         self.leadership = Leadership(state)
 
-    def _follow(self, term: int, leader: NodeId | None) -> None:
+    def _become_follower(self, term: int, leader: NodeId | None) -> None:
         """Becomes a follower in `term`, which is the current or a later term. `leader` is None if unknown."""
         state = self._state
         if term > state.term:
@@ -171,7 +173,7 @@ class Roles:
         if self.leadership is not None:
             state.lost_reads += self.leadership.abandon_reads()
             self.leadership = None
-        self.asking.abandon()
+        self.follower_reads.abandon()
         # Another member's candidacy does not reset the election timer. Only stepping down or following a new
         # leader does (paper, 5.2).
         restarts_timer = state.role != "follower" or leader is not None
@@ -179,6 +181,6 @@ class Roles:
         state.leader_log_version = 1
         if restarts_timer:
             self.election.restart_timer()
-        state.become("follower")
+        state.set_role("follower")
         if leader is not None:
             state.events.append(CoreEvent(type="LeaderKnown", term=term, leader=leader))

@@ -23,10 +23,10 @@ from faultlab.systems.raft.core.ready import CoreEvent, ReceivedChunk, SnapshotC
 from faultlab.systems.raft.core.state import State
 from faultlab.systems.raft.errors import MalformedMessage
 
-_NUDGES_BEFORE_RESENDING = 4
+_STALLED_CHECKS_BEFORE_RESENDING = 4
 """There is one check per heartbeat, and a follower may need several heartbeats for the chunks in flight."""
 
-_MAX_PARTS_LEFT = 1024
+_MAX_IGNORED_CHUNKS = 1024
 """The cap on the backoff for a corrupt snapshot. The first retry is immediate; later ones follow 16, 64, ...
 ignored chunks. An unanswered leader sends one chunk per four heartbeats, so retries end up minutes apart and
 waste no bandwidth."""
@@ -36,12 +36,12 @@ class SnapshotSender:
     """The leader's state of one snapshot transfer to one follower."""
 
     __slots__ = (
-        "_acked_at_nudge",
+        "_acked_at_last_check",
         "_chunk_bytes",
-        "_limit",
-        "_nudges",
+        "_max_in_flight",
         "_probe",
-        "_rewound",
+        "_rewound_to",
+        "_stalled_checks",
         "acked",
         "meta",
         "sent",
@@ -54,11 +54,11 @@ class SnapshotSender:
         self.sent = 0
         """The offset up to which chunks were sent."""
         self._chunk_bytes = chunk_bytes
-        self._limit = limit
+        self._max_in_flight = limit
         self._probe: Literal["due", "sent", "answered"] = "due"
-        self._rewound = -1
-        self._acked_at_nudge = 0
-        self._nudges = 0
+        self._rewound_to = -1
+        self._acked_at_last_check = 0
+        self._stalled_checks = 0
 
     @property
     def in_flight(self) -> int:
@@ -66,31 +66,33 @@ class SnapshotSender:
         return -(-(self.sent - self.acked) // self._chunk_bytes)
 
     @property
-    def answering(self) -> bool:
+    def is_responsive(self) -> bool:
         """Whether the follower has responded since the latest probe for its offset."""
         return self._probe == "answered"
 
     @property
-    def begins(self) -> bool:
+    def is_at_start(self) -> bool:
         """Whether the first chunk is due, and the follower has acknowledged nothing."""
         return self._probe == "due" and not self.acked
 
-    def next_parts(self) -> list[tuple[int, int]]:
+    def take_next_chunks(self) -> list[tuple[int, int]]:
         """Returns (offset, length) of each chunk to send now, and counts these chunks as sent."""
         if self._probe == "due":
             self._probe = "sent"
-            return [self._part()]
+            return [self._take_chunk()]
         chunks: list[tuple[int, int]] = []
-        while self._probe == "answered" and self.sent < self.meta.size and self.in_flight < self._limit:
-            chunks.append(self._part())
+        while (
+            self._probe == "answered" and self.sent < self.meta.size and self.in_flight < self._max_in_flight
+        ):
+            chunks.append(self._take_chunk())
         return chunks
 
-    def _part(self) -> tuple[int, int]:
+    def _take_chunk(self) -> tuple[int, int]:
         offset, length = self.sent, min(self._chunk_bytes, self.meta.size - self.sent)
         self.sent += length
         return offset, length
 
-    def answered(self, response: SnapshotResponse) -> None:
+    def handle_response(self, response: SnapshotResponse) -> None:
         """Records the offset that the follower needs next; raises MalformedMessage if it is out of range."""
         offset = response.offset
         if not 0 <= offset <= self.meta.size:
@@ -100,44 +102,53 @@ class SnapshotSender:
         self._probe = "answered"
         if response.rejected:
             # Every chunk after a lost one is rejected; act only on the first rejection.
-            if offset != self._rewound:
-                self.acked = self.sent = self._rewound = offset
+            if offset != self._rewound_to:
+                self.acked = self.sent = self._rewound_to = offset
         elif offset > self.acked:
             self.acked = offset
             self.sent = max(self.sent, offset)
-            self._rewound = -1
+            self._rewound_to = -1
 
-    def nudge(self) -> None:
+    def retry_if_stalled(self) -> None:
         """Rewinds to the acknowledged offset after several calls without progress, since chunks were lost."""
-        self._nudges = self._nudges + 1 if self.acked == self._acked_at_nudge else 0
-        self._acked_at_nudge = self.acked
-        if self._nudges == _NUDGES_BEFORE_RESENDING:
-            self._nudges = 0
+        self._stalled_checks = self._stalled_checks + 1 if self.acked == self._acked_at_last_check else 0
+        self._acked_at_last_check = self.acked
+        if self._stalled_checks == _STALLED_CHECKS_BEFORE_RESENDING:
+            self._stalled_checks = 0
             self.sent = self.acked
             self._probe = "due"
-            self._rewound = -1
+            self._rewound_to = -1
 
 
 class SnapshotReceiver:
     """Receives and verifies the leader's snapshot on a follower."""
 
-    __slots__ = ("_checksum", "_damaged", "_leave", "_meta", "_next", "_state", "_term", "refused")
+    __slots__ = (
+        "_checksum",
+        "_chunks_to_ignore",
+        "_failures",
+        "_meta",
+        "_next_offset",
+        "_state",
+        "_term",
+        "refused",
+    )
 
     def __init__(self, state: State) -> None:
         self._state = state
         self._meta: SnapshotMeta | None = None
         self._term = 0
-        self._next = 0
+        self._next_offset = 0
         self._checksum = 0
         """The checksum of the bytes received so far, up to `_next`."""
-        self._damaged = 0
+        self._failures = 0
         """How often the current leader's snapshot failed verification."""
-        self._leave = 0
+        self._chunks_to_ignore = 0
         """The number of chunks left unanswered before the next attempt."""
         self.refused = 0
         """The total number of snapshots that failed verification."""
 
-    def take(self, message: InstallSnapshot) -> None:
+    def handle_chunk(self, message: InstallSnapshot) -> None:
         """Accepts the next chunk and responds.
 
         After the last chunk, installs the snapshot if it is intact.
@@ -151,33 +162,35 @@ class SnapshotReceiver:
             )
         if meta.index <= log.commit or log.matches(meta.index, meta.term):
             log.commit = max(log.commit, meta.index)
-            self._accept(message.sender, meta.index)
+            self._acknowledge_snapshot(message.sender, meta.index)
             return
         if not self._is_current(meta):
             if self._meta is not None and message.term == self._term and meta.index < self._meta.index:
                 return  # A late chunk. Only a new leader may switch to an older snapshot.
             self._meta = meta
-            self._start_again(damaged=0)
+            self._restart(failures=0)
         elif message.term != self._term:
-            self._damaged = self._leave = 0  # the damaged snapshot may have been the previous leader's
+            self._failures = self._chunks_to_ignore = (
+                0  # the damaged snapshot may have been the previous leader's
+            )
         self._term = message.term
-        if self._leave:
-            self._leave -= 1
+        if self._chunks_to_ignore:
+            self._chunks_to_ignore -= 1
             return
-        if message.offset != self._next or (not message.data and meta.size > self._next):
-            self._answer(message.sender, meta, rejected=True)
+        if message.offset != self._next_offset or (not message.data and meta.size > self._next_offset):
+            self._send_offset(message.sender, meta, rejected=True)
             return
         self._checksum = extend_crc32c(self._checksum, message.data)
         if end == meta.size and self._checksum != meta.checksum:
             self._refuse(message)
             return
         state.received.append(ReceivedChunk(meta, message.offset, message.data))
-        self._next = end
+        self._next_offset = end
         if end == meta.size:
             self._install(meta)
-            self._accept(message.sender, meta.index)
+            self._acknowledge_snapshot(message.sender, meta.index)
         else:
-            self._answer(message.sender, meta, rejected=False)
+            self._send_offset(message.sender, meta, rejected=False)
 
     def _is_current(self, meta: SnapshotMeta) -> bool:
         """Returns whether `meta` describes the snapshot that is being received."""
@@ -189,19 +202,19 @@ class SnapshotReceiver:
             meta.checksum,
         )
 
-    def _start_again(self, damaged: int) -> None:
+    def _restart(self, failures: int) -> None:
         """Starts again at offset 0, with a back-off if verification has failed more than once."""
-        self._next = self._checksum = 0
-        self._damaged = damaged
-        self._leave = min(4**damaged, _MAX_PARTS_LEFT) if damaged > 1 else 0
+        self._next_offset = self._checksum = 0
+        self._failures = failures
+        self._chunks_to_ignore = min(4**failures, _MAX_IGNORED_CHUNKS) if failures > 1 else 0
 
     def _refuse(self, message: InstallSnapshot) -> None:
         """Discards the received chunks; the next chunk at offset 0 starts a new file."""
         state, meta, checksum = self._state, message.meta, self._checksum
-        self._start_again(self._damaged + 1)
+        self._restart(self._failures + 1)
         self.refused += 1
-        if not self._leave:
-            self._answer(message.sender, meta, rejected=True)
+        if not self._chunks_to_ignore:
+            self._send_offset(message.sender, meta, rejected=True)
         state.events.append(
             CoreEvent(
                 type="SnapshotRefused",
@@ -209,7 +222,7 @@ class SnapshotReceiver:
                 leader=message.sender,
                 index=meta.index,
                 detail=f"{meta.size} bytes with checksum {checksum:08x} arrived, but {meta.checksum:08x} "
-                f"was announced ({self._damaged} times so far)",
+                f"was announced ({self._failures} times so far)",
             )
         )
 
@@ -220,19 +233,19 @@ class SnapshotReceiver:
         state.snapshot = meta
         state.events.append(CoreEvent(type="SnapshotInstalled", term=state.term, index=meta.index))
 
-    def _accept(self, leader: NodeId, index: int) -> None:
+    def _acknowledge_snapshot(self, leader: NodeId, index: int) -> None:
         state = self._state
         state.after_persist.append(
             AppendResponse(state.id, leader, state.term, index, False, 0, 0, state.config.log_version)
         )
 
-    def _answer(self, leader: NodeId, meta: SnapshotMeta, *, rejected: bool) -> None:
+    def _send_offset(self, leader: NodeId, meta: SnapshotMeta, *, rejected: bool) -> None:
         state = self._state
         state.after_persist.append(
-            SnapshotResponse(state.id, leader, state.term, meta.index, self._next, rejected)
+            SnapshotResponse(state.id, leader, state.term, meta.index, self._next_offset, rejected)
         )
 
 
-def request(state: State, to: NodeId, meta: SnapshotMeta, offset: int, length: int) -> None:
+def request_chunk(state: State, to: NodeId, meta: SnapshotMeta, offset: int, length: int) -> None:
     """Asks the host to read and send one chunk."""
     state.chunks.append(SnapshotChunkRequest(state.id, to, state.term, meta, offset, length))

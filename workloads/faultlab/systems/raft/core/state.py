@@ -78,13 +78,13 @@ class State:
         self.lost_reads = []
         self.events = []
 
-    def become(self, role: RaftRole) -> None:
+    def set_role(self, role: RaftRole) -> None:
         """Sets the role, and emits an event if it changed."""
         if role != self.role:
             self.role = role
             self.events.append(CoreEvent(type="RoleChanged", term=self.term, role=role))
 
-    def configured(self) -> bool:
+    def adopt_configuration(self) -> bool:
         """Adopts the log's latest configuration; returns whether it changed."""
         history = self.log.history
         if history.latest is self.configuration:
@@ -102,11 +102,11 @@ class State:
         )
         return True
 
-    def violated(self, promise: str, detail: str, index: int | None = None) -> None:
+    def report_violation(self, invariant: str, detail: str, index: int | None = None) -> None:
         """Reports a broken invariant, at most once per term: it tends to break again with every message."""
-        if (promise, self.term) in self._violations:
+        if (invariant, self.term) in self._violations:
             return
-        self._violations.add((promise, self.term))
+        self._violations.add((invariant, self.term))
         self.events.append(
-            CoreEvent(type="InvariantViolated", term=self.term, index=index, detail=f"{promise}: {detail}")
+            CoreEvent(type="InvariantViolated", term=self.term, index=index, detail=f"{invariant}: {detail}")
         )

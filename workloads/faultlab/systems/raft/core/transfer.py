@@ -9,7 +9,7 @@ from faultlab.systems.raft.core.ready import CoreEvent
 from faultlab.systems.raft.core.state import State
 from faultlab.systems.raft.errors import Busy, UnsuitableTarget
 
-REST_IN_ELECTION_TIMEOUTS = 10
+TRANSFER_COOLDOWN_TIMEOUTS = 10
 """The minimum interval between automatic transfers, in election timeouts.
 
 Leaders transfer automatically to a voter of higher priority, and for a membership change.
@@ -23,15 +23,15 @@ class Transfer:
     an election timeout, because the target may be down. It does no harm if the target still campaigns later.
     """
 
-    __slots__ = ("_asked", "_deadline", "_rest_until", "_state", "to")
+    __slots__ = ("_cooldown_until", "_deadline", "_sent_timeout_now", "_state", "to")
 
     def __init__(self, state: State) -> None:
         self._state = state
         self.to: NodeId | None = None
         """The intended successor."""
-        self._asked = False
+        self._sent_timeout_now = False
         self._deadline = 0
-        self._rest_until = state.config.election_ticks
+        self._cooldown_until = state.config.election_ticks
 
     def begin(self, to: NodeId, now: int) -> None:
         """Starts a transfer to `to` at the leader's tick `now`.
@@ -48,11 +48,11 @@ class Transfer:
                 raise Busy(f"the leadership is being handed over to {self.to}; try again later")
             return
         self.to = to
-        self._asked = False
+        self._sent_timeout_now = False
         self._deadline = now + state.config.election_ticks
         self._emit("begun")
 
-    def check(self) -> None:
+    def raise_if_in_progress(self) -> None:
         """Raises Busy while a transfer is in progress."""
         if self.to is not None:
             raise Busy(f"the leadership is being handed over to {self.to}; try again later")
@@ -74,13 +74,13 @@ class Transfer:
     def advance(self, peers: Mapping[NodeId, Progress]) -> bool:
         """Sends TimeoutNow once the target has the whole log; returns whether this call sent it."""
         state = self._state
-        if self.to is None or self._asked or peers[self.to].match < state.log.last_index:
+        if self.to is None or self._sent_timeout_now or peers[self.to].match < state.log.last_index:
             return False
-        self._asked = True
+        self._sent_timeout_now = True
         state.messages.append(TimeoutNow(state.id, self.to, state.term))
         return True
 
-    def preferred(self, peers: Mapping[NodeId, Progress], now: int) -> NodeId | None:
+    def find_preferred_leader(self, peers: Mapping[NodeId, Progress], now: int) -> NodeId | None:
         """Returns the up-to-date voter with the highest priority above this leader's, and starts the
         cool-down.
 
@@ -88,22 +88,22 @@ class Transfer:
         """
         state = self._state
         priorities = state.config.priorities
-        if not priorities or self.to is not None or now < self._rest_until:
+        if not priorities or self.to is not None or now < self._cooldown_until:
             return None
         best_priority, target = priorities.get(name_of(state.id), 0), None
         for node in state.configuration.voters:
             peer = peers.get(node)
-            if peer is None or peer.match < state.log.commit or not peer.is_recent(now, state.config):
+            if peer is None or peer.match < state.log.commit or not peer.is_active(now, state.config):
                 continue
             priority = priorities.get(name_of(node), 0)
             if priority > best_priority:
                 best_priority, target = priority, node
         if target is not None:
-            self._rest_until = now + REST_IN_ELECTION_TIMEOUTS * state.config.election_ticks
+            self._cooldown_until = now + TRANSFER_COOLDOWN_TIMEOUTS * state.config.election_ticks
         return target
 
-    def _emit(self, what: str) -> None:
+    def _emit(self, detail: str) -> None:
         state = self._state
         state.events.append(
-            CoreEvent(type="LeadershipTransfer", term=state.term, leader=self.to, detail=what)
+            CoreEvent(type="LeadershipTransfer", term=state.term, leader=self.to, detail=detail)
         )

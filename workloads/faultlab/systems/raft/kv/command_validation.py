@@ -17,7 +17,7 @@ from faultlab.systems.raft.kv.sessions import MAX_TTL_MS
 
 _Key = Annotated[bytes, msgspec.Meta(max_length=MAX_KEY_BYTES)]
 _Value = Annotated[bytes, msgspec.Meta(max_length=MAX_VALUE_BYTES)]
-_COMMON: dict[bytes, msgspec.msgpack.Decoder[Any]] = {
+_FAST_DECODERS: dict[bytes, msgspec.msgpack.Decoder[Any]] = {
     bytes((0x93, Op.SET)): msgspec.msgpack.Decoder(tuple[int, _Key, _Value]),
     bytes((0x92, Op.GET)): msgspec.msgpack.Decoder(tuple[int, _Key]),
 }
@@ -34,7 +34,7 @@ def is_read(command: bytes) -> bool:
 
     Any timestamp in the command is ignored, because the leader replaces it with its own.
     """
-    decoder = _COMMON.get(command[:2])
+    decoder = _FAST_DECODERS.get(command[:2])
     if decoder is None:
         return _validate(stamp(command, UNSTAMPED), _OPS) in _READS
     try:
@@ -57,8 +57,8 @@ def required_log_version(command: bytes) -> int:
     if op == _REQ:
         return required_log_version(_decode(command)[3])
     if op == _EXEC:
-        return max([_SINCE[op], *map(required_log_version, _decode(command)[2])])
-    return _SINCE[op]
+        return max([_MIN_LOG_VERSIONS[op], *map(required_log_version, _decode(command)[2])])
+    return _MIN_LOG_VERSIONS[op]
 
 
 def _validate(command: bytes, ops: frozenset[int]) -> int:
@@ -70,26 +70,30 @@ def _validate(command: bytes, ops: frozenset[int]) -> int:
     op = args[0] if args else None
     if type(op) is not int or op not in ops:
         raise ValueError(f"the op {op!r:.40} is an unknown command; all members must run the same version")
-    if not _SHAPES[op](args[1:]) or _encode(args) != command:
+    if not _VALIDATORS[op](args[1:]) or _encode(args) != command:
         raise ValueError(f"a command with the op {op} has invalid arguments")
     return op
 
 
-def _session_open(args: list[Any]) -> bool:
-    return are_integers(args[:1], 1, MAX_TTL_MS) and _by_user(args[1:])
+def _is_valid_session_open(args: list[Any]) -> bool:
+    return are_integers(args[:1], 1, MAX_TTL_MS) and _is_valid_session_tail(args[1:])
 
 
-def _session_close(args: list[Any]) -> bool:
-    return are_integers(args[:1], 1, INT64_MAX) and _by_user(args[1:])
+def _is_valid_session_close(args: list[Any]) -> bool:
+    return are_integers(args[:1], 1, INT64_MAX) and _is_valid_session_tail(args[1:])
 
 
-def _req(args: list[Any]) -> bool:
-    if not are_integers(args[:2], 1, INT64_MAX) or not _by_user(args[3:]) or type(args[2]) is not bytes:
+def _is_valid_req(args: list[Any]) -> bool:
+    if (
+        not are_integers(args[:2], 1, INT64_MAX)
+        or not _is_valid_session_tail(args[3:])
+        or type(args[2]) is not bytes
+    ):
         return False
-    return bool(_validate(args[2], _IN_REQ))
+    return bool(_validate(args[2], _ALLOWED_IN_REQ))
 
 
-def _by_user(args: list[Any]) -> bool:
+def _is_valid_session_tail(args: list[Any]) -> bool:
     """Validates a session command's tail: an optional user name, then the timestamp field."""
     if not args or type(args[-1]) is not int or args[-1] != UNSTAMPED:
         return False
@@ -98,7 +102,7 @@ def _by_user(args: list[Any]) -> bool:
     return len(args) == 2 and type(args[0]) is str and 0 < len(args[0].encode()) <= MAX_USER_BYTES
 
 
-def _exec(args: list[Any]) -> bool:
+def _is_valid_exec(args: list[Any]) -> bool:
     """Validates a transaction: its watched (key, index) pairs and its commands."""
     if len(args) != 3 or args[2] != UNSTAMPED or type(args[0]) is not list or type(args[1]) is not list:
         return False
@@ -108,31 +112,31 @@ def _exec(args: list[Any]) -> bool:
         len(keys) == len(indexes)
         and (not keys or are_keys(keys))
         and are_integers(indexes, 1, INT64_MAX)
-        and all(type(command) is bytes and _validate(command, _IN_EXEC) for command in commands)
+        and all(type(command) is bytes and _validate(command, _ALLOWED_IN_EXEC) for command in commands)
     )
 
 
 _REQ, _EXEC = int(Op.REQ), int(Op.EXEC)
 
-_OWN: dict[int, tuple[int, Callable[[list[Any]], bool]]] = {
-    Op.SESSION_OPEN: (1, _session_open),
-    Op.SESSION_CLOSE: (1, _session_close),
-    Op.REQ: (1, _req),
+_STORE_OPS: dict[int, tuple[int, Callable[[list[Any]], bool]]] = {
+    Op.SESSION_OPEN: (1, _is_valid_session_open),
+    Op.SESSION_CLOSE: (1, _is_valid_session_close),
+    Op.REQ: (1, _is_valid_req),
     Op.WATCH: (2, are_keys),
-    Op.EXEC: (2, _exec),
+    Op.EXEC: (2, _is_valid_exec),
 }
 """The operations that are not key commands, each with its log format version and its validator."""
 
-_SHAPES = {
-    **{op: row.fits for op, row in table.INSTRUCTIONS.items()},
-    **{op: is_valid for op, (_, is_valid) in _OWN.items()},
+_VALIDATORS = {
+    **{op: row.is_valid for op, row in table.INSTRUCTIONS.items()},
+    **{op: is_valid for op, (_, is_valid) in _STORE_OPS.items()},
 }
-_SINCE = {
+_MIN_LOG_VERSIONS = {
     **{op: row.since for op, row in table.INSTRUCTIONS.items()},
-    **{op: version for op, (version, _) in _OWN.items()},
+    **{op: version for op, (version, _) in _STORE_OPS.items()},
 }
-_OPS = frozenset(_SHAPES)
+_OPS = frozenset(_VALIDATORS)
 _READS = frozenset(op for op, row in table.INSTRUCTIONS.items() if row.kind is Kind.READ)
-_IN_EXEC = frozenset(table.INSTRUCTIONS) - {Op.KEYS, Op.SCAN}
+_ALLOWED_IN_EXEC = frozenset(table.INSTRUCTIONS) - {Op.KEYS, Op.SCAN}
 """KEYS and SCAN are excluded, because their replies may differ between members."""
-_IN_REQ = (frozenset(table.INSTRUCTIONS) - _READS) | {_EXEC}
+_ALLOWED_IN_REQ = (frozenset(table.INSTRUCTIONS) - _READS) | {_EXEC}

@@ -56,7 +56,7 @@ _STAMPED_OPS = (
     *(_SESSION_OPEN, _SESSION_CLOSE, _REQ, int(Op.EXEC)),
     *(op for op, row in table.INSTRUCTIONS.items() if row.stamped),
 )
-_STAMPED = frozenset(
+_STAMPED_PREFIXES = frozenset(
     _encode((op, *[0] * argument_count, UNSTAMPED))[:2]
     for op, argument_count in product(_STAMPED_OPS, range(14))
 )
@@ -69,24 +69,24 @@ def prepare(spec: CommandSpec, args: list[bytes], user: str = "") -> Prepared:
     `user` is the logged-in user, who owns the session; "" without authentication.
     """
     command = _PREPARE[spec.name](args)
-    if user and spec.name in _BY_USER and isinstance(command, bytes):
-        return _sign(command, user)
+    if user and spec.name in _COMMANDS_WITH_USER and isinstance(command, bytes):
+        return _insert_user(command, user)
     return command
 
 
 def stamp(command: bytes, now_ms: int) -> bytes:
     """Returns the command with the leader's wall clock time filled in, if the command takes a timestamp."""
-    if command[:2] in _STAMPED:
+    if command[:2] in _STAMPED_PREFIXES:
         return command[: -_STAMP.size] + _STAMP.pack(now_ms)
     return command
 
 
 def is_stamped(command: bytes) -> bool:
     """Whether the command carries a timestamp."""
-    return command[:2] in _STAMPED
+    return command[:2] in _STAMPED_PREFIXES
 
 
-def _sign(command: bytes, user: str) -> bytes:
+def _insert_user(command: bytes, user: str) -> bytes:
     """Inserts the user's name before the command's timestamp field."""
     end = len(command) - _UNSTAMPED_BYTES
     return bytes((command[0] + 1,)) + command[1:end] + _encode(user) + command[end:]
@@ -99,7 +99,7 @@ def unwrap(spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[byte
     """
     if spec.name != "REQ":
         return spec, args
-    inner = _IN_REQ.get(args[3]) or _IN_REQ.get(args[3].upper())
+    inner = _ALLOWED_IN_REQ.get(args[3]) or _ALLOWED_IN_REQ.get(args[3].upper())
     if args[3].upper() == b"EXEC" and len(args) == 4:
         return COMMANDS["EXEC"], args[3:]
     if inner is None:
@@ -118,13 +118,13 @@ def _prepare_session(args: list[bytes]) -> Prepared:
             return error_line(f"ERR a session's TTL is 1 to {MAX_TTL_MS} milliseconds")
         return _encode((_SESSION_OPEN, ttl_ms, UNSTAMPED))
     if subcommand == b"CLOSE" and len(args) == 3:
-        session = _positive(args[2])
+        session = _parse_positive(args[2])
         return _NO_SESSION_ID if session is None else _encode((_SESSION_CLOSE, session, UNSTAMPED))
     return error_line("ERR syntax error: SESSION OPEN [TTL MILLISECONDS] or SESSION CLOSE ID is expected")
 
 
 def _prepare_req(args: list[bytes], transaction: bytes | None = None) -> Prepared:
-    session, number = _positive(args[1]), _positive(args[2])
+    session, number = _parse_positive(args[1]), _parse_positive(args[2])
     if session is None:
         return _NO_SESSION_ID
     if number is None:
@@ -154,7 +154,7 @@ def prepare_transaction(
     if spec.name != "REQ":
         return transaction
     command = _prepare_req(args, transaction)
-    return _sign(command, user) if user and isinstance(command, bytes) else command
+    return _insert_user(command, user) if user and isinstance(command, bytes) else command
 
 
 def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
@@ -163,7 +163,7 @@ def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
     return _encode((*rest, prefixes))
 
 
-def _positive(text: bytes) -> int | None:
+def _parse_positive(text: bytes) -> int | None:
     if text.isdigit() and text[0] != _ZERO and len(text) < _INT64_DIGITS - 1:
         return int(text)
     number = parse_integer(text)
@@ -172,7 +172,7 @@ def _positive(text: bytes) -> int | None:
 
 _NO_SESSION_ID = error_line("ERR the id of a session is the integer that SESSION OPEN answered")
 
-_AROUND = (
+_SESSION_AND_TRANSACTION_COMMANDS = (
     Command(
         CommandSpec(
             "SESSION",
@@ -213,10 +213,10 @@ _AROUND = (
     ),
 )
 
-_BY_USER = frozenset(("SESSION", "REQ"))
+_COMMANDS_WITH_USER = frozenset(("SESSION", "REQ"))
 """The commands that carry the user's name."""
 
-_ALL = (*table.COMMANDS.values(), *_AROUND)
+_ALL = (*table.COMMANDS.values(), *_SESSION_AND_TRANSACTION_COMMANDS)
 
 _PREPARE: dict[str, Callable[[list[bytes]], Prepared]] = {
     command.spec.name: command.prepare for command in _ALL
@@ -225,7 +225,7 @@ _PREPARE: dict[str, Callable[[list[bytes]], Prepared]] = {
 COMMANDS = MappingProxyType({command.spec.name: command.spec for command in _ALL})
 """The commands by upper-case name."""
 
-_IN_REQ = {
+_ALLOWED_IN_REQ = {
     command.spec.name.encode(): command.spec
     for command in table.COMMANDS.values()
     if command.spec.kind is Kind.WRITE

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-BLOCK = 64
+BLOCK_ENTRIES = 64
 """The number of entries hashed together. Must be a power of two."""
 LONG_BYTES = 1024
 _DIGEST_BYTES = 16
@@ -31,7 +31,7 @@ class DigestState(msgspec.Struct, frozen=True, array_like=True):
     pending: list[bytes]
 
 
-FRESH = DigestState(bytes(_DIGEST_BYTES), [], [])
+EMPTY_DIGEST_STATE = DigestState(bytes(_DIGEST_BYTES), [], [])
 """The digest state of an empty log."""
 
 
@@ -40,7 +40,7 @@ class LogDigest:
 
     __slots__ = ("_folded", "_index", "_pending", "_term", "_terms")
 
-    def __init__(self, index: int = 0, term: int = 0, state: DigestState = FRESH) -> None:
+    def __init__(self, index: int = 0, term: int = 0, state: DigestState = EMPTY_DIGEST_STATE) -> None:
         """Continues after the entry at `index`, whose term was `term`."""
         self._index = index
         self._term = term
@@ -56,7 +56,7 @@ class LogDigest:
             self._term = term
         self._index = index
         self._pending.append(data if len(data) < LONG_BYTES else _blake2b(data).digest() + b"long")
-        if not index & BLOCK - 1:
+        if not index & BLOCK_ENTRIES - 1:
             self._folded = self._fold()
             self._pending = []
             self._terms = []
@@ -77,7 +77,7 @@ class LogDigest:
                 [
                     _POSITION.pack(self._folded, self._index, len(terms)),
                     *[_TERM.pack(index, term) for index, term in terms],
-                    _lengths(pending),
+                    _pack_lengths(pending),
                     *pending,
                 ]
             ),
@@ -85,5 +85,5 @@ class LogDigest:
         ).digest()
 
 
-def _lengths(texts: Sequence[bytes]) -> bytes:
+def _pack_lengths(texts: Sequence[bytes]) -> bytes:
     return struct.pack(f"<{len(texts)}I", *map(len, texts))

@@ -28,10 +28,10 @@ from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.systems.raft.kv.data.keyspace import GENERATIONS
 
 MAX_SESSIONS = 10_000
-KEPT_REPLIES = 256
+MAX_CACHED_REPLIES = 256
 """Replies kept per session. A client can safely retry this many concurrent requests."""
 MAX_SESSION_BYTES = 4 * 1024 * 1024
-MAX_KEPT_BYTES = 64 * 1024 * 1024
+MAX_CACHED_BYTES = 64 * 1024 * 1024
 DEFAULT_TTL_MS = 10 * 60 * 1000
 MAX_TTL_MS = 24 * 60 * 60 * 1000
 
@@ -44,7 +44,7 @@ EXPIRED = error_line(
     "applied now, an earlier one with its number may have been; open another with SESSION OPEN"
 )
 STALE = error_line(
-    f"SESSIONSTALE the number is below the {KEPT_REPLIES} latest of its session that are kept; it was not "
+    f"SESSIONSTALE the number is below the {MAX_CACHED_REPLIES} latest of its session that are kept; it was not "
     "applied now, and may have been before; use increasing numbers"
 )
 
@@ -53,11 +53,11 @@ Fingerprint = bytes
 """A 64-bit hash of a command, to detect a sequence number reused for another command."""
 
 
-class New:
+class NewRequest:
     """The result of `Sessions.look_up` for a request that has yet to be applied."""
 
 
-NEW = New()
+NEW_REQUEST = NewRequest()
 
 
 class Session(msgspec.Struct):
@@ -135,7 +135,9 @@ class Sessions:
         self._remove(session)
         return True
 
-    def recall(self, session_id: int, user: str, number: int, fingerprint: Fingerprint) -> "Result | New":
+    def look_up(
+        self, session_id: int, user: str, number: int, fingerprint: Fingerprint
+    ) -> "Result | NewRequest":
         """Returns the request's cached reply, an error reply, or NEW_REQUEST.
 
         Marks the session as used, but only if it belongs to this user.
@@ -154,38 +156,38 @@ class Sessions:
         self._by_id[session_id] = session
         session.used_ms = self._now_ms()
         if self._ignore_numbers:
-            return NEW
+            return NEW_REQUEST
         if number <= session.floor:
             return STALE
         cached_fingerprint = session.commands.get(number)
         if cached_fingerprint is None:
-            return NEW
+            return NEW_REQUEST
         return (
             session.replies[number]
             if cached_fingerprint == fingerprint
-            else _used_otherwise(session_id, number)
+            else _make_reuse_error(session_id, number)
         )
 
-    def keep(self, session_id: int, number: int, fingerprint: Fingerprint, reply: Result) -> None:
+    def cache_reply(self, session_id: int, number: int, fingerprint: Fingerprint, reply: Result) -> None:
         """Caches the reply to the request for which `look_up` has just returned NEW_REQUEST."""
         session = self._by_id[session_id]
         replies = session.replies
         in_order = not replies or number > next(reversed(replies))
-        cost = _cost(reply) - (_cost(replies[number]) if number in replies else 0)
+        cost = _count_reply_bytes(reply) - (_count_reply_bytes(replies[number]) if number in replies else 0)
         replies[number] = reply
         session.commands[number] = fingerprint
         if not in_order:
             session.replies = replies = dict(sorted(replies.items()))
         session.kept_bytes += cost
         self._kept_bytes += cost
-        while len(replies) > KEPT_REPLIES or session.kept_bytes > MAX_SESSION_BYTES:
+        while len(replies) > MAX_CACHED_REPLIES or session.kept_bytes > MAX_SESSION_BYTES:
             lowest = next(iter(replies))
-            dropped = _cost(replies.pop(lowest))
+            dropped = _count_reply_bytes(replies.pop(lowest))
             del session.commands[lowest]
             session.kept_bytes -= dropped
             self._kept_bytes -= dropped
             session.floor = lowest
-        while self._kept_bytes > MAX_KEPT_BYTES:
+        while self._kept_bytes > MAX_CACHED_BYTES:
             self._remove(next(iter(self._by_id.values())))
 
     def freeze(self) -> list[Session]:
@@ -222,24 +224,24 @@ class Sessions:
         return self.log_time_ms if self._own_clock_ms is None else self._own_clock_ms()
 
 
-def fingerprint_of(command: bytes) -> Fingerprint:
+def compute_fingerprint(command: bytes) -> Fingerprint:
     """Returns the fingerprint of an encoded command."""
     return hashlib.blake2b(command).digest()[:8]
 
 
-def kept_bytes(replies: Iterable[Result]) -> int:
+def count_cached_bytes(replies: Iterable[Result]) -> int:
     """Returns the size that kept replies count against the limits."""
-    return sum(map(_cost, replies))
+    return sum(map(_count_reply_bytes, replies))
 
 
-def _used_otherwise(session_id: int, number: int) -> str:
+def _make_reuse_error(session_id: int, number: int) -> str:
     return error_line(
         f"ERR request number {number} of session {session_id} was used for another command; this one was not"
         " applied; give each request a number of its own"
     )
 
 
-def _cost(reply: Result) -> int:
+def _count_reply_bytes(reply: Result) -> int:
     kind = type(reply)
     if kind is str or kind is bytes:
         return _REPLY_OVERHEAD_BYTES + len(reply)  # type: ignore[arg-type]

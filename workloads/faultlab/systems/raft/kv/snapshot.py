@@ -30,12 +30,12 @@ import msgspec
 from faultlab import __version__
 from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.raft.errors import BadState, NewerVersion
-from faultlab.systems.raft.kv.data.collection import Collection, fits_kind, size_of_item
+from faultlab.systems.raft.kv.data.collection import Collection, is_valid_collection, size_of_item
 from faultlab.systems.raft.kv.data.keyspace import Data, ListValue, Value
 from faultlab.systems.raft.kv.data.lists import size_of
 from faultlab.systems.raft.kv.data.table import LOG_VERSION
 from faultlab.systems.raft.kv.log_digest import DigestState
-from faultlab.systems.raft.kv.sessions import Fingerprint, Session, kept_bytes
+from faultlab.systems.raft.kv.sessions import Fingerprint, Session, count_cached_bytes
 from faultlab.systems.raft.kv.watched import read_watches
 
 MAGIC = b"FLKV"
@@ -81,23 +81,25 @@ class FrozenStore(msgspec.Struct, frozen=True):
         """
         position = [self.applied_index, self.applied_term, self.digest, self.log_time_ms]
         if self.log_version == 1:
-            yield MAGIC + _frame([_HEAD, _FIRST_VERSION, *position])
+            yield MAGIC + _encode_frame([_HEAD, _FIRST_VERSION, *position])
         else:
-            yield MAGIC + _frame([_HEAD, VERSION, *position, self.log_version])
-        yield from map(_frame, _value_frames(_consuming(self.data) if consume else self.data.items()))
-        yield from map(_frame, _session_frames(self.sessions))
+            yield MAGIC + _encode_frame([_HEAD, VERSION, *position, self.log_version])
+        yield from map(
+            _encode_frame, _value_frames(_consume_items(self.data) if consume else self.data.items())
+        )
+        yield from map(_encode_frame, _session_frames(self.sessions))
         deadlines = ((key, (deadline_ms,)) for key, deadline_ms in self.expires.items())
-        yield from map(_frame, _numbered_frames(_DEADLINES, deadlines))
-        yield from map(_frame, _numbered_frames(_WATCHED, self.watched.items()))
+        yield from map(_encode_frame, _numbered_frames(_DEADLINES, deadlines))
+        yield from map(_encode_frame, _numbered_frames(_WATCHED, self.watched.items()))
         if self.record:
-            yield _frame([_RECORD, self.record])
-        yield _frame([_END, len(self.data), len(self.sessions)])
+            yield _encode_frame([_RECORD, self.record])
+        yield _encode_frame([_END, len(self.data), len(self.sessions)])
 
 
 def read_chunks(chunks: Iterable[bytes]) -> FrozenStore:
     """Decodes a snapshot from chunks of any size; raises BadState for invalid data."""
-    frames = _frames(chunks)
-    index, term, digest, log_time_ms, log_version = _head(next(frames, None))
+    frames = _decode_frames(chunks)
+    index, term, digest, log_time_ms, log_version = _parse_head(next(frames, None))
     data: Data = {}
     sessions: list[Session] = []
     expires: dict[bytes, int] = {}
@@ -107,15 +109,15 @@ def read_chunks(chunks: Iterable[bytes]) -> FrozenStore:
     for frame in frames:
         kind = frame[0] if frame else None
         if kind == _VALUES:
-            last_key = _take_values(data, frame)
+            last_key = _load_values(data, frame)
         elif kind == _MORE:
-            _take_more(data, last_key, frame)
+            _extend_list(data, last_key, frame)
         elif kind == _COLLECTION:
-            _take_collection(data, frame)
+            _load_collection(data, frame)
         elif kind == _SESSIONS:
-            sessions += [_session(fields) for fields in frame[1:]]
+            sessions += [_parse_session(fields) for fields in frame[1:]]
         elif kind == _DEADLINES:
-            _take_deadlines(data, expires, frame)
+            _load_deadlines(data, expires, frame)
         elif kind == _WATCHED:
             watched.update(read_watches(frame[1:]))
         elif kind == _RECORD and len(frame) == 2 and type(frame[1]) is bytes:
@@ -134,12 +136,12 @@ def read_chunks(chunks: Iterable[bytes]) -> FrozenStore:
     raise BadState("the snapshot has no end; it was cut off")
 
 
-def _frame(content: list[Any]) -> bytes:
+def _encode_frame(content: list[Any]) -> bytes:
     body = _encode(content)
     return _LENGTH.pack(len(body)) + body
 
 
-def _consuming(data: Data) -> Iterator[tuple[bytes, Value]]:
+def _consume_items(data: Data) -> Iterator[tuple[bytes, Value]]:
     """Yields each (key, value), after replacing the value in `data` so that its memory can be freed."""
     for key, value in data.items():
         data[key] = b""  # A dict's keys cannot be removed during iteration.
@@ -161,7 +163,7 @@ def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
             yield from _collection_frames(key, value)
         else:
             assert isinstance(value, ListValue)
-            *full, rest = _slices(value.items, SLICE_BYTES - size)
+            *full, rest = _split_list(value.items, SLICE_BYTES - size)
             for values in full:
                 yield [*frame, key, values] if frame[0] == _VALUES else [_MORE, *values]
                 frame = [_MORE]
@@ -192,7 +194,7 @@ def _collection_frames(key: bytes, value: Collection) -> Iterator[list[Any]]:
         yield frame
 
 
-def _slices(items: list[bytes], first_bytes: int) -> list[list[bytes]]:
+def _split_list(items: list[bytes], first_bytes: int) -> list[list[bytes]]:
     """Splits a list into at least one slice: the first of about `first_bytes`, the others of SLICE_BYTES."""
     slices: list[list[bytes]] = [[]]
     room = first_bytes
@@ -236,7 +238,7 @@ def _numbered_frames(kind: int, keys: Iterable[tuple[bytes, Sequence[int]]]) -> 
         yield frame
 
 
-def _frames(chunks: Iterable[bytes]) -> Iterator[list[Any]]:
+def _decode_frames(chunks: Iterable[bytes]) -> Iterator[list[Any]]:
     """Yields the decoded frames from chunks of any size; raises BadState for invalid data."""
     buffer = bytearray()
     saw_magic = False
@@ -266,7 +268,7 @@ def _frames(chunks: Iterable[bytes]) -> Iterator[list[Any]]:
         raise BadState(f"the snapshot ends in the middle of a frame, {len(buffer)} bytes into it")
 
 
-def _head(frame: list[Any] | None) -> tuple[int, int, DigestState, int, int]:
+def _parse_head(frame: list[Any] | None) -> tuple[int, int, DigestState, int, int]:
     """Returns (applied index, applied term, digest, log time, log version); raises BadState
     or NewerVersion."""
     if frame is None or len(frame) < 2 or frame[0] != _HEAD:
@@ -284,7 +286,7 @@ def _head(frame: list[Any] | None) -> tuple[int, int, DigestState, int, int]:
         raise BadState(f"the snapshot's head cannot be read: {error}") from error
 
 
-def _take_values(data: Data, frame: list[Any]) -> bytes | None:
+def _load_values(data: Data, frame: list[Any]) -> bytes | None:
     """Adds a frame's keys and values to `data`, and returns its last key."""
     if len(frame) % 2 == 0:
         raise BadState("the snapshot has a key without a value; it is damaged")
@@ -293,7 +295,7 @@ def _take_values(data: Data, frame: list[Any]) -> bytes | None:
         if type(key) is not bytes or key in data:
             raise BadState(f"the snapshot has the key {key!r} where a new one belongs; it is damaged")
         if type(value) is list:
-            data[key] = ListValue(_texts(value), size_of(value), 0)
+            data[key] = ListValue(_check_all_bytes(value), size_of(value), 0)
         elif type(value) is bytes:
             data[key] = value
         else:
@@ -301,10 +303,10 @@ def _take_values(data: Data, frame: list[Any]) -> bytes | None:
     return key
 
 
-def _take_collection(data: Data, frame: list[Any]) -> None:
+def _load_collection(data: Data, frame: list[Any]) -> None:
     _, kind, key, *flat_pairs = frame if len(frame) > 3 else (None, None, None)
     items = dict(zip(flat_pairs[::2], flat_pairs[1::2], strict=False))
-    if type(key) is not bytes or len(flat_pairs) != 2 * len(items) or not fits_kind(kind, items):
+    if type(key) is not bytes or len(flat_pairs) != 2 * len(items) or not is_valid_collection(kind, items):
         raise BadState(f"the snapshot has a collection {key!r:.40} that cannot be read; it is damaged")
     value = data.setdefault(key, Collection(kind, {}, 0, 0))
     if not isinstance(value, Collection) or value.kind != kind or not value.items.keys().isdisjoint(items):
@@ -313,7 +315,7 @@ def _take_collection(data: Data, frame: list[Any]) -> None:
     value.size += sum(size_of_item(member, payload) for member, payload in items.items())
 
 
-def _take_deadlines(data: Data, expires: dict[bytes, int], frame: list[Any]) -> None:
+def _load_deadlines(data: Data, expires: dict[bytes, int], frame: list[Any]) -> None:
     keys, deadlines = frame[1::2], frame[2::2]
     well_formed = len(keys) == len(deadlines) and all(type(deadline) is int for deadline in deadlines)
     if not well_formed or not all(type(key) is bytes and key in data for key in keys):
@@ -321,22 +323,22 @@ def _take_deadlines(data: Data, expires: dict[bytes, int], frame: list[Any]) -> 
     expires.update(zip(keys, deadlines, strict=True))
 
 
-def _take_more(data: Data, key: bytes | None, frame: list[Any]) -> None:
+def _extend_list(data: Data, key: bytes | None, frame: list[Any]) -> None:
     value = None if key is None else data[key]
     if not isinstance(value, ListValue):
         raise BadState("the snapshot goes on with a list that it did not begin; it is damaged")
-    more = _texts(frame[1:])
+    more = _check_all_bytes(frame[1:])
     value.items += more
     value.size += size_of(more)
 
 
-def _texts(items: list[Any]) -> list[bytes]:
+def _check_all_bytes(items: list[Any]) -> list[bytes]:
     if not all(type(value) is bytes for value in items):
         raise BadState("the snapshot has a list of other things than bytes; it is damaged")
     return items
 
 
-def _session(fields: Any) -> Session:
+def _parse_session(fields: Any) -> Session:
     try:
         session_id, user, ttl_ms, used_ms, floor, numbers, fingerprints, results = fields
         replies: dict[int, Result] = dict(zip(numbers, results, strict=True))
@@ -347,4 +349,4 @@ def _session(fields: Any) -> Session:
         raise BadState("the snapshot has a session without numbers; it is damaged")
     if type(user) is not str or not all(type(command) is bytes for command in fingerprints):
         raise BadState("the snapshot has a session without a user or its commands' hashes; it is damaged")
-    return Session(session_id, user, ttl_ms, used_ms, floor, replies, commands, kept_bytes(results))
+    return Session(session_id, user, ttl_ms, used_ms, floor, replies, commands, count_cached_bytes(results))

@@ -21,7 +21,7 @@ from faultlab.systems.raft.kv.data.instruction import UNSTAMPED, Instruction, Op
 from faultlab.systems.raft.kv.data.keyspace import GENERATIONS, Keyspace
 from faultlab.systems.raft.kv.data.table import INSTRUCTIONS
 from faultlab.systems.raft.kv.log_digest import LogDigest
-from faultlab.systems.raft.kv.sessions import New, Sessions, fingerprint_of, size_of_result
+from faultlab.systems.raft.kv.sessions import NewRequest, Sessions, compute_fingerprint, size_of_result
 from faultlab.systems.raft.kv.snapshot import FrozenStore, read_chunks
 from faultlab.systems.raft.kv.watched import WatchedKeys
 from faultlab.systems.raft.rules import Rule
@@ -30,7 +30,7 @@ _decode = msgspec.msgpack.Decoder(list).decode
 _encode = msgspec.msgpack.Encoder().encode
 _EXEC = int(Op.EXEC)
 
-_ANSWERS_TOO_LONG = error_line(
+_REPLIES_TOO_LONG = error_line(
     f"ERR this command was carried out, but the answers of its transaction are longer than {MAX_REPLY_BYTES}"
     " bytes together"
 )
@@ -40,17 +40,17 @@ _NO_COMMAND = b"\xc1"
 
 _Function = Callable[[Keyspace, list[Any]], Result]
 
-_FIRST: dict[int, _Function] = {
+_VERSION_1_WRITES: dict[int, _Function] = {
     op: row.run for op, row in INSTRUCTIONS.items() if row.since == 1 and row.kind is Kind.WRITE
 }
 """The operations that every version supports. Nearly all entries use them."""
-_READ: dict[int, _Function] = {op: row.run for op, row in INSTRUCTIONS.items() if row.kind is Kind.READ}
+_READS: dict[int, _Function] = {op: row.run for op, row in INSTRUCTIONS.items() if row.kind is Kind.READ}
 
 
 class KeyValueStore:
     """The key-value state machine and its applied position in the log."""
 
-    _quick: ClassVar[Mapping[int, _Function]] = _FIRST
+    _FAST_OPS: ClassVar[Mapping[int, _Function]] = _VERSION_1_WRITES
     """The operations applied on the fast path, without further checks."""
 
     def __init__(
@@ -70,12 +70,12 @@ class KeyValueStore:
         self._methods: dict[int, Callable[[list[Any]], Result]] = {
             Op.SESSION_OPEN: self._open_session,
             Op.SESSION_CLOSE: self._close_session,
-            Op.REQ: self._request,
+            Op.REQ: self._execute_once,
             Op.WATCH: self._watch,
             Op.EXEC: self._transact,
         }
         self._watched = WatchedKeys()
-        self._first = self._quick
+        self._fast_path = self._FAST_OPS
         """The fast path; empty while keys are watched, because each write must then be checked."""
         self.log_version = 1
         """The log format version that this state needs: the highest of any command applied so far.
@@ -89,11 +89,11 @@ class KeyValueStore:
         return len(self._data)
 
     @property
-    def sessions(self) -> int:
+    def session_count(self) -> int:
         return len(self._sessions)
 
     @property
-    def expiring(self) -> int:
+    def expiring_count(self) -> int:
         """The number of keys that have a deadline."""
         return len(self._data.expires)
 
@@ -117,13 +117,13 @@ class KeyValueStore:
         if not data:
             return None
         args = _decode(data)
-        function = self._first.get(args[0])
-        return function(self._data, args) if function is not None else self._perform_other(args)
+        function = self._fast_path.get(args[0])
+        return function(self._data, args) if function is not None else self._execute_slow_path(args)
 
     def read(self, command: bytes) -> Result:
         """Executes a read-only command on the current state, and returns its result."""
         args = _decode(command)
-        return _READ[args[0]](self._data, args)
+        return _READS[args[0]](self._data, args)
 
     def value(self, key: bytes) -> bytes | None:
         """Returns the local, possibly stale, value of a string key; None for any other key."""
@@ -141,7 +141,7 @@ class KeyValueStore:
 
     def freeze(self) -> FrozenStore:
         """Returns an immutable shallow copy of the state, which takes a few milliseconds for 100,000 keys."""
-        frozen = self._frozen(with_sessions=self._keep_sessions)
+        frozen = self._copy_state(with_sessions=self._keep_sessions)
         self._data.generation = next(GENERATIONS)
         return frozen
 
@@ -151,14 +151,14 @@ class KeyValueStore:
         Raises BadState without changing anything. To decode a large snapshot off the event loop, call
         `read_chunks` there and `load` here.
         """
-        self.become(read_chunks(chunks))
+        self.load(read_chunks(chunks))
 
-    def become(self, frozen: FrozenStore) -> None:
+    def load(self, frozen: FrozenStore) -> None:
         """Replaces the state with a frozen one, which later changes do not affect."""
         self._data = Keyspace(frozen.data, frozen.expires, frozen.log_time_ms)
         self.log_version = frozen.log_version
         self._watched = WatchedKeys(frozen.watched)
-        self._first = {} if self._watched else self._quick
+        self._fast_path = {} if self._watched else self._FAST_OPS
         self._sessions.replace(frozen.sessions, frozen.log_time_ms)
         self._digest = LogDigest(frozen.applied_index, frozen.applied_term, frozen.digest)
         self.applied_index = frozen.applied_index
@@ -167,11 +167,11 @@ class KeyValueStore:
     def fingerprint(self) -> str:
         """Returns a hex hash of the whole state, including sessions. Takes time proportional to its size."""
         hasher = hashlib.blake2b(digest_size=16)
-        for chunk in self._frozen(with_sessions=True).chunks():
+        for chunk in self._copy_state(with_sessions=True).chunks():
             hasher.update(chunk)
         return hasher.hexdigest()
 
-    def _frozen(self, *, with_sessions: bool) -> FrozenStore:
+    def _copy_state(self, *, with_sessions: bool) -> FrozenStore:
         sessions = self._sessions.freeze()
         return FrozenStore(
             self.applied_index,
@@ -185,11 +185,11 @@ class KeyValueStore:
             self._watched.freeze(),
         )
 
-    def _perform(self, args: list[Any]) -> Result:
-        function = self._first.get(args[0])
-        return function(self._data, args) if function is not None else self._perform_other(args)
+    def _execute(self, args: list[Any]) -> Result:
+        function = self._fast_path.get(args[0])
+        return function(self._data, args) if function is not None else self._execute_slow_path(args)
 
-    def _perform_other(self, args: list[Any]) -> Result:
+    def _execute_slow_path(self, args: list[Any]) -> Result:
         """Applies an operation off the fast path; raises NewerVersion for an unknown one."""
         op = args[0]
         method = self._methods.get(op)
@@ -203,12 +203,12 @@ class KeyValueStore:
             )
         self.log_version = max(self.log_version, row.since)
         if row.stamped and args[-1] != UNSTAMPED:
-            self._advance(args[-1])
+            self._advance_time(args[-1])
         if self._watched and row.kind is Kind.WRITE:
-            return self._perform_watched(row, args)
+            return self._execute_watched(row, args)
         return row.run(self._data, args)
 
-    def _perform_watched(self, row: Instruction, args: list[Any]) -> Result:
+    def _execute_watched(self, row: Instruction, args: list[Any]) -> Result:
         """Runs the command and marks the watched keys that it wrote, even with an unchanged value."""
         data, watched = self._data, self._watched
         keys = [key for key in args[row.keys] if key in watched]
@@ -218,14 +218,14 @@ class KeyValueStore:
             for key, (value, deadline_ms) in zip(keys, before, strict=True):
                 same = (value is None or type(value) is bytes) and data.get(key) == value
                 if result == "+OK" or not same or data.expires.get(key) != deadline_ms:
-                    watched.changed(key, self.applied_index)
+                    watched.mark_changed(key, self.applied_index)
         return result
 
     def _watch(self, args: list[Any]) -> Result:
         """Starts watching keys; returns the index that the transaction must present."""
         self.log_version = max(self.log_version, 2)
         self._watched.watch(args[1:], self.applied_index)
-        self._first = {}
+        self._fast_path = {}
         return self.applied_index
 
     def _transact(self, args: list[Any]) -> Result:
@@ -233,21 +233,21 @@ class KeyValueStore:
         _, watches, commands, stamp_ms = args
         self.log_version = max(self.log_version, 2)
         if stamp_ms != UNSTAMPED:
-            self._advance(stamp_ms)
-        unchanged = self._watched.settle(list(zip(watches[::2], watches[1::2], strict=True)))
+            self._advance_time(stamp_ms)
+        unchanged = self._watched.release(list(zip(watches[::2], watches[1::2], strict=True)))
         if not self._watched:
-            self._first = self._quick
+            self._fast_path = self._FAST_OPS
         if not unchanged:
             return None
         replies: list[Result] = []
         size = 0
         for command in commands:
-            reply = self._perform(_decode(command))
+            reply = self._execute(_decode(command))
             size += size_of_result(reply)
-            replies.append(reply if size <= MAX_REPLY_BYTES else _ANSWERS_TOO_LONG)
+            replies.append(reply if size <= MAX_REPLY_BYTES else _REPLIES_TOO_LONG)
         return replies
 
-    def _advance(self, stamp_ms: int) -> None:
+    def _advance_time(self, stamp_ms: int) -> None:
         """Advances log time, and expires sessions and keys."""
         self._sessions.advance(stamp_ms)
         data = self._data
@@ -255,34 +255,34 @@ class KeyValueStore:
             if stamp_ms > data.now_ms:
                 data.now_ms = stamp_ms
             return
-        for key in data.pass_time(stamp_ms):
+        for key in data.advance_time(stamp_ms):
             if key in self._watched:
-                self._watched.changed(key, self.applied_index)
+                self._watched.mark_changed(key, self.applied_index)
 
     def _open_session(self, args: list[Any]) -> Result:
         """Opens a session, and returns its id, which is the index of this entry."""
         _, ttl_ms, *user, stamp_ms = args
-        self._advance(stamp_ms)
+        self._advance_time(stamp_ms)
         self._sessions.open(self.applied_index, user[0] if user else "", ttl_ms)
         return self.applied_index
 
     def _close_session(self, args: list[Any]) -> Result:
         _, session, *user, stamp_ms = args
-        self._advance(stamp_ms)
+        self._advance_time(stamp_ms)
         return int(self._sessions.close(session, user[0] if user else ""))
 
-    def _request(self, args: list[Any]) -> Result:
+    def _execute_once(self, args: list[Any]) -> Result:
         """Executes a REQ: applies its write unless the session has cached a reply for that number (thesis,
         6.3).
         """
         _, session, number, command, *user, stamp_ms = args
         sessions = self._sessions
-        self._advance(stamp_ms)
+        self._advance_time(stamp_ms)
         # A retried transaction has watched its keys again under new indexes, so only its commands count.
-        fingerprint = fingerprint_of(command if command[1] != _EXEC else _encode(_decode(command)[2]))
-        cached = sessions.recall(session, user[0] if user else "", number, fingerprint)
-        if not isinstance(cached, New):
+        fingerprint = compute_fingerprint(command if command[1] != _EXEC else _encode(_decode(command)[2]))
+        cached = sessions.look_up(session, user[0] if user else "", number, fingerprint)
+        if not isinstance(cached, NewRequest):
             return cached
-        reply = self._perform(_decode(command))
-        sessions.keep(session, number, fingerprint, reply)
+        reply = self._execute(_decode(command))
+        sessions.cache_reply(session, number, fingerprint, reply)
         return reply

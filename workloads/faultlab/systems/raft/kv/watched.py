@@ -40,11 +40,11 @@ class WatchedKeys:
         while len(self._keys) > MAX_WATCHED_KEYS or self._bytes > MAX_WATCHED_BYTES:
             self._forget(next(iter(self._keys)))
 
-    def changed(self, key: bytes, index: int) -> None:
+    def mark_changed(self, key: bytes, index: int) -> None:
         """Records that the entry at `index` changed a watched key."""
         self._keys[key] = self._keys[key][0], index
 
-    def settle(self, watches: Sequence[tuple[bytes, int]]) -> bool:
+    def release(self, watches: Sequence[tuple[bytes, int]]) -> bool:
         """Ends watches, each given as (key, index of its WATCH); returns whether all keys are unchanged."""
         unchanged = True
         for key, index in watches:

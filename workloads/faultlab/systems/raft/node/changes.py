@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection
 from faultlab.contract.member import RaftConfig
 from faultlab.systems.raft.core.configuration import NodeId, name_of
 from faultlab.systems.raft.core.raft import Raft
-from faultlab.systems.raft.core.transfer import REST_IN_ELECTION_TIMEOUTS
+from faultlab.systems.raft.core.transfer import TRANSFER_COOLDOWN_TIMEOUTS
 from faultlab.systems.raft.errors import RaftError
 from faultlab.systems.raft.node.membership import (
     Blocked,
@@ -16,12 +16,12 @@ from faultlab.systems.raft.node.membership import (
     Step,
     Wait,
     choose_successor,
-    next_step,
+    plan_next_step,
 )
 from faultlab.systems.raft.node.version_gate import VersionGate
 
 
-class Changes:
+class MembershipChanger:
     """Drives a leader's membership change.
 
     The goal is forgotten with the leadership, so callers repeat it.
@@ -50,29 +50,29 @@ class Changes:
         self._time = time
         self._gate = gate
         self._goal: Goal | None = None
-        self._rest_s = REST_IN_ELECTION_TIMEOUTS * config.election_timeout_ms / 1000
-        self._rest_until_s = 0.0
+        self._cooldown_s = TRANSFER_COOLDOWN_TIMEOUTS * config.election_timeout_ms / 1000
+        self._cooldown_until_s = 0.0
         """The earliest time of the next transfer for a membership change; each transfer stalls clients."""
 
-    def want(self, goal: Goal) -> Step:
+    def set_goal(self, goal: Goal) -> Step:
         """Replaces the goal, and takes and returns the next step towards it. Call it only on a leader.
 
         A goal that is Blocked or Reached is not kept.
         """
-        step = self._step(goal)
+        step = self._take_step(goal)
         self._goal = None if isinstance(step, Reached | Blocked) else goal
         return step
 
     def advance(self) -> None:
         """Takes the next step towards the goal if possible; called periodically."""
-        if self._goal is None and not self._rest_until_s:
+        if self._goal is None and not self._cooldown_until_s:
             return
         if self._core.role != "leader":
-            self._goal, self._rest_until_s = None, 0.0
+            self._goal, self._cooldown_until_s = None, 0.0
         elif self._goal is not None:
-            self.want(self._goal)
+            self.set_goal(self._goal)
 
-    def hand_over(self, candidates: Collection[NodeId] | None = None) -> NodeId | None:
+    def transfer_leadership(self, candidates: Collection[NodeId] | None = None) -> NodeId | None:
         """Starts to transfer the leadership to the best reachable candidate, by default among all voters.
 
         Returns the target, or None if there is none. Raises Busy during a transfer to another member.
@@ -82,26 +82,26 @@ class Changes:
         reachable = [voter for voter in voters if voter != self._member_id and self._is_reachable(voter)]
         to = choose_successor(reachable, core.progress, self._priorities)
         if to is not None:
-            core.transfer(to)
+            core.transfer_leadership(to)
             self._wake()
         return to
 
-    def voter_named(self, name: str) -> NodeId | None:
+    def find_voter(self, name: str) -> NodeId | None:
         """Returns the id of the voter with this name, or None."""
         return next((voter for voter in self._core.configuration.voters if name_of(voter) == name), None)
 
-    def _step(self, goal: Goal) -> Step:
+    def _take_step(self, goal: Goal) -> Step:
         """Plans the next step towards the goal, carries it out, and returns what the change is
         waiting for."""
         core, outdated = self._core, self._gate.outdated
-        step = next_step(
+        step = plan_next_step(
             goal,
             core.configuration,
             self._member_id,
             pending=core.configuration_index > core.commit,
             caught_up=core.learners_caught_up - outdated,
             # A process that hangs keeps its connections: it counts only as long as it responds.
-            reachable=[peer for peer in core.following if self._is_reachable(peer)],
+            reachable=[peer for peer in core.active_followers if self._is_reachable(peer)],
             next_index=core.last_index + 1,
         )
         if type(step) is Wait and (learners := outdated & set(core.configuration.learners)):
@@ -112,17 +112,17 @@ class Changes:
                 self._wake()
                 return Wait(f"the configuration of {step.configuration.describe()} to be committed")
             if isinstance(step, HandOver):
-                return self._make_way(step)
+                return self._step_aside(step)
         except RaftError as error:
             return Wait(str(error))
         return step
 
-    def _make_way(self, step: HandOver) -> Step:
+    def _step_aside(self, step: HandOver) -> Step:
         """Transfers the leadership so that the membership can change, unless a transfer failed recently."""
-        if not self._core.transferring:
+        if not self._core.is_transferring:
             now_s = self._time()
-            if now_s < self._rest_until_s:
+            if now_s < self._cooldown_until_s:
                 return Blocked("another attempt to hand over, because the last one failed")
-            self._rest_until_s = now_s + self._rest_s
-            self.hand_over(step.candidates)
+            self._cooldown_until_s = now_s + self._cooldown_s
+            self.transfer_leadership(step.candidates)
         return step

@@ -34,7 +34,7 @@ _TEMPLATES: Final[dict[str, tuple[Weight, str]]] = {
     "InvariantViolated": ("alarm", "detected a broken invariant"),
 }
 """The weight and message template of each event type."""
-_WORDS_OF_A_LEADER: Final[dict[str, tuple[Weight, str]]] = {
+_STEP_DOWN_TEMPLATES: Final[dict[str, tuple[Weight, str]]] = {
     "LeaderLost": ("news", "stopped leading"),
     "RoleChanged": ("news", "had to stop leading: it learnt of the later term {term}"),
 }
@@ -62,14 +62,14 @@ class EventReporter:
         self._leads = False
         """Whether this member was elected and has not reported stepping down since."""
 
-    def started(self, term: int, detail: str) -> None:
+    def report_start(self, term: int, detail: str) -> None:
         self._add("Started", term, detail=detail)
 
-    def core(self, event: CoreEvent) -> None:
+    def report_core_event(self, event: CoreEvent) -> None:
         detail = event.detail
         if event.ticks is not None:
             detail = f"{detail} for {event.ticks * self._tick_s * 1000:.0f} ms"
-        template = _WORDS_OF_A_LEADER.get(event.type) if self._leads else None
+        template = _STEP_DOWN_TEMPLATES.get(event.type) if self._leads else None
         self._leads = event.type == "LeaderElected" or (self._leads and template is None)
         campaign = Campaign(event.detail) if event.type == "ElectionStarted" and event.detail else None
         self._add(
@@ -83,11 +83,11 @@ class EventReporter:
             facts=None if campaign is None else campaign.as_json(),
         )
 
-    def snapshot_taken(self, meta: SnapshotMeta, detail: str) -> None:
+    def report_snapshot(self, meta: SnapshotMeta, detail: str) -> None:
         """Reports a durable snapshot."""
         self._add("SnapshotTaken", meta.term, index=meta.index, detail=detail)
 
-    def checkpoint(self, store: KeyValueStore) -> None:
+    def report_checkpoint(self, store: KeyValueStore) -> None:
         """Reports the store's digest, and adapts the stride.
 
         Call it at each index that is a multiple of `stride`.
@@ -101,9 +101,9 @@ class EventReporter:
         elif since_ns > _MAX_INTERVAL_NS:
             self.stride = max(self.stride // 2, MIN_STRIDE)
 
-    def _add(self, kind: str, term: int, words: tuple[Weight, str] | None = None, **fields: Any) -> None:
+    def _add(self, kind: str, term: int, override: tuple[Weight, str] | None = None, **fields: Any) -> None:
         """Adds an event with its kind's weight and message template, unless `override` gives others."""
-        weight, template = words or _TEMPLATES[kind]
+        weight, template = override or _TEMPLATES[kind]
         message = f"{self._member} {template.format(term=term, **fields)}"
         detail = fields.get("detail")
         self.events.add(
@@ -122,7 +122,7 @@ class EventReporter:
         )
 
 
-def describe(event: CoreEvent) -> str:
+def format_event(event: CoreEvent) -> str:
     """Formats an event as a log line."""
     fields = msgspec.structs.asdict(event)
     kind = fields.pop("type")

@@ -15,7 +15,7 @@ from faultlab.systems.raft.kv.store import KeyValueStore
 _TICK = encode((int(Op.TICK), UNSTAMPED))
 
 
-class Deadlines:
+class ExpiryTicker:
     """Decides when this member, as leader, proposes a TICK."""
 
     def __init__(self, core: Raft, store: KeyValueStore, wall_ms: Callable[[], int]) -> None:
@@ -25,30 +25,34 @@ class Deadlines:
         self._term = self._index = self._stamp_ms = 0
         """The term, index and timestamp of the latest TICK proposed here."""
 
-    def tick(self, now_ms: int) -> bytes | None:
+    def make_tick_if_due(self, now_ms: int) -> bytes | None:
         """Returns the TICK to propose before requests that arrive at `now_ms`; None if no key is due."""
         store = self._store
-        if not store.expiring or not store.is_due(now_ms) or (self.awaited and self._stamp_ms == now_ms):
+        if (
+            not store.expiring_count
+            or not store.is_due(now_ms)
+            or (self.pending_index and self._stamp_ms == now_ms)
+        ):
             return None
         self._stamp_ms = now_ms
         return stamp(_TICK, now_ms)
 
-    def proposed(self, index: int, term: int) -> None:
+    def record_proposed(self, index: int, term: int) -> None:
         """Records the log position of the command that `make_tick_if_due` returned."""
         self._index, self._term = index, term
 
     @property
-    def awaited(self) -> int:
+    def pending_index(self) -> int:
         """The index of a TICK that is proposed but not applied, which reads must wait for; otherwise 0."""
         is_pending = self._index > self._store.applied_index and self._term == self._core.term
         return self._index if is_pending else 0
 
-    def are_due(self) -> bool:
+    def is_tick_due(self) -> bool:
         """Returns whether this member leads and must propose a TICK even without any request."""
         store = self._store
         return (
-            store.expiring > 0
+            store.expiring_count > 0
             and self._core.role == "leader"
-            and not self.awaited
+            and not self.pending_index
             and store.is_due(self._wall_ms())
         )

@@ -18,7 +18,7 @@ from faultlab.systems.raft.kv.command_validation import is_read
 from faultlab.systems.raft.node.host import Link, Scheduler
 
 REQUEST_CHANNEL = 17
-ANSWER_CHANNEL = 18
+REPLY_CHANNEL = 18
 
 MAX_OUTSTANDING = 16_384
 """The limit on forwarded requests without a reply. Further requests are refused with -BUSY."""
@@ -32,14 +32,14 @@ _LOST_WRITE = error_line(
 _LOST_READ = error_line("NOTLEADER the leader was lost before it answered the read; nothing happened")
 
 Request = tuple[Kind, bytes, Slot]
-_Encoded: TypeAlias = tuple[int, Result, int | None] | tuple[int, Result, int | None, str]
+_ReplyTuple: TypeAlias = tuple[int, Result, int | None] | tuple[int, Result, int | None, str]
 """The tuple form in which a `_Reply` is sent."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_requests = msgspec.msgpack.Decoder(tuple[int, list[bytes]]).decode
 
 
-class _Answer(msgspec.Struct, array_like=True, gc=False):
+class _Reply(msgspec.Struct, array_like=True, gc=False):
     """One reply to a forwarded request, encoded as an array."""
 
     request_id: int
@@ -50,7 +50,7 @@ class _Answer(msgspec.Struct, array_like=True, gc=False):
     """The member that replied; omitted in the usual case that it also sent the frame."""
 
 
-_decode_answers = msgspec.msgpack.Decoder(list[_Answer]).decode
+_decode_replies = msgspec.msgpack.Decoder(list[_Reply]).decode
 
 
 class _Outstanding(msgspec.Struct):
@@ -78,25 +78,25 @@ class Forwarder:
     def forward(self, leader: str, requests: list[Request], deadline_s: float) -> None:
         """Sends requests to `leader`. Each request's slot is resolved by `deadline_s` at the latest."""
         if len(self._outstanding) + len(requests) > MAX_OUTSTANDING:
-            _resolve(requests, _BUSY)
+            _resolve_all(requests, _BUSY)
             return
         link = self._links.get(leader)
-        for chunk in _chunks(requests):
+        for chunk in _split_into_frames(requests):
             first_id = self._last_id + 1
             payload = _encode((first_id, [command for _, command, _ in chunk]))
             if link is None or not link.send_request(REQUEST_CHANNEL, payload):
-                _resolve(chunk, _not_sent(leader, link))
+                _resolve_all(chunk, _explain_not_sent(leader, link))
                 continue
             for kind, _, slot in chunk:
                 self._last_id += 1
                 self._outstanding[self._last_id] = _Outstanding(kind, slot, leader, deadline_s)
 
-    def answered(self, leader: str, payload: bytes) -> None:
+    def handle_replies(self, leader: str, payload: bytes) -> None:
         """Resolves the requests that a frame of replies from `leader` is for; raises ProtocolError if
         malformed.
         """
         try:
-            replies = _decode_answers(payload)
+            replies = _decode_replies(payload)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
             raise ProtocolError(f"malformed answers: {error}") from error
         for reply in replies:
@@ -109,23 +109,23 @@ class Forwarder:
                 member = None if term is None else reply.member or name_of(leader)
                 waiting.slot.resolve(reply.result, member, term)
 
-    def lost(self, leader: str) -> None:
+    def on_disconnected(self, leader: str) -> None:
         """Fails the requests sent to `leader`, whose connection was lost."""
-        self._give_up(
+        self._fail(
             [request_id for request_id, waiting in self._outstanding.items() if waiting.leader == leader]
         )
 
     def expire(self, now_s: float) -> None:
         """Fails the requests that have timed out."""
-        self._give_up(
+        self._fail(
             [request_id for request_id, waiting in self._outstanding.items() if waiting.deadline_s <= now_s]
         )
 
     def abandon(self) -> None:
         """Fails all pending requests at shutdown."""
-        self._give_up(list(self._outstanding))
+        self._fail(list(self._outstanding))
 
-    def _give_up(self, request_ids: list[int]) -> None:
+    def _fail(self, request_ids: list[int]) -> None:
         for request_id in request_ids:
             waiting = self._outstanding.pop(request_id)
             waiting.slot.resolve(_LOST_READ if waiting.kind is Kind.READ else _LOST_WRITE, None, None)
@@ -134,18 +134,18 @@ class Forwarder:
 class _RemoteSlot:
     """The reply slot of a forwarded request."""
 
-    __slots__ = ("_desk", "_peer", "_request_id")
+    __slots__ = ("_peer", "_receiver", "_request_id")
 
-    def __init__(self, desk: "ForwardReceiver", peer: str, request_id: int) -> None:
-        self._desk = desk
+    def __init__(self, receiver: "ForwardReceiver", peer: str, request_id: int) -> None:
+        self._receiver = receiver
         self._peer = peer
         self._request_id = request_id
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        self._desk.reply(self._peer, self._request_id, result, member, term)
+        self._receiver.reply(self._peer, self._request_id, result, member, term)
 
 
-def _kind_of(command: bytes) -> Kind:
+def _classify_command(command: bytes) -> Kind:
     return Kind.READ if is_read(command) else Kind.WRITE
 
 
@@ -158,7 +158,7 @@ class ForwardReceiver:
         links: Mapping[str, Link],
         scheduler: Scheduler,
         submit: Callable[[Kind, bytes, Slot], None],
-        kind_of: Callable[[bytes], Kind] = _kind_of,
+        kind_of: Callable[[bytes], Kind] = _classify_command,
     ) -> None:
         """Creates the receiver of the member with the name `member`.
 
@@ -170,9 +170,9 @@ class ForwardReceiver:
         self._links = links
         self._scheduler = scheduler
         self._submit = submit
-        self._answers: dict[str, list[_Encoded]] = {}
+        self._replies: dict[str, list[_ReplyTuple]] = {}
 
-    def requested(self, peer: str, payload: bytes) -> None:
+    def handle_requests(self, peer: str, payload: bytes) -> None:
         """Submits the requests in a frame from `peer`; raises ProtocolError if the frame is malformed."""
         try:
             request_id, commands = _decode_requests(payload)
@@ -185,9 +185,9 @@ class ForwardReceiver:
 
     def reply(self, peer: str, request_id: int, result: Result, member: str | None, term: int | None) -> None:
         """Queues a reply for the end of this loop iteration. If it cannot be sent, the follower times out."""
-        if not self._answers:
+        if not self._replies:
             self._scheduler.call_soon(self._flush)
-        replies = self._answers.setdefault(peer, [])
+        replies = self._replies.setdefault(peer, [])
         if member == self._member:
             replies.append((request_id, result, term))
         elif member is None:
@@ -197,24 +197,24 @@ class ForwardReceiver:
 
     def _flush(self) -> None:
         """Sends the queued replies to each peer."""
-        for peer, replies in self._answers.items():
+        for peer, replies in self._replies.items():
             link = self._links.get(peer)
             if link is not None:
-                for payload in _answer_frames(replies):
-                    link.send_request(ANSWER_CHANNEL, payload)
-        self._answers = {}
+                for payload in _encode_reply_frames(replies):
+                    link.send_request(REPLY_CHANNEL, payload)
+        self._replies = {}
 
 
-def _answer_frames(answers: list[_Encoded]) -> list[bytes]:
+def _encode_reply_frames(replies: list[_ReplyTuple]) -> list[bytes]:
     """Encodes replies as one frame, or as several if one would exceed `MAX_FRAME_REQUEST_BYTES`."""
-    payload = _encode(answers)
-    if len(payload) <= MAX_FRAME_REQUEST_BYTES or len(answers) == 1:
+    payload = _encode(replies)
+    if len(payload) <= MAX_FRAME_REQUEST_BYTES or len(replies) == 1:
         return [payload]
-    middle = len(answers) // 2
-    return _answer_frames(answers[:middle]) + _answer_frames(answers[middle:])
+    middle = len(replies) // 2
+    return _encode_reply_frames(replies[:middle]) + _encode_reply_frames(replies[middle:])
 
 
-def _chunks(requests: list[Request]) -> list[list[Request]]:
+def _split_into_frames(requests: list[Request]) -> list[list[Request]]:
     """Splits requests into batches of at most `MAX_FRAME_REQUEST_BYTES`, but at least one request each."""
     chunks: list[list[Request]] = [[]]
     size = 0
@@ -227,7 +227,7 @@ def _chunks(requests: list[Request]) -> list[list[Request]]:
     return chunks
 
 
-def _not_sent(leader: str, link: Link | None) -> str:
+def _explain_not_sent(leader: str, link: Link | None) -> str:
     """Returns the error reply for a request that could not be sent to the leader."""
     name = name_of(leader)
     if link is not None and link.connected:
@@ -237,6 +237,6 @@ def _not_sent(leader: str, link: Link | None) -> str:
     return error_line(f"NOTLEADER the leader {name} cannot be reached from here; nothing happened, try again")
 
 
-def _resolve(requests: list[Request], reply: str) -> None:
+def _resolve_all(requests: list[Request], reply: str) -> None:
     for _, _, slot in requests:
         slot.resolve(reply, None, None)

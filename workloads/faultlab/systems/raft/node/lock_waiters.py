@@ -72,7 +72,7 @@ class LockWaiters:
         """Blocks the client of a prepared LOCKWAIT, replacing any earlier waiter for the same entry."""
         name, entry, timeout_ms = msgspec.msgpack.decode(command[len(PREFIX) :])
         if entry in self._queues.get(name, ()):
-            self._answer(name, entry, None)
+            self._reply(name, entry, None)
         if self.count >= MAX_WAITERS:
             slot.resolve(error_line(f"BUSY LOCKWAIT has {MAX_WAITERS} waiting clients"), None, None)
             return
@@ -89,7 +89,7 @@ class LockWaiters:
         """Replies nil to the clients whose timeout has passed."""
         for name, waiters in tuple(self._queues.items()):
             for entry in [entry for entry, waiter in waiters.items() if waiter.deadline_s <= now_s]:
-                self._answer(name, entry, None)
+                self._reply(name, entry, None)
 
     def _wake_first(self, name: bytes) -> None:
         """Wakes the waiter of the first live entry, or any waiter if only expired entries were found."""
@@ -97,13 +97,13 @@ class LockWaiters:
         for entry in islice(self._store.members(name), MAX_EXPIRED):
             if self._store.value(name + b":" + entry) is not None:
                 if entry in waiters:
-                    self._answer(name, entry, [self._store.applied_index, *expired])
+                    self._reply(name, entry, [self._store.applied_index, *expired])
                 return
             expired.append(entry)
         if expired:
-            self._answer(name, next(iter(waiters)), [self._store.applied_index, *expired])
+            self._reply(name, next(iter(waiters)), [self._store.applied_index, *expired])
 
-    def _answer(self, name: bytes, entry: bytes, result: Result) -> None:
+    def _reply(self, name: bytes, entry: bytes, result: Result) -> None:
         waiters = self._queues[name]
         # Deferred: a reply lets the connection start its next request, which may be another LOCKWAIT.
         self._scheduler.call_soon(waiters.pop(entry).slot.resolve, result, None, None)

@@ -23,7 +23,7 @@ import msgspec
 
 from faultlab.contract.addresses import format_host_port
 from faultlab.contract.member import MembershipRequest, PeerAddress, PeerProgress
-from faultlab.systems.raft.core.configuration import Address, Configuration, NodeId, id_at, name_of
+from faultlab.systems.raft.core.configuration import Address, Configuration, NodeId, make_node_id, name_of
 from faultlab.systems.raft.core.quorum import majority
 
 MAX_MEMBERS = 9
@@ -68,7 +68,7 @@ class Goal(msgspec.Struct, frozen=True):
     replace: frozenset[NodeId]
 
     @classmethod
-    def of(cls, request: MembershipRequest) -> "Goal":
+    def from_request(cls, request: MembershipRequest) -> "Goal":
         """Builds a goal; raises ValueError for an invalid set of members or an address that cannot be
         dialled.
 
@@ -88,7 +88,7 @@ class Goal(msgspec.Struct, frozen=True):
         return cls({peer.name: peer for peer in request.members}, frozenset(request.replace))
 
 
-def next_step(
+def plan_next_step(
     goal: Goal,
     current: Configuration,
     leader: NodeId,
@@ -112,18 +112,18 @@ def next_step(
     unwanted = {node for node in ids if name_of(node) not in goal.members}
     to_remove = (ids & goal.replace) | (unwanted & set(current.learners))
     if to_remove:
-        return _remove(current, leader, to_remove, available)
+        return _plan_removal(current, leader, to_remove, available)
     missing = goal.members.keys() - map(name_of, ids)
     if missing:
-        added = {id_at(name, next_index): address_of(goal.members[name]) for name in sorted(missing)}
-        return Propose(_with(current, current.voters, (*current.learners, *added), added))
-    moved = _moved(goal, current)
+        added = {make_node_id(name, next_index): address_of(goal.members[name]) for name in sorted(missing)}
+        return Propose(_build_configuration(current, current.voters, (*current.learners, *added), added))
+    moved = _find_changed_addresses(goal, current)
     if step := _prepare_learners(current, moved, caught_up):
         return step
     voters = (*(node for node in current.voters if node not in unwanted), *current.learners)
     if set(voters) != set(current.voters):
-        return _give_votes(current, leader, voters, (), available)
-    return _move(current, moved, available) if moved else Reached()
+        return _plan_voter_change(current, leader, voters, (), available)
+    return _plan_address_change(current, moved, available) if moved else Reached()
 
 
 def _prepare_learners(
@@ -132,69 +132,73 @@ def _prepare_learners(
     """Corrects the learners' addresses, and then waits for them to catch up. None once they may vote."""
     addresses = {node: address for node, address in moved.items() if node in current.learners}
     if addresses:
-        return Propose(_with(current, current.voters, current.learners, addresses))
+        return Propose(_build_configuration(current, current.voters, current.learners, addresses))
     behind = [node for node in current.learners if node not in caught_up]
     if behind:
         return Wait(f"{', '.join(behind)} to catch up")
     return None
 
 
-def _remove(current: Configuration, leader: NodeId, gone: Set[NodeId], there: Set[NodeId]) -> Step:
+def _plan_removal(
+    current: Configuration, leader: NodeId, to_remove: Set[NodeId], available: Set[NodeId]
+) -> Step:
     """Returns the step that removes the ids in `to_remove`."""
-    voters = tuple(node for node in current.voters if node not in gone)
-    learners = tuple(node for node in current.learners if node not in gone)
+    voters = tuple(node for node in current.voters if node not in to_remove)
+    learners = tuple(node for node in current.learners if node not in to_remove)
     if not voters:
-        return Wait(f"a voter besides {', '.join(sorted(gone))}: no voter would be left")
+        return Wait(f"a voter besides {', '.join(sorted(to_remove))}: no voter would be left")
     if voters == current.voters:
-        return Propose(_with(current, voters, learners, {}))
-    return _give_votes(current, leader, voters, learners, there)
+        return Propose(_build_configuration(current, voters, learners, {}))
+    return _plan_voter_change(current, leader, voters, learners, available)
 
 
-def _give_votes(
+def _plan_voter_change(
     current: Configuration,
     leader: NodeId,
     voters: tuple[NodeId, ...],
     learners: tuple[NodeId, ...],
-    there: Set[NodeId],
+    available: Set[NodeId],
 ) -> Step:
     """Returns the next step towards having exactly `voters` as voters."""
-    if not _can_decide(voters, there):
-        missing = _names(node for node in voters if node not in there)
-        needed = _names(voters) if len(voters) == 1 else f"a majority of {_names(voters)}"
+    if not _has_majority(voters, available):
+        missing = _format_names(node for node in voters if node not in available)
+        needed = _format_names(voters) if len(voters) == 1 else f"a majority of {_format_names(voters)}"
         return Blocked(f"{needed} to be reachable and to keep up (missing: {missing})")
     if leader not in voters:
-        successors = tuple(node for node in voters if node in current.voters and node in there)
+        successors = tuple(node for node in voters if node in current.voters and node in available)
         if successors:
             return HandOver(successors)
         voters = (leader, *voters)  # Only learners could take over, so they are promoted first.
-    return Propose(_with(current, voters, learners, {}))
+    return Propose(_build_configuration(current, voters, learners, {}))
 
 
-def _can_decide(voters: Collection[NodeId], there: Set[NodeId]) -> bool:
+def _has_majority(voters: Collection[NodeId], available: Set[NodeId]) -> bool:
     """Returns whether the available members are a majority of the voters."""
-    return len(there & set(voters)) >= majority(len(voters))
+    return len(available & set(voters)) >= majority(len(voters))
 
 
-def _names(ids: Iterable[NodeId]) -> str:
+def _format_names(ids: Iterable[NodeId]) -> str:
     return ", ".join(sorted(map(name_of, ids)))
 
 
-def _moved(goal: Goal, current: Configuration) -> dict[NodeId, Address]:
+def _find_changed_addresses(goal: Goal, current: Configuration) -> dict[NodeId, Address]:
     """Returns the goal's address for each member whose current address differs."""
     peers = {node: goal.members.get(name_of(node)) for node in current.members}
     addresses = {node: address_of(peer) for node, peer in peers.items() if peer is not None}
     return {node: address for node, address in addresses.items() if current.addresses.get(node) != address}
 
 
-def _move(current: Configuration, moved: Mapping[NodeId, Address], there: Set[NodeId]) -> Step:
+def _plan_address_change(
+    current: Configuration, moved: Mapping[NodeId, Address], available: Set[NodeId]
+) -> Step:
     """Returns the step that changes the address of the first voter that the others can do without."""
     for member_id in sorted(moved):
-        if _can_decide(current.voters, there - {member_id}) or current.voters == (member_id,):
-            return Propose(_with(current, current.voters, (), {member_id: moved[member_id]}))
+        if _has_majority(current.voters, available - {member_id}) or current.voters == (member_id,):
+            return Propose(_build_configuration(current, current.voters, (), {member_id: moved[member_id]}))
     return Wait(f"a majority to be reachable without {' or '.join(sorted(moved))}, to change its address")
 
 
-def _with(
+def _build_configuration(
     current: Configuration,
     voters: tuple[NodeId, ...],
     learners: tuple[NodeId, ...],

@@ -51,7 +51,7 @@ class Proposals:
         for index, slot in enumerate(slots, first_index):
             by_index[index] = Proposal(term, slot, deadline_s, by_index.pop(index, None))
 
-    def applied(self, index: int, term: int, result: Result) -> None:
+    def on_applied(self, index: int, term: int, result: Result) -> None:
         """Replies to the proposals at `index`, where an entry of `term` was applied with `result`."""
         proposal = self._by_index.pop(index, None)
         while proposal is not None:

@@ -33,14 +33,14 @@ from faultlab.systems.raft.core.ready import CoreEvent, Ready
 from faultlab.systems.raft.errors import MalformedMessage
 from faultlab.systems.raft.kv.commands import stamp
 from faultlab.systems.raft.kv.store import KeyValueStore
-from faultlab.systems.raft.node.changes import Changes
-from faultlab.systems.raft.node.events import EventReporter, describe
-from faultlab.systems.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, Forwarder, ForwardReceiver
+from faultlab.systems.raft.node.changes import MembershipChanger
+from faultlab.systems.raft.node.events import EventReporter, format_event
+from faultlab.systems.raft.node.forwarding import REPLY_CHANNEL, REQUEST_CHANNEL, Forwarder, ForwardReceiver
 from faultlab.systems.raft.node.host import Host
 from faultlab.systems.raft.node.lock_waiters import PREFIX, LockWaiters
 from faultlab.systems.raft.node.proposals import Proposals
-from faultlab.systems.raft.node.requests import Requests
-from faultlab.systems.raft.node.snapshotting import Snapshotting
+from faultlab.systems.raft.node.requests import RequestRouter
+from faultlab.systems.raft.node.snapshotting import SnapshotManager
 from faultlab.systems.raft.node.version_gate import VersionGate
 from faultlab.systems.raft.node.waiting_reads import WaitingReads
 
@@ -52,11 +52,11 @@ MAX_PENDING_BYTES = 64 * 1024 * 1024
 """The limit on data buffered for a busy disk; further writes are refused with -BUSY."""
 MAX_WAITING_MESSAGES = 16_384
 """Limit on messages that wait for a disk sync. Further ones are dropped."""
-_MAX_READYS_PER_TURN = 32
+_MAX_READYS_PER_ITERATION = 32
 _TICKS_PER_EXPIRY = 10
-_MUCH_UNDER_WAY = 8
+_BATCHING_THRESHOLD = 8
 """A leader with a shared log and more pending writes than this batches requests until a sync ends."""
-_LITTLE_UNDER_WAY = 2
+_MAX_PENDING_FOR_IMMEDIATE = 2
 """A leader with at most this many pending requests handles each response immediately."""
 
 
@@ -68,10 +68,10 @@ class RaftNode:
 
     # Without slots, CPython 3.11 cannot optimize the method calls of an object with over 30 attributes.
     __slots__ = (
+        "_acks_before_sync",
         "_after_sync",
-        "_desk",
         "_disk",
-        "_early",
+        "_forward_receiver",
         "_hard_state",
         "_last_to_sync",
         "_links",
@@ -127,7 +127,7 @@ class RaftNode:
         member = name_of(member_id)
         self._member, self.member_id = member, member_id
         self._stale_reads = config.reads == "stale"
-        self._early = config.break_rule == "ackBeforeSync"
+        self._acks_before_sync = config.break_rule == "ackBeforeSync"
         self._scheduler, self._storage, self._disk = host.scheduler, host.storage, host.disk
         self._peers, self._links = host.peers, host.peers.links
         self._wall_ms = host.clock.wall_ms
@@ -139,7 +139,7 @@ class RaftNode:
         self._lock_waiters = LockWaiters(store, host.scheduler)
         self.forwarder = Forwarder(self._links, host.clock.monotonic_ns())
         self.gate = VersionGate(core, store, expected_log_version)
-        self.requests = Requests(
+        self.requests = RequestRouter(
             config,
             core,
             host.scheduler,
@@ -149,13 +149,15 @@ class RaftNode:
             self.forwarder,
             self.gate,
             store,
-            self._no_room,
+            self._explain_no_room,
         )
-        self.changes = Changes(
+        self.changes = MembershipChanger(
             config, core, member_id, self._is_reachable, self.wake, host.scheduler.time, self.gate
         )
-        self.snapshots = Snapshotting(config, core, store, host, self._send_part, self._taken, self._broken)
-        self._desk = ForwardReceiver(member, self._links, host.scheduler, self._submit_forwarded)
+        self.snapshots = SnapshotManager(
+            config, core, store, host, self._send_snapshot_chunk, self._on_snapshot_taken, self._fail
+        )
+        self._forward_receiver = ForwardReceiver(member, self._links, host.scheduler, self._submit_forwarded)
         self._shares_log = host.shares_log
         self._scheduled = False
         self._stopped = False
@@ -168,17 +170,17 @@ class RaftNode:
         self.syncs = 0
         self.encode_entries: Callable[[list[Message]], bytes] = encode
         """Encodes the messages that carry entries. A lying leader replaces it."""
-        self._follow_configuration()
+        self._update_peers()
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
         """Accepts a client's request. `slot` gets the reply within about `requests.timeout_s`."""
         if command.startswith(PREFIX):
             self._lock_waiters.add(command, slot)
         elif self._stale_reads and kind is Kind.READ:
-            if self.store.expiring:
+            if self.store.expiring_count:
                 command = stamp(command, self._wall_ms())
             slot.resolve(self.store.read(command), self._member, self.core.term)
-        elif self.requests.take(kind, command, slot) and not self._scheduled:
+        elif self.requests.enqueue(kind, command, slot) and not self._scheduled:
             self._wake()
 
     def received(self, peer: NodeId, channel: int, payload: bytes) -> None:
@@ -186,23 +188,23 @@ class RaftNode:
         if channel == RAFT_CHANNEL:
             self._step(peer, payload)
         elif channel == REQUEST_CHANNEL:
-            self._desk.requested(peer, payload)
-        elif channel == ANSWER_CHANNEL:
-            self.forwarder.answered(peer, payload)
+            self._forward_receiver.handle_requests(peer, payload)
+        elif channel == REPLY_CHANNEL:
+            self.forwarder.handle_replies(peer, payload)
         else:
             raise ProtocolError(f"unknown channel {channel}")
 
     def disconnected(self, peer: NodeId) -> None:
         """Fails the requests forwarded to `peer`, because the link to it is down and they may be lost."""
-        self.forwarder.lost(peer)
+        self.forwarder.on_disconnected(peer)
 
     def process_ended(self, peer: NodeId) -> None:
         """Campaigns early if `peer` is the leader. It closed its connection, so it has probably exited."""
         if peer == self.core.leader and not self._stopped:
             try:
-                self.core.leader_gone()
+                self.core.on_leader_disconnected()
             except Exception as error:
-                self._caught(error)
+                self._handle_error(error)
             self.wake()
 
     def learned(self, peer: NodeId, uuid: str) -> None:
@@ -219,11 +221,11 @@ class RaftNode:
             for _ in range(count):
                 self.core.tick()
             self.changes.advance()
-            self.requests.pass_time()
+            self.requests.expire_keys()
             if self._shares_log:
                 self.requests.start()  # writes are waiting for a slow disk
         except Exception as error:
-            self._caught(error)
+            self._handle_error(error)
         if self._lock_waiters.count:
             self._lock_waiters.expire(self._scheduler.time())
         self._ticks += count
@@ -234,10 +236,10 @@ class RaftNode:
             self.reads.expire(now_s)
             self.forwarder.expire(now_s)
             self._check_voter_status()
-            self.gate.poll()
+            self.gate.warn_of_outdated()
             self.snapshots.evict()
         if not self._scheduled:
-            self._turn()
+            self._process()
 
     def wake(self) -> None:
         """Schedules `_process`. Call it after calling the core from outside this class."""
@@ -254,7 +256,7 @@ class RaftNode:
         self.forwarder.abandon()
 
     def _submit_forwarded(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        if self.requests.take_forwarded(kind, command, slot) and not self._scheduled:
+        if self.requests.enqueue_forwarded(kind, command, slot) and not self._scheduled:
             self._wake()
 
     def _step(self, peer: NodeId, payload: bytes) -> None:
@@ -268,77 +270,77 @@ class RaftNode:
                 try:
                     self.core.step(message)
                 except Exception as error:
-                    self._caught(error)
+                    self._handle_error(error)
         except MalformedMessage as error:
             raise ProtocolError(str(error)) from error
         if not self._scheduled:
-            if self._acts_at_once():
-                self._turn()
+            if self._should_process_now():
+                self._process()
             else:
                 self._wake()
 
-    def _acts_at_once(self) -> bool:
+    def _should_process_now(self) -> bool:
         """Returns whether to process a message now instead of at the end of the loop iteration.
 
         Under light load there is nothing to batch, and waiting would be most of the latency.
         """
         if self.core.role == "leader":
-            return len(self.proposals) + self.reads.reads <= _LITTLE_UNDER_WAY
+            return len(self.proposals) + self.reads.read_count <= _MAX_PENDING_FOR_IMMEDIATE
         return not self._syncing
 
     def _wake(self) -> None:
         self._scheduled = True
-        self._scheduler.call_soon(self._turn)
+        self._scheduler.call_soon(self._process)
 
-    def _turn(self) -> None:
+    def _process(self) -> None:
         """Starts the queued requests, carries out the core's Readys, and starts a snapshot or sync if due."""
         self._scheduled = False
         if self._stopped:
             return
         core, requests = self.core, self.requests
         try:
-            if not (self._syncing and self._gathers_more()):
+            if not (self._syncing and self._should_batch_requests()):
                 requests.start()
             readys = 0
             while core.has_ready():
-                self._handle(core.ready())
+                self._handle_ready(core.ready())
                 readys += 1
-                if readys == _MAX_READYS_PER_TURN:
+                if readys == _MAX_READYS_PER_ITERATION:
                     self._wake()
                     break
-            if self.reads.reads:
-                self.reads.answer()
+            if self.reads.read_count:
+                self.reads.serve_ready()
             if self.snapshots.is_due():
                 self.snapshots.take()
             if self._must_sync or self._after_sync:
                 self._start_sync()
-            if requests.kept and not self._scheduled and requests.can_go_on():
+            if requests.is_holding and not self._scheduled and requests.can_release():
                 self._wake()
         except Exception as error:
-            self._caught(error)
+            self._handle_error(error)
 
-    def _gathers_more(self) -> bool:
+    def _should_batch_requests(self) -> bool:
         """Returns whether to hold requests back until the current sync has ended.
 
         With many groups in one process, each gets few requests per loop iteration, and every proposal costs a
         round trip to each follower.
         """
-        return self._shares_log and len(self.proposals) > _MUCH_UNDER_WAY
+        return self._shares_log and len(self.proposals) > _BATCHING_THRESHOLD
 
-    def _caught(self, error: Exception) -> None:
+    def _handle_error(self, error: Exception) -> None:
         """Stops the member, because an exception leaves the core or the state machine inconsistent.
 
         A MalformedMessage is the sender's fault and leaves the state intact, so it is raised again instead.
         """
         if isinstance(error, MalformedMessage):
             raise error
-        self._broken(error)
+        self._fail(error)
 
-    def _broken(self, error: Exception) -> None:
+    def _fail(self, error: Exception) -> None:
         self._stopped = True
         self._on_broken(error)
 
-    def _no_room(self) -> str | None:
+    def _explain_no_room(self) -> str | None:
         """Returns the reason why writes must be refused now, or None if there is room."""
         storage = self._storage
         if storage.pending_bytes > MAX_PENDING_BYTES:
@@ -347,14 +349,14 @@ class RaftNode:
             return f"the log has {storage.log_bytes} bytes and waits for a snapshot"
         return None
 
-    def _handle(self, ready: Ready) -> None:
+    def _handle_ready(self, ready: Ready) -> None:
         """Does the work of one Ready, in the order that `Ready` documents."""
         if ready.received:
             self.snapshots.receive(ready.received)
             self._must_sync = True
         if ready.snapshot is not None:
             moment("snapshotReceived")
-            self.snapshots.install(ready.snapshot, self._loaded)
+            self.snapshots.install(ready.snapshot, self._on_snapshot_loaded)
             self._must_sync = True
         if ready.entries:
             self._storage.add_entries(ready.entries)
@@ -365,7 +367,7 @@ class RaftNode:
         # Events are reported first, so that by logical clocks an election precedes the effects of its
         # messages.
         for event in ready.events:
-            self._reporter.core(event)
+            self._reporter.report_core_event(event)
         if ready.messages:
             self._send(ready.messages)
         if ready.chunks:
@@ -373,24 +375,24 @@ class RaftNode:
         if ready.after_persist:
             self._send_after_sync(ready.after_persist)
         for event in ready.events:
-            self._act_on(event)
+            self._handle_event(event)
         if ready.committed:
             moment("committed")
             self._apply(ready.committed)
         for context, index in ready.read_states:
-            self.reads.confirmed(context, index)
+            self.reads.confirm(context, index)
         for context in ready.lost_reads:
-            self.reads.lost(context)
+            self.reads.fail(context)
 
-    def _act_on(self, event: CoreEvent) -> None:
+    def _handle_event(self, event: CoreEvent) -> None:
         if log.isEnabledFor(logging.INFO):
-            log.info("%s", describe(event))
+            log.info("%s", format_event(event))
         if event.type == "ConfigurationChanged":
-            self._follow_configuration()
+            self._update_peers()
         elif event.type == "LeaderElected":
             moment("elected")
 
-    def _follow_configuration(self) -> None:
+    def _update_peers(self) -> None:
         """Updates the peer links to match the configuration in force."""
         configuration = self.core.configuration
         if configuration.members:
@@ -419,20 +421,20 @@ class RaftNode:
 
     def _apply(self, entries: list[Entry]) -> None:
         """Applies committed entries to the store, and replies to the clients that wait for them."""
-        if self.snapshots.holds(entries):
+        if self.snapshots.defer_if_loading(entries):
             return  # They are applied once the snapshot has been loaded.
-        store, applied, reporter = self.store, self.proposals.applied, self._reporter
+        store, applied, reporter = self.store, self.proposals.on_applied, self._reporter
         for entry in entries:
             applied(entry.index, entry.term, store.apply(entry))
             if entry.index % reporter.stride == 0:
-                reporter.checkpoint(store)
+                reporter.report_checkpoint(store)
         if self._lock_waiters.count:
             self._lock_waiters.wake()
 
     def _send_after_sync(self, messages: list[Message]) -> None:
         """Sends messages once all buffered data is synced. Drops them if too many are waiting already."""
         # The deliberate bug ackBeforeSync sends acknowledgements before their data is on disk.
-        if self._early or not (self._must_sync or self._syncing):
+        if self._acks_before_sync or not (self._must_sync or self._syncing):
             self._send(messages)
         elif len(self._after_sync) < MAX_WAITING_MESSAGES:
             self._after_sync += messages
@@ -449,9 +451,9 @@ class RaftNode:
         self._must_sync = False
         self._syncing = True
         moment("beforeSync")
-        self._storage.start_sync(self._disk, partial(self._synced, messages, last))
+        self._storage.start_sync(self._disk, partial(self._on_synced, messages, last))
 
-    def _synced(self, messages: list[Message], last: Entry | None) -> None:
+    def _on_synced(self, messages: list[Message], last: Entry | None) -> None:
         """Sends the messages that waited for the sync, and reports the last synced entry to the core."""
         self._syncing = False
         self.syncs += 1
@@ -463,23 +465,23 @@ class RaftNode:
             if last is not None:
                 self.core.persisted(last.index, last.term)
         except Exception as error:
-            self._caught(error)
-        self._turn()
+            self._handle_error(error)
+        self._process()
 
-    def _loaded(self, held: list[Entry]) -> None:
+    def _on_snapshot_loaded(self, deferred: list[Entry]) -> None:
         """Applies the entries that were committed while the leader's snapshot was being loaded."""
         if self._stopped:
             return
         try:
-            self._apply(held)
+            self._apply(deferred)
         except Exception as error:
-            self._caught(error)
+            self._handle_error(error)
         self.wake()
 
-    def _taken(self, meta: SnapshotMeta, took_s: float) -> None:
+    def _on_snapshot_taken(self, meta: SnapshotMeta, took_s: float) -> None:
         detail = f"{meta.size} bytes in {took_s * 1000:.0f} ms"
         log.info("SnapshotTaken index=%d %s", meta.index, detail)
-        self._reporter.snapshot_taken(meta, detail)
+        self._reporter.report_snapshot(meta, detail)
         moment("snapshotTaken")
 
     def _send(self, messages: list[Message]) -> None:
@@ -499,7 +501,7 @@ class RaftNode:
             if link is not None:
                 link.send_urgent(RAFT_CHANNEL, encode(batch))
 
-    def _send_part(self, message: InstallSnapshot) -> None:
+    def _send_snapshot_chunk(self, message: InstallSnapshot) -> None:
         link = self._links.get(message.to)
         if link is not None and not self._stopped:
             link.send_bulk(RAFT_CHANNEL, encode([message]))

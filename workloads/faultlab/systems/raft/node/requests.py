@@ -19,31 +19,31 @@ from faultlab.systems.raft.errors import Busy, NotLeader
 from faultlab.systems.raft.kv.commands import is_stamped, stamp
 from faultlab.systems.raft.kv.data.table import LOG_VERSION
 from faultlab.systems.raft.kv.store import KeyValueStore
-from faultlab.systems.raft.node.expiry import Deadlines
+from faultlab.systems.raft.node.expiry import ExpiryTicker
 from faultlab.systems.raft.node.forwarding import Forwarder, Request
 from faultlab.systems.raft.node.host import Scheduler
 from faultlab.systems.raft.node.proposals import MAX_PROPOSALS, Proposals
 from faultlab.systems.raft.node.version_gate import VersionGate
 from faultlab.systems.raft.node.waiting_reads import MAX_WAITING_READS, WaitingReads
 
-MAX_TURN_BYTES = 64 * 1024 * 1024
+MAX_QUEUED_BYTES = 64 * 1024 * 1024
 """The limit on requests that are queued but not started. Further requests are refused with -BUSY."""
-_KEPT_HEARTBEATS = 2
+_HOLD_HEARTBEATS = 2
 
 _NO_LEADER = error_line("NOTLEADER no leader is known here; nothing happened, try again")
 _NOT_LEADER = error_line("NOTLEADER this member does not lead; nothing happened, try again")
-_KEPT_TOO_LONG = error_line("BUSY the leadership was not settled in time; nothing happened, try again later")
-_TURN_FULL = error_line(
-    f"BUSY more than {MAX_TURN_BYTES} bytes of requests at once; nothing happened, try again later"
+_HELD_TOO_LONG = error_line("BUSY the leadership was not settled in time; nothing happened, try again later")
+_QUEUE_FULL = error_line(
+    f"BUSY more than {MAX_QUEUED_BYTES} bytes of requests at once; nothing happened, try again later"
 )
-_NOBODY = DiscardedSlot()
-_TOO_MANY = f"{MAX_PROPOSALS} writes wait to be decided"
+_DISCARDED_SLOT = DiscardedSlot()
+_TOO_MANY_WRITES = f"{MAX_PROPOSALS} writes wait to be decided"
 _TOO_MANY_READS = error_line(
     f"BUSY {MAX_WAITING_READS} reads wait to be answered; nothing happened, try again later"
 )
 
 
-class Requests:
+class RequestRouter:
     """Routes the requests of one member's clients, and those that other members have forwarded to it."""
 
     def __init__(
@@ -72,98 +72,98 @@ class Requests:
         self._forwarder = forwarder
         self._gate = gate
         self._store = store
-        self._deadlines = Deadlines(core, store, wall_ms)
+        self._expiry_ticker = ExpiryTicker(core, store, wall_ms)
         self._no_room = no_room
         self._forwards = config.on_follower == "forward"
         self._lease = config.reads == "lease"
         self._reads_anywhere = config.reads == "follower"
-        self._keep_s = _KEPT_HEARTBEATS * config.heartbeat_interval_ms / 1000
+        self._hold_s = _HOLD_HEARTBEATS * config.heartbeat_interval_ms / 1000
         self.timeout_s = max(2.0, 4 * config.election_timeout_ms / 1000)
         """How long a request may stay undecided before its client gets an unknown outcome."""
         self._own: list[Request] = []
         self._forwarded: list[Request] = []
         self._bytes = 0
-        self.kept = False
+        self.is_holding = False
         """Whether requests are being held back until the leadership is settled."""
-        self._kept_since_s = 0.0
+        self._held_since_s = 0.0
         """The time since which the oldest held request has waited."""
         self._leaderless_since: float | None = None
         self._relays_until_s = -math.inf
         """After a transfer, followers that have not heard of it yet still forward requests here."""
 
-    def take(self, kind: Kind, command: bytes, slot: Slot) -> bool:
+    def enqueue(self, kind: Kind, command: bytes, slot: Slot) -> bool:
         """Queues a request of this member's client for the next `start`; returns False if it was refused."""
-        return self._take(self._own, kind, command, slot)
+        return self._enqueue(self._own, kind, command, slot)
 
-    def take_forwarded(self, kind: Kind, command: bytes, slot: Slot) -> bool:
+    def enqueue_forwarded(self, kind: Kind, command: bytes, slot: Slot) -> bool:
         """Like `enqueue`, for a request that another member forwarded."""
-        return self._take(self._forwarded, kind, command, slot)
+        return self._enqueue(self._forwarded, kind, command, slot)
 
     def start(self) -> None:
         """Serves, forwards or refuses all queued requests, unless they must be held back a little longer."""
-        should_hold = self._keep()
+        should_hold = self._should_hold()
         if not self._own and not self._forwarded:
             return
         now_s = self._scheduler.time()
-        if should_hold and not self.kept:
-            self.kept, self._kept_since_s = True, now_s
-        too_long = self.kept and now_s - self._kept_since_s >= self.timeout_s / 2
+        if should_hold and not self.is_holding:
+            self.is_holding, self._held_since_s = True, now_s
+        too_long = self.is_holding and now_s - self._held_since_s >= self.timeout_s / 2
         if should_hold and not too_long:
             return
         own, self._own = self._own, []
         forwarded, self._forwarded = self._forwarded, []
-        was_holding, self.kept = self.kept, False
+        was_holding, self.is_holding = self.is_holding, False
         self._bytes = 0
-        deadline_s = (self._kept_since_s if was_holding else now_s) + self.timeout_s
+        deadline_s = (self._held_since_s if was_holding else now_s) + self.timeout_s
         if too_long:
-            _refuse(own + forwarded, _KEPT_TOO_LONG)
+            _refuse(own + forwarded, _HELD_TOO_LONG)
         elif self._core.role == "leader":
             self._serve(own + forwarded if forwarded else own, deadline_s)
         elif was_holding or (now_s < self._relays_until_s and self._core.leader is not None):
-            self._answer_elsewhere(own + forwarded, deadline_s)
+            self._serve_as_follower(own + forwarded, deadline_s)
         else:
             # A forwarded request is not forwarded again, or two members could send it back and forth.
             _refuse(forwarded, _NOT_LEADER)
-            self._answer_elsewhere(own, deadline_s)
+            self._serve_as_follower(own, deadline_s)
 
-    def pass_time(self) -> None:
+    def expire_keys(self) -> None:
         """Expires keys that are due; called periodically."""
-        if self._deadlines.are_due():
+        if self._expiry_ticker.is_tick_due():
             self._serve([], self._scheduler.time() + self.timeout_s)
 
-    def can_go_on(self) -> bool:
+    def can_release(self) -> bool:
         """Whether the held requests can be released."""
-        return not self._keep()
+        return not self._should_hold()
 
     def abandon(self) -> None:
         """Refuses the requests not yet started, at shutdown."""
         _refuse(self._own + self._forwarded, _NOT_LEADER)
         self._own, self._forwarded = [], []
 
-    def _take(self, queue: list[Request], kind: Kind, command: bytes, slot: Slot) -> bool:
+    def _enqueue(self, queue: list[Request], kind: Kind, command: bytes, slot: Slot) -> bool:
         size = self._bytes + len(command)
-        if size > MAX_TURN_BYTES:
-            slot.resolve(_TURN_FULL, None, None)
+        if size > MAX_QUEUED_BYTES:
+            slot.resolve(_QUEUE_FULL, None, None)
             return False
         self._bytes = size
         queue.append((kind, command, slot))
         return True
 
-    def _keep(self) -> bool:
+    def _should_hold(self) -> bool:
         """Returns whether a transfer or a brief lack of a leader requires holding requests, and updates the
         timers.
         """
         core = self._core
         if core.leader is not None:
             self._leaderless_since = None
-            if not core.transferring:
+            if not core.is_transferring:
                 return False
-            self._relays_until_s = self._scheduler.time() + 2 * self._keep_s
+            self._relays_until_s = self._scheduler.time() + 2 * self._hold_s
             return True
         now_s = self._scheduler.time()
         if self._leaderless_since is None:
             self._leaderless_since = now_s
-        return now_s - self._leaderless_since < self._keep_s
+        return now_s - self._leaderless_since < self._hold_s
 
     def _serve(self, requests: list[Request], deadline_s: float) -> None:
         """Proposes the writes and starts the reads. This member believes that it is the leader."""
@@ -172,14 +172,14 @@ class Requests:
         reads: list[tuple[bytes, Slot]] = []
         write, now_ms = Kind.WRITE, self._wall_ms()
         gate = None if self._gate.is_open else self._gate
-        tick = self._deadlines.tick(now_ms)
+        tick = self._expiry_ticker.make_tick_if_due(now_ms)
         if tick is not None:
             writes.append(tick)
-            slots.append(_NOBODY)
-        has_expiring_keys = self._store.expiring > 0
+            slots.append(_DISCARDED_SLOT)
+        has_expiring_keys = self._store.expiring_count > 0
         for kind, command, slot in requests:
             if kind is write:
-                if gate is not None and (problem := gate.problem(command)) is not None:
+                if gate is not None and (problem := gate.check_write(command)) is not None:
                     slot.resolve(problem, None, None)
                     continue
                 writes.append(stamp(command, now_ms))
@@ -189,7 +189,7 @@ class Requests:
         if writes:
             position = self._propose(writes, slots, deadline_s)
             if tick is not None and position is not None:
-                self._deadlines.proposed(*position)
+                self._expiry_ticker.record_proposed(*position)
         if reads:
             self._read(reads, deadline_s)
 
@@ -200,12 +200,12 @@ class Requests:
         """
         try:
             if len(self._proposals) + len(writes) > MAX_PROPOSALS:
-                raise Busy(_TOO_MANY)
+                raise Busy(_TOO_MANY_WRITES)
             if (reason := self._no_room()) is not None:
                 raise Busy(reason)
             first_index, term = self._core.propose(writes)
         except (NotLeader, Busy) as error:
-            reply = refusal(error)
+            reply = format_refusal(error)
             for slot in slots:
                 slot.resolve(reply, None, None)
             return None
@@ -215,20 +215,20 @@ class Requests:
     def _read(self, reads: list[tuple[bytes, Slot]], deadline_s: float) -> None:
         """Starts linearizable reads, confirmed by the leader's lease if it is valid and else by ReadIndex."""
         core, waiting = self._core, self._reads
-        if waiting.reads + len(reads) > MAX_WAITING_READS:
+        if waiting.read_count + len(reads) > MAX_WAITING_READS:
             for _, slot in reads:
                 slot.resolve(_TOO_MANY_READS, None, None)
             return
-        context = waiting.add(reads, core.term, deadline_s, self._deadlines.awaited)
-        if self._lease and core.lease_valid():
-            waiting.confirmed(context, core.commit)
+        context = waiting.add(reads, core.term, deadline_s, self._expiry_ticker.pending_index)
+        if self._lease and core.has_valid_lease():
+            waiting.confirm(context, core.commit)
             return
         try:
             core.read_index(context)
         except (NotLeader, Busy) as error:
-            waiting.lost(context, refusal(error))
+            waiting.fail(context, format_refusal(error))
 
-    def _answer_elsewhere(self, requests: list[Request], deadline_s: float) -> None:
+    def _serve_as_follower(self, requests: list[Request], deadline_s: float) -> None:
         """Serves reads locally if follower reads are on, and forwards, redirects or refuses the other
         requests.
         """
@@ -243,13 +243,13 @@ class Requests:
         if not requests:
             return
         if leader is not None and self._forwards:
-            requests = self._known_to_leader(requests)
+            requests = self._filter_supported_by_leader(requests)
             if requests:
                 self._forwarder.forward(leader, requests, deadline_s)
             return
-        _refuse(requests, _NO_LEADER if leader is None else self._moved(leader))
+        _refuse(requests, _NO_LEADER if leader is None else self._make_redirect(leader))
 
-    def _known_to_leader(self, requests: list[Request]) -> list[Request]:
+    def _filter_supported_by_leader(self, requests: list[Request]) -> list[Request]:
         """Returns the requests that the leader's version supports, and refuses the others.
 
         An older leader would close the connection on a command that it does not know.
@@ -258,14 +258,14 @@ class Requests:
             return requests
         supported: list[Request] = []
         for request in requests:
-            problem = self._gate.problem_at_leader(request[1])
+            problem = self._gate.check_leader_supports(request[1])
             if problem is None:
                 supported.append(request)
             else:
                 request[2].resolve(problem, None, None)
         return supported
 
-    def _moved(self, leader: NodeId) -> str:
+    def _make_redirect(self, leader: NodeId) -> str:
         """Returns the MOVED reply that sends a client to the leader, or NOTLEADER if its address
         is unknown."""
         address = self._core.configuration.addresses.get(leader)
@@ -282,7 +282,7 @@ def _refuse(requests: list[Request], reply: str) -> None:
         slot.resolve(reply, None, None)
 
 
-def refusal(error: NotLeader | Busy) -> str:
+def format_refusal(error: NotLeader | Busy) -> str:
     """Returns the error reply for a request that the core refused."""
     if isinstance(error, NotLeader):
         return _NOT_LEADER

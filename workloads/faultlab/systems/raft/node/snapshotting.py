@@ -40,7 +40,7 @@ _RESTORE_FACTOR = 2
 start again. Until then all entries after its snapshot stay in memory: about 4 times `snapshot_log_bytes`.
 """
 
-_LOG_TO_SNAPSHOT = 4
+_MAX_LOG_FACTOR = 4
 """Writes are refused once the log reaches this multiple of the snapshot threshold."""
 _MIN_LOG_BYTES = 4 * 1024 * 1024
 
@@ -51,7 +51,7 @@ _VERIFIED_FOR_S = 10.0
 """How long a verification stays valid, so that resending the first chunk does not reread the file."""
 
 
-class _Taking(msgspec.Struct):
+class _SnapshotInProgress(msgspec.Struct):
     """One snapshot that is being written."""
 
     meta: SnapshotMeta
@@ -63,7 +63,7 @@ class _Taking(msgspec.Struct):
     ended: bool = False
 
 
-class Snapshotting:
+class SnapshotManager:
     """Takes, sends, receives and installs the snapshots of one member."""
 
     def __init__(
@@ -88,18 +88,18 @@ class Snapshotting:
         self._on_taken = on_taken
         self._on_broken = on_broken
         self._limit_bytes = config.snapshot_log_bytes
-        self._max_log_bytes = max(_LOG_TO_SNAPSHOT * config.snapshot_log_bytes, _MIN_LOG_BYTES)
+        self._max_log_bytes = max(_MAX_LOG_FACTOR * config.snapshot_log_bytes, _MIN_LOG_BYTES)
         """The log size beyond which writes are refused; see `log_is_full`."""
-        self._taking: _Taking | None = None
+        self._in_progress: _SnapshotInProgress | None = None
         self._verifying: dict[int, dict[NodeId, SnapshotChunkRequest]] = {}
         """The first chunks that wait for verification, by snapshot index, one per follower."""
         self._verified: tuple[int, float] | None = None
         """The index and time of the last snapshot verified."""
         self._loading: SnapshotMeta | None = None
-        self._held: list[Entry] = []
+        self._deferred: list[Entry] = []
         self.taken = 0
         self.installed = 0
-        self.parts_sent = 0
+        self.chunks_sent = 0
 
     @property
     def loading(self) -> bool:
@@ -120,7 +120,7 @@ class Snapshotting:
         Poll this on a timer too: while writes are refused nothing is applied, and only a snapshot ends that.
         For the same reason a full log does not wait for a follower that is catching up.
         """
-        if self._taking is not None or self._loading is not None:
+        if self._in_progress is not None or self._loading is not None:
             return False
         if self._core.needs_snapshot:
             return True
@@ -129,7 +129,7 @@ class Snapshotting:
             return False
         return (
             new_bytes >= _RESTORE_FACTOR * self._limit_bytes
-            or not self._core.restoring_follower
+            or not self._core.is_restoring_follower
             or self.log_is_full
         )
 
@@ -144,9 +144,13 @@ class Snapshotting:
         index = frozen.applied_index
         meta = SnapshotMeta(index, frozen.applied_term, self._core.configuration_at(index))
         writer = self._storage.open_snapshot_writer()
-        keep_after = self._core.tail_before(index, _KEPT_FRACTION)  # Later these entries may be evicted.
+        keep_after = self._core.find_compaction_index(
+            index, _KEPT_FRACTION
+        )  # Later these entries may be evicted.
         slices = frozen.chunks(consume=True)
-        self._taking = taking = _Taking(meta, keep_after, slices, writer, self._scheduler.time())
+        self._in_progress = taking = _SnapshotInProgress(
+            meta, keep_after, slices, writer, self._scheduler.time()
+        )
 
         def write() -> None:
             data = next(taking.slices, None)
@@ -157,22 +161,22 @@ class Snapshotting:
                 taking.ended = True
 
         def on_written() -> None:
-            if self._taking is not taking:
+            if self._in_progress is not taking:
                 return  # Abandoned, because a newer snapshot was installed.
             if taking.ended:
-                self._taken(taking)
+                self._finish_snapshot(taking)
             else:
                 self._disk.run(write, on_written)
 
         self._disk.run(write, on_written)
 
-    def _taken(self, taking: _Taking) -> None:
+    def _finish_snapshot(self, taking: _SnapshotInProgress) -> None:
         """Compacts the log in memory and on disk, now that the snapshot is durable."""
         if taking.meta.index <= self._core.snapshot.index:
             return  # The core has received a leader's snapshot, and `install` comes next.
-        self._taking = None
+        self._in_progress = None
         self._core.compact(taking.meta, taking.keep_after)
-        self._storage.compact(taking.meta, taking.keep_after, self._disk, _nothing)
+        self._storage.compact(taking.meta, taking.keep_after, self._disk, _do_nothing)
         self.taken += 1
         self._on_taken(taking.meta, self._scheduler.time() - taking.started_s)
 
@@ -219,13 +223,13 @@ class Snapshotting:
             if has_more and not errors:
                 self._disk.run(read, on_read)
             else:
-                self._verified_all(meta, errors)
+                self._finish_verification(meta, errors)
 
         self._disk.run(read, on_read)
 
-    def _verified_all(self, meta: SnapshotMeta, wrong: list[DamagedLog | FileNotFoundError]) -> None:
+    def _finish_verification(self, meta: SnapshotMeta, errors: list[DamagedLog | FileNotFoundError]) -> None:
         waiting = self._verifying.pop(meta.index)
-        for error in wrong:
+        for error in errors:
             if isinstance(error, DamagedLog):
                 self._on_broken(error)
             return  # The file is damaged, or was removed after newer snapshots were taken.
@@ -244,8 +248,8 @@ class Snapshotting:
 
         def on_read() -> None:
             for data in found:
-                self.parts_sent += 1
-                self._send(request.message(data))
+                self.chunks_sent += 1
+                self._send(request.build_message(data))
 
         self._disk.run(read, on_read)
 
@@ -257,20 +261,22 @@ class Snapshotting:
             self._receive(chunk)
 
     def _receive(self, chunk: ReceivedChunk) -> None:
-        self._disk.run(lambda: self._storage.incoming.write(chunk.meta, chunk.offset, chunk.data), _nothing)
+        self._disk.run(
+            lambda: self._storage.incoming.write(chunk.meta, chunk.offset, chunk.data), _do_nothing
+        )
 
     def install(self, meta: SnapshotMeta, done: Callable[[list[Entry]], None]) -> None:
         """Restarts the log from a received snapshot, and loads the snapshot into the state machine.
 
         `done` is then called with the entries that were committed meanwhile, which must be applied.
         """
-        if self._taking is not None:
+        if self._in_progress is not None:
             # At most one job of the abandoned snapshot is ahead in the queue, and no more will follow.
-            self._disk.run(self._taking.writer.discard, _nothing)
-            self._taking = None
+            self._disk.run(self._in_progress.writer.discard, _do_nothing)
+            self._in_progress = None
         self._loading = meta
-        self._held = []
-        self._storage.install(meta, self._disk, _nothing)
+        self._deferred = []
+        self._storage.install(meta, self._disk, _do_nothing)
         loaded_stores: list[FrozenStore] = []
 
         def load() -> None:
@@ -280,15 +286,15 @@ class Snapshotting:
         def on_loaded() -> None:
             if self._loading is not meta:
                 return  # A newer snapshot is being installed.
-            self._store.become(loaded_stores[0])
+            self._store.load(loaded_stores[0])
             self._loading = None
             self.installed += 1
-            deferred, self._held = self._held, []
+            deferred, self._deferred = self._deferred, []
             done(deferred)
 
         self._disk.run(load, on_loaded)
 
-    def holds(self, entries: list[Entry]) -> bool:
+    def defer_if_loading(self, entries: list[Entry]) -> bool:
         """Keeps the entries for later if a snapshot is being loaded, and returns whether it did.
 
         Their number is bounded by what a leader sends ahead of acknowledgements, because these wait for the
@@ -296,9 +302,9 @@ class Snapshotting:
         """
         if self._loading is None:
             return False
-        self._held += entries
+        self._deferred += entries
         return True
 
 
-def _nothing() -> None:
+def _do_nothing() -> None:
     """Serves as the callback of a disk job that needs none."""

@@ -39,7 +39,7 @@ class VersionGate:
         """Whether every command that this program knows may go into the log."""
         return self._store.log_version >= LOG_VERSION
 
-    def problem(self, command: bytes) -> str | None:
+    def check_write(self, command: bytes) -> str | None:
         """Returns the error reply for a write that this leader must not propose yet, or None if it may."""
         needed = required_log_version(command)
         if needed <= self._store.log_version:
@@ -52,7 +52,7 @@ class VersionGate:
         ]
         if older:
             return error_line(
-                f"BUSY {_names(older)} {'runs' if len(older) == 1 else 'run'} an older version, which does"
+                f"BUSY {_format_names(older)} {'runs' if len(older) == 1 else 'run'} an older version, which does"
                 " not know this command; nothing happened, try again once every member runs this one"
             )
         silent = [
@@ -62,13 +62,13 @@ class VersionGate:
         ]
         if silent:
             return error_line(
-                f"BUSY this command needs a version that not every member is known to run; {_names(silent)} "
+                f"BUSY this command needs a version that not every member is known to run; {_format_names(silent)} "
                 f"{'was' if len(silent) == 1 else 'were'} not reachable recently; nothing happened, try "
                 "again later"
             )
         return None
 
-    def problem_at_leader(self, command: bytes) -> str | None:
+    def check_leader_supports(self, command: bytes) -> str | None:
         """Returns the error reply for a request that the leader's version does not support, or None."""
         leader = self._core.leader
         if leader is None or required_log_version(command) <= self._core.leader_log_version:
@@ -91,7 +91,7 @@ class VersionGate:
             if log_version is not None and log_version < needed
         )
 
-    def poll(self) -> None:
+    def warn_of_outdated(self) -> None:
         """Logs one warning for each member that has become outdated. Call it periodically."""
         outdated = self.outdated
         if outdated == self._warned:
@@ -105,5 +105,5 @@ class VersionGate:
         self._warned = outdated
 
 
-def _names(members: Iterable[NodeId]) -> str:
+def _format_names(members: Iterable[NodeId]) -> str:
     return ", ".join(sorted(map(name_of, members)))

@@ -39,29 +39,29 @@ class WaitingReads:
         self._batches: dict[int, ReadBatch] = {}
         self._last_context = 0
         self._confirmed: list[int] = []
-        self.reads = 0
+        self.read_count = 0
         """The number of waiting reads in all batches."""
 
     def __len__(self) -> int:
         return len(self._batches)
 
-    def add(self, reads: list[Read], term: int, deadline_s: float, at_least: int = 0) -> int:
+    def add(self, reads: list[Read], term: int, deadline_s: float, min_index: int = 0) -> int:
         """Adds a batch that waits at least for entry `min_index`, and returns its context for
         `Raft.read_index`.
         """
         self._last_context += 1
-        self._batches[self._last_context] = ReadBatch(reads, term, deadline_s, at_least)
-        self.reads += len(reads)
+        self._batches[self._last_context] = ReadBatch(reads, term, deadline_s, min_index)
+        self.read_count += len(reads)
         return self._last_context
 
-    def confirmed(self, context: int, index: int) -> None:
+    def confirm(self, context: int, index: int) -> None:
         """Records that a batch's reads are linearizable once `index` is applied."""
         batch = self._batches.get(context)
         if batch is not None:
             batch.index = max(index, batch.at_least)
             self._confirmed.append(context)
 
-    def answer(self) -> None:
+    def serve_ready(self) -> None:
         """Serves every confirmed batch whose index the store has applied."""
         if not self._confirmed:
             return
@@ -75,20 +75,20 @@ class WaitingReads:
                 later.append(context)
                 continue
             del self._batches[context]
-            self.reads -= len(batch.reads)
+            self.read_count -= len(batch.reads)
             for command, slot in batch.reads:
                 slot.resolve(store.read(command), self._member, batch.term)
         self._confirmed = later
 
-    def lost(self, context: int, reply: str = LOST) -> None:
+    def fail(self, context: int, reply: str = LOST) -> None:
         """Fails the batch with `reply`."""
         batch = self._batches.pop(context, None)
         if batch is not None:
-            self.reads -= len(batch.reads)
+            self.read_count -= len(batch.reads)
             for _, slot in batch.reads:
                 slot.resolve(reply, None, None)
 
     def expire(self, now_s: float) -> None:
         """Fails timed-out reads; a partitioned leader never gets its round confirmed."""
         for context in [context for context, batch in self._batches.items() if batch.deadline_s <= now_s]:
-            self.lost(context, NOT_CONFIRMED)
+            self.fail(context, NOT_CONFIRMED)

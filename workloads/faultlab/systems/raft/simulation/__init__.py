@@ -7,11 +7,11 @@ from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.rules import RULES
 from faultlab.systems.raft.simulation.checks.marks import MARKS
 
-from .case import RaftCase, case_of
+from .case import RaftCase, draw_case
 from .options import Options
-from .run import draw, run_seed, simulate
+from .run import draw_options_and_plan, run_seed, simulate
 
-SIMULATION = Simulation("raft", run_seed, case_of, RaftCase, MARKS, RULES)
+SIMULATION = Simulation("raft", run_seed, draw_case, RaftCase, MARKS, RULES)
 
 __all__ = [
     "MARKS",
@@ -21,7 +21,7 @@ __all__ = [
     "SimulationOutcome",
     "Trace",
     "TraceEvent",
-    "draw",
+    "draw_options_and_plan",
     "run_seed",
     "simulate",
 ]

@@ -4,10 +4,10 @@ from faultlab.sim.action import Action
 from faultlab.sim.case import Case
 from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.trace import Trace
-from faultlab.systems.raft.rules import Rule, rule_named
+from faultlab.systems.raft.rules import Rule, parse_rule
 
 from .options import Options
-from .run import draw, simulate
+from .run import draw_options_and_plan, simulate
 from .words import FORMATTER
 
 
@@ -35,7 +35,7 @@ class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_f
         }
 
 
-def case_of(seed: int, rule: str | None = None) -> RaftCase:
+def draw_case(seed: int, rule: str | None = None) -> RaftCase:
     """Returns the case with the options and fault plan that a seed generates."""
-    options, plan = draw(seed)
-    return RaftCase(seed=seed, options=options, plan=plan, rule=rule_named(rule))
+    options, plan = draw_options_and_plan(seed)
+    return RaftCase(seed=seed, options=options, plan=plan, rule=parse_rule(rule))

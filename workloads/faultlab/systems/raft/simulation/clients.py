@@ -34,7 +34,7 @@ _DEFINITE = ("-NOTLEADER", "-BUSY", "-MOVED")
 _READS = frozenset(name for name, spec in COMMANDS.items() if spec.kind is Kind.READ)
 
 
-class Request(msgspec.Struct, frozen=True):
+class ClientRequest(msgspec.Struct, frozen=True):
     """One operation, both as a RESP command and in the history's form."""
 
     name: str
@@ -47,7 +47,7 @@ class Request(msgspec.Struct, frozen=True):
     """The commands of the transaction, if this is an EXEC."""
 
     @property
-    def reads(self) -> bool:
+    def is_read(self) -> bool:
         return self.name in _READS
 
 
@@ -64,7 +64,7 @@ class Attempt:
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Sends the reply to the client over the simulated network."""
         del member, term
-        self._client.answered_from_afar(self._number, self._machine, result)
+        self._client.deliver_reply(self._number, self._machine, result)
 
 
 class Client:
@@ -77,13 +77,13 @@ class Client:
         self._session: int | None = None
         self._process = number
         self._last_write = 0
-        self._request: Request | None = None
+        self._request: ClientRequest | None = None
         self._attempt = 0
         """Numbers this client's attempts, so that late replies to earlier ones are ignored."""
-        self._tries = 0
+        self._attempts_made = 0
         self._uncertain = False
         """Whether an attempt at the current request may have taken effect."""
-        self._favourite = ""
+        self._preferred_machine = ""
         self._sent_to = ""
 
     def begin(self) -> None:
@@ -93,19 +93,19 @@ class Client:
             return
         if self._uses_session and self._session is None:
             ttl = b"%d" % pool.options.session_ttl_ms
-            self._start(Request("SESSION", (b"OPEN", b"TTL", ttl), "", ""))
+            self._start(ClientRequest("SESSION", (b"OPEN", b"TTL", ttl), "", ""))
             return
         request = pool.next_request(self._number)
         if request is None:
             return
         pool.record(self._process, "invoke", request, request.value)
-        if not request.reads:
+        if not request.is_read:
             self._last_write += 1
         self._start(request)
 
-    def _start(self, request: Request) -> None:
+    def _start(self, request: ClientRequest) -> None:
         self._request = request
-        self._tries = 0
+        self._attempts_made = 0
         self._uncertain = False
         self._send()
 
@@ -113,17 +113,17 @@ class Client:
         """Starts an attempt at the current request, and its timeout."""
         pool, request = self._pool, self._request
         assert request is not None
-        self._tries += 1
+        self._attempts_made += 1
         self._attempt += 1
         wanders = pool.rng.random() < pool.options.wander
-        machine = pool.anybody() if wanders or not self._favourite else self._favourite
+        machine = pool.choose_machine() if wanders or not self._preferred_machine else self._preferred_machine
         self._sent_to = machine
         number = self._attempt
         delay_ns = pool.delay_ns()
-        pool.loop.after(delay_ns, self._arrive, number, machine, request)
-        pool.loop.after(pool.options.patience_ns, self._timed_out, number)
+        pool.loop.after(delay_ns, self._deliver, number, machine, request)
+        pool.loop.after(pool.options.patience_ns, self._on_timeout, number)
 
-    def _arrive(self, number: int, machine: str, request: Request) -> None:
+    def _deliver(self, number: int, machine: str, request: ClientRequest) -> None:
         """Encodes the request and submits it to the machine, now that it has crossed the network."""
         pool = self._pool
         name, args = request.name, [request.name.encode(), *request.args]
@@ -131,75 +131,79 @@ class Client:
         if self._session is not None and kind is Kind.WRITE and request.f:
             name, args = "REQ", [b"REQ", b"%d" % self._session, b"%d" % self._last_write, *args]
         if request.queued:
-            queued = [_prepared(words) for words in request.queued]
+            queued = [_encode_command(words) for words in request.queued]
             command = prepare_transaction(COMMANDS[name], args, "", queued, [])
         else:
             command = prepare(COMMANDS[name], args)
         assert isinstance(command, bytes), command
         if not pool.submit(machine, kind, command, Attempt(self, number, machine)):
-            pool.loop.after(pool.delay_ns(), self._take, number, "-NOTLEADER nobody listens there")
+            pool.loop.after(pool.delay_ns(), self._handle_result, number, "-NOTLEADER nobody listens there")
 
-    def answered_from_afar(self, number: int, machine: str, result: Result) -> None:
+    def deliver_reply(self, number: int, machine: str, result: Result) -> None:
         """Delivers a member's reply after a network delay."""
         del machine
         if number == self._attempt:
-            self._pool.loop.after(self._pool.delay_ns(), self._take, number, result)
+            self._pool.loop.after(self._pool.delay_ns(), self._handle_result, number, result)
 
-    def _timed_out(self, number: int) -> None:
-        self._take(number, "-TIMEOUT no answer")
+    def _on_timeout(self, number: int) -> None:
+        self._handle_result(number, "-TIMEOUT no answer")
 
-    def _take(self, number: int, result: Result) -> None:
+    def _handle_result(self, number: int, result: Result) -> None:
         """Handles the result of an attempt as the client sees it."""
         request = self._request
         if number != self._attempt or request is None:
             return
         self._attempt += 1
         if isinstance(result, str) and result.startswith("-"):
-            self._refused(request, result)
+            self._handle_error(request, result)
             return
-        self._favourite = self._sent_to
+        self._preferred_machine = self._sent_to
         if not request.f:
             assert isinstance(result, int)
             self._session = result
             self._finish()
         else:
-            self._pool.check_answer(self._number, request, result)
+            self._pool.check_reply(self._number, request, result)
             self._complete(
-                request, "fail" if request.f == "cas" and result == 0 else "ok", _shown(request, result)
+                request,
+                "fail" if request.f == "cas" and result == 0 else "ok",
+                _to_history_value(request, result),
             )
 
-    def _refused(self, request: Request, error: str) -> None:
+    def _handle_error(self, request: ClientRequest, error: str) -> None:
         """Retries the request if that is safe and attempts are left; otherwise records its failure."""
-        self._favourite = _moved_to(error) or ""
+        self._preferred_machine = _parse_redirect(error) or ""
         if error.startswith(("-SESSIONEXPIRED", "-SESSIONSTALE")):
             self._session = None
-            self._pool.seen("session expired")
+            self._pool.reach_mark("session expired")
             self._complete(request, "info" if self._uncertain else "fail", None, error)
             return
         if error.startswith("-BUSY"):
-            self._pool.seen("new command refused" if "this command" in error else "busy")
-        is_definite = error.startswith(_DEFINITE) or request.reads
+            self._pool.reach_mark("new command refused" if "this command" in error else "busy")
+        is_definite = error.startswith(_DEFINITE) or request.is_read
         if not is_definite:
             self._uncertain = True
         can_retry = is_definite or self._session is not None or not request.f
-        if can_retry and (self._tries < self._pool.options.attempts or not request.f):
+        if can_retry and (self._attempts_made < self._pool.options.attempts or not request.f):
             if self._uncertain:
-                self._pool.seen("write retried by a session")
-            self._pool.loop.after(self._pool.pause_ns(self._tries), self._again, self._attempt)
+                self._pool.reach_mark("write retried by a session")
+            self._pool.loop.after(self._pool.pause_ns(self._attempts_made), self._retry, self._attempt)
         else:
             self._complete(request, "info" if self._uncertain else "fail", None, error)
 
-    def _again(self, number: int) -> None:
+    def _retry(self, number: int) -> None:
         if number == self._attempt and self._request is not None:
             self._send()
 
-    def _complete(self, request: Request, outcome: EventType, value: Any, error: str | None = None) -> None:
+    def _complete(
+        self, request: ClientRequest, outcome: EventType, value: Any, error: str | None = None
+    ) -> None:
         """Records the operation's outcome. After an unknown outcome the client continues as a new process."""
         pool = self._pool
         pool.record(self._process, outcome, request, value, error)
         if outcome == "info":
             self._process = pool.new_process()
-        pool.completed(answered=error is None)
+        pool.count_completion(succeeded=error is None)
         self._finish()
 
     def _finish(self) -> None:
@@ -221,7 +225,7 @@ class ClientPool:
         machines: Callable[[], Sequence[str]],
         submit: Submit,
         recorder: Recorder,
-        watcher: "Watcher",
+        listener: "ClientListener",
     ) -> None:
         """Creates the clients, which `start` sets going.
 
@@ -241,10 +245,10 @@ class ClientPool:
         self._think_ns = 0.6 * span_ns * options.count / max(1, options.operations)
         self._machines = machines
         self._recorder = recorder
-        self._watcher = watcher
-        self._left = options.operations
-        self._hurried = 0
-        self._written = 0
+        self._listener = listener
+        self._remaining = options.operations
+        self._burst_remaining = 0
+        self._started = 0
         self._last_seen: dict[tuple[int, str], str] = {}
         sessions = round(options.sessions * options.count)
         self._clients = [Client(self, number, number < sessions) for number in range(options.count)]
@@ -255,59 +259,59 @@ class ClientPool:
         for client in self._clients:
             self.loop.after(self.think_ns(), client.begin)
 
-    def ask_more(self, operations: int) -> None:
+    def add_operations(self, operations: int) -> None:
         """Adds operations, and runs them and all remaining ones without delay."""
-        self._left += operations
-        self.hurry(self._left)
+        self._remaining += operations
+        self.burst(self._remaining)
 
-    def hurry(self, operations: int) -> None:
+    def burst(self, operations: int) -> None:
         """Runs the next `operations` without think time."""
-        self._hurried = operations
+        self._burst_remaining = operations
         for client in self._clients:
             self.loop.after(self.think_ns(), client.begin)
 
     @property
-    def left(self) -> int:
+    def remaining(self) -> int:
         """The number of operations that have not started yet."""
-        return self._left
+        return self._remaining
 
     @property
     def operations(self) -> int:
         """The number of operations started."""
-        return self._written
+        return self._started
 
     # The clients' interface.
 
-    def next_request(self, client: int) -> Request | None:
+    def next_request(self, client: int) -> ClientRequest | None:
         """Draws the client's next operation; returns None once all operations have started."""
-        if self._left <= 0:
+        if self._remaining <= 0:
             return None
-        self._left -= 1
-        self._hurried -= self._hurried > 0
-        self._written += 1
+        self._remaining -= 1
+        self._burst_remaining -= self._burst_remaining > 0
+        self._started += 1
         rng, options = self.rng, self.options
         if self.transactions and rng.random() < self.transactions:
-            return _transaction(rng.random() < options.reads, self._value(), options.session_ttl_ms)
+            return _make_transaction(rng.random() < options.reads, self._make_value(), options.session_ttl_ms)
         number = rng.randrange(options.keys)
         reads = rng.random() < options.reads
         family = rng.randrange(3)
         if family == 0:
-            return _register(
-                f"r{number}", reads, rng, self._value(), self._last_seen.get((client, f"r{number}"))
+            return _draw_register_request(
+                f"r{number}", reads, rng, self._make_value(), self._last_seen.get((client, f"r{number}"))
             )
         if family == 1:
             name, f = ("GET", "get") if reads else ("INCR", "incr")
-            return Request(name, (b"c%d" % number,), f, f"c{number}")
+            return ClientRequest(name, (b"c%d" % number,), f, f"c{number}")
         key = b"l%d" % number
         if reads:
-            return Request("LRANGE", (key, b"0", b"-1"), "get", key.decode())
-        return Request("RPUSH", (key, self._value().encode()), "incr", key.decode())
+            return ClientRequest("LRANGE", (key, b"0", b"-1"), "get", key.decode())
+        return ClientRequest("RPUSH", (key, self._make_value().encode()), "incr", key.decode())
 
-    def _value(self) -> str:
+    def _make_value(self) -> str:
         """Returns a unique value."""
-        return f"v{self._written}".ljust(self.options.value_bytes, ".")
+        return f"v{self._started}".ljust(self.options.value_bytes, ".")
 
-    def check_answer(self, client: int, request: Request, result: Result) -> None:
+    def check_reply(self, client: int, request: ClientRequest, result: Result) -> None:
         """Remembers the value of a GET for later CAS operations, and reports a list with a
         duplicate value."""
         if request.name == "GET" and isinstance(result, bytes):
@@ -317,12 +321,12 @@ class ClientPool:
             and isinstance(result, list)
             and len(result) != len(dict.fromkeys(map(str, result)))
         ):
-            self._watcher.violated(
+            self._listener.report_violation(
                 "", f"session exactly-once: the list {request.key} has a value twice: {result}"
             )
 
     def record(
-        self, process: int, kind: EventType, request: Request, value: Any, error: str | None = None
+        self, process: int, kind: EventType, request: ClientRequest, value: Any, error: str | None = None
     ) -> None:
         """Appends an event to the history and to the trace."""
         key = request.key or None
@@ -333,20 +337,20 @@ class ClientPool:
             text=f"{kind} {request.f} {request.key} {value if error is None else error}",
         )
 
-    def completed(self, *, answered: bool) -> None:
+    def count_completion(self, *, succeeded: bool) -> None:
         """Counts a finished operation if it got a reply other than an error."""
-        self.completions += answered
+        self.completions += succeeded
 
     def new_process(self) -> int:
         """Returns a new process number for a client whose last operation has an unknown outcome."""
         self._processes += 1
         return self._processes - 1
 
-    def seen(self, what: str) -> None:
+    def reach_mark(self, mark: str) -> None:
         """Reports a coverage mark that a client has reached."""
-        self._watcher.client_saw(what)
+        self._listener.on_client_mark(mark)
 
-    def anybody(self) -> str:
+    def choose_machine(self) -> str:
         """Returns a random machine to send a request to."""
         return self.rng.choice(self._machines())
 
@@ -360,59 +364,61 @@ class ClientPool:
 
     def think_ns(self) -> int:
         """Returns the think time before a client's next operation."""
-        mean_ns = self._delay_ns if self._hurried else self._think_ns
+        mean_ns = self._delay_ns if self._burst_remaining else self._think_ns
         return int(mean_ns * self.rng.uniform(0.2, 1.8))
 
 
-class Watcher(Protocol):
+class ClientListener(Protocol):
     """Receives the clients' observations."""
 
-    def violated(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, what: str) -> None:
         """Reports a violated invariant."""
         ...
 
-    def client_saw(self, what: str) -> None:
+    def on_client_mark(self, what: str) -> None:
         """Reports a coverage mark that a client has reached."""
         ...
 
 
-def _register(key: str, reads: bool, rng: Random, value: str, last_seen: str | None) -> Request:
+def _draw_register_request(
+    key: str, reads: bool, rng: Random, value: str, last_seen: str | None
+) -> ClientRequest:
     """Returns a GET, a SET or sometimes a CAS from the value that the client last saw."""
     if reads:
-        return Request("GET", (key.encode(),), "get", key)
+        return ClientRequest("GET", (key.encode(),), "get", key)
     if last_seen is not None and rng.random() < 0.4:
-        return Request(
+        return ClientRequest(
             "CAS", (key.encode(), last_seen.encode(), value.encode()), "cas", key, [last_seen, value]
         )
-    return Request("SET", (key.encode(), value.encode()), "set", key, value)
+    return ClientRequest("SET", (key.encode(), value.encode()), "set", key, value)
 
 
-def _transaction(reads: bool, value: str, ttl_ms: int) -> Request:
+def _make_transaction(reads: bool, value: str, ttl_ms: int) -> ClientRequest:
     """Returns a transaction that reads or writes both transaction keys."""
     keys = ("t0", "t1")
     if reads:
         queued = tuple((b"GET", key.encode()) for key in keys)
-        return Request("EXEC", (), "mget", "", list(keys), queued)
+        return ClientRequest("EXEC", (), "mget", "", list(keys), queued)
     sets = [(b"SET", key.encode(), value.encode()) for key in keys]
     # No client reads this key, but all members must expire it at the same entry.
     expiring = (b"SET", b"p" + value[:3].encode(), value.encode(), b"PX", b"%d" % max(1, ttl_ms // 4))
-    return Request("EXEC", (), "mset", "", dict.fromkeys(keys, value), (sets[0], expiring, sets[1]))
+    return ClientRequest("EXEC", (), "mset", "", dict.fromkeys(keys, value), (sets[0], expiring, sets[1]))
 
 
-def _prepared(words: tuple[bytes, ...]) -> bytes:
+def _encode_command(words: tuple[bytes, ...]) -> bytes:
     command = prepare(COMMANDS[words[0].decode()], list(words))
     assert isinstance(command, bytes), command
     return command
 
 
-def _moved_to(error: str) -> str | None:
+def _parse_redirect(error: str) -> str | None:
     """Returns the host in a MOVED error; None for any other error."""
     if not error.startswith("-MOVED"):
         return None
     return error.rpartition(" ")[2].partition(":")[0]
 
 
-def _shown(request: Request, result: Result) -> Any:
+def _to_history_value(request: ClientRequest, result: Result) -> Any:
     """Converts a reply into the value that the history records."""
     if request.name == "LRANGE":
         assert isinstance(result, list)

@@ -18,7 +18,7 @@ def damage(files: SimFiles, directory: Path, kind: str, share: float, rng: Rando
     candidates = [
         (inode, old_writes)
         for name, inode in files.damageable(directory)
-        if (old_writes := _old_writes(name, inode))
+        if (old_writes := _list_provably_synced_writes(name, inode))
     ]
     if not candidates:
         return False
@@ -36,7 +36,7 @@ def damage(files: SimFiles, directory: Path, kind: str, share: float, rng: Rando
     return True
 
 
-def _old_writes(name: str, inode: Inode) -> list[tuple[int, int]]:
+def _list_provably_synced_writes(name: str, inode: Inode) -> list[tuple[int, int]]:
     """Returns (offset, length) of the writes that the file's reader can tell were synced.
 
     For a log these are all but those of the last sync. For a snapshot they are all writes, because it is

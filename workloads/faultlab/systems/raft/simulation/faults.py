@@ -12,18 +12,18 @@ from faultlab.systems.raft.simulation.supervisor import Supervisor
 from .clients import ClientPool
 from .damage import damage as damage_disk
 from .process import Process
-from .world import DATA_DIR, SimWorld
+from .world import DATA_DIR, RaftSimulation
 
 
 class RaftFaults(Faults):
     """Injects a plan's faults into a Raft cluster."""
 
-    _world: SimWorld
+    _world: RaftSimulation
 
     def __init__(
-        self, world: SimWorld, supervisor: Supervisor, pool: ClientPool, plan: Iterable[Action]
+        self, sim: RaftSimulation, supervisor: Supervisor, pool: ClientPool, plan: Iterable[Action]
     ) -> None:
-        super().__init__(world, plan)
+        super().__init__(sim, plan)
         self._supervisor = supervisor
         self._pool = pool
 
@@ -41,7 +41,7 @@ class RaftFaults(Faults):
             if process.ended:
                 return
             self._world.recorder.record("resumed", name)
-            if leads and self._world.options.reads == "lease" and not process.node.core.lease_valid():
+            if leads and self._world.options.reads == "lease" and not process.node.core.has_valid_lease():
                 self._world.marks.reach("lease expired by a pause")
             machine.resume()
 
@@ -51,26 +51,26 @@ class RaftFaults(Faults):
         """Removes or corrupts synced data. The member notices at its next start."""
         machine = self._world.machines[name]
         process = machine.process
-        if process is None or not self._supervisor.may_lose([name]):
+        if process is None or not self._supervisor.can_lose_data([name]):
             return None
         member_id = process.id
         undo = self.stop(action, name, power=False)
         if damage_disk(
             machine.files, DATA_DIR / member_id, action.detail, action.amount, self._world.streams.disk
         ):
-            self._supervisor.damage(member_id)
+            self._supervisor.mark_damaged(member_id)
         return undo
 
     def wipe(self, action: Action, name: str) -> Undo | None:
         """Restarts a machine with an empty disk, unless the cluster cannot afford to lose its data."""
         machine = self._world.machines[name]
         process = machine.process
-        if process is None or not self._supervisor.may_lose([name]):
+        if process is None or not self._supervisor.can_lose_data([name]):
             return None
         member_id = process.id
         undo = self.stop(action, name, power=True)
         machine.files.wipe()
-        self._supervisor.damage(member_id)
+        self._supervisor.mark_damaged(member_id)
         return undo
 
     def transfer(self, action: Action, name: str) -> Undo | None:
@@ -78,19 +78,19 @@ class RaftFaults(Faults):
         process = self._world.machines[name].process
         if process is None:
             return None
-        process.enter(_hand_over, process, action.voters)
+        process.enter(_transfer_leadership, process, action.voters)
         return nothing
 
     def members(self, action: Action, name: str) -> Undo | None:
         """Requests a different set of voters."""
-        if self._supervisor.damaged_in_use():
+        if self._supervisor.is_damaged_member_in_use():
             return None
         if action.detail:
-            return self._order_at_once(action, name)
-        self._supervisor.want(action.voters)
+            return self._propose_overlapping_changes(action, name)
+        self._supervisor.set_desired_voters(action.voters)
         return nothing
 
-    def _order_at_once(self, action: Action, name: str) -> Undo | None:
+    def _propose_overlapping_changes(self, action: Action, name: str) -> Undo | None:
         """Proposes three membership changes in quick succession, directly to the leader's core."""
         process = self._world.machines[name].process
         if process is None or not self._supervisor.reached:
@@ -107,7 +107,7 @@ class RaftFaults(Faults):
 
     def load(self, action: Action, _name: str) -> Undo | None:
         """Sends a burst of client requests."""
-        self._pool.hurry(int(action.amount))
+        self._pool.burst(int(action.amount))
         return nothing
 
     kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {
@@ -121,18 +121,18 @@ class RaftFaults(Faults):
     }
 
 
-def _hand_over(process: Process, to: tuple[str, ...]) -> None:
+def _transfer_leadership(process: Process, to: tuple[str, ...]) -> None:
     """Starts a transfer to the first member in `to`, if it is a voter, or to the best one if `to`
     is empty."""
     node = process.node
     candidates: list[str] | None = None
     if to:
-        target = node.changes.voter_named(to[0])
+        target = node.changes.find_voter(to[0])
         if target is None:
             return
         candidates = [target]
     try:
-        node.changes.hand_over(candidates)
+        node.changes.transfer_leadership(candidates)
     except RaftError:
         return
 

@@ -128,7 +128,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
         return tuple(f"{self.prefix}{number}" for number in range(self.members + self.spares))
 
 
-_FAULTS: dict[FaultKind, float] = {
+_MEAN_FAULT_COUNTS: dict[FaultKind, float] = {
     "crash": 4,
     "power": 3,
     "powerAll": 0.4,
@@ -152,7 +152,7 @@ _FAULTS: dict[FaultKind, float] = {
 """The mean number of faults of each kind in a run of medium intensity."""
 
 
-_WITH_TRANSACTIONS = 0.15
+_TRANSACTION_RUN_SHARE = 0.15
 """The share of runs that use transactions."""
 
 
@@ -177,7 +177,7 @@ def draw_options(rng: Random, transactions: Random) -> Options:
     # A client's timeout must allow for the slowest normal reply, or no operation would ever succeed.
     slowest_ns = int(10 * network.delay_ns * network.asymmetry + 6 * disk.latency_ns + 8 * turn_ns)
     clients = _draw_clients(rng, election_ns, slowest_ns)
-    if transactions.random() < _WITH_TRANSACTIONS:
+    if transactions.random() < _TRANSACTION_RUN_SHARE:
         clients = msgspec.structs.replace(clients, transactions=transactions.choice((0.1, 0.5)))
     return Options(
         members=members,
@@ -237,4 +237,4 @@ def _draw_clients(rng: Random, election_ns: int, slowest_ns: int) -> ClientOptio
 def _draw_faults(rng: Random) -> dict[FaultKind, float]:
     """Draws the run's intensity and a random subset of the fault kinds, so that kinds also occur alone."""
     intensity = rng.choice((0.3, 1.0, 1.0, 2.0))
-    return {kind: mean * intensity for kind, mean in _FAULTS.items() if rng.random() < 0.6}
+    return {kind: mean * intensity for kind, mean in _MEAN_FAULT_COUNTS.items() if rng.random() < 0.6}

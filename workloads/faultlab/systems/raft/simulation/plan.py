@@ -15,7 +15,7 @@ from faultlab.sim.topologies import Cut, draw_cut
 
 from .options import FaultKind, Options
 
-MIN_CUT = 1.2
+MIN_CUT_TIMEOUTS = 1.2
 """The minimum length of a partition, in election timeouts, so that a follower may give up on its leader."""
 
 
@@ -25,22 +25,22 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
     kinds: Sequence[FaultKind] = sorted(options.faults)
     for kind in kinds:
         for _ in range(_poisson(rng, options.faults[kind])):
-            action = _draw(rng, kind, options)
-            drafts += [action, *_companions(rng, action, options)]
+            action = _draw_action(rng, kind, options)
+            drafts += [action, *_draw_companions(rng, action, options)]
     drafts.sort(key=lambda action: action.at_ns)
     return tuple(msgspec.structs.replace(action, id=position) for position, action in enumerate(drafts))
 
 
-def _companions(rng: Random, action: Action, options: Options) -> list[Action]:
+def _draw_companions(rng: Random, action: Action, options: Options) -> list[Action]:
     """Returns faults that aggravate this one, because some bugs need two at once."""
     chance = rng.random()
     lease = options.reads == "lease"
     if action.kind == "pause" and chance < (0.95 if lease else 0.7) and options.members > 1:
         # The target misses its successor's election, and keeps its old role for a while.
         longer_ns = action.lasts_ns + int(options.election_ns * rng.uniform(0.3, 2))
-        longer_ns = max(longer_ns, int(options.election_ns * MIN_CUT))
+        longer_ns = max(longer_ns, int(options.election_ns * MIN_CUT_TIMEOUTS))
         cut = msgspec.structs.replace(action, kind="cut", at_ns=action.at_ns - 1, lasts_ns=longer_ns)
-        return [_isolation(cut, options, rng.choice(("both", "in")))]
+        return [_make_isolation(cut, options, rng.choice(("both", "in")))]
     if action.kind == "members" and action.detail and chance < 0.6 and options.members > 2:
         cut = msgspec.structs.replace(
             action,
@@ -52,7 +52,9 @@ def _companions(rng: Random, action: Action, options: Options) -> list[Action]:
         near_side = rng.sample(options.names, 2)
         far_side = [name for name in options.machines if name not in near_side]
         return [
-            msgspec.structs.replace(cut, pivot=near_side[0], detail="apart", cut=_apart(near_side, far_side))
+            msgspec.structs.replace(
+                cut, pivot=near_side[0], detail="apart", cut=_make_bipartition(near_side, far_side)
+            )
         ]
     if action.kind == "fsync" and chance < 0.7:
         later_ns = action.at_ns + int(options.election_ns * rng.choice((0.01, 0.1, 0.5)))
@@ -60,7 +62,7 @@ def _companions(rng: Random, action: Action, options: Options) -> list[Action]:
     return []
 
 
-def _isolation(cut: Action, options: Options, direction: str) -> Action:
+def _make_isolation(cut: Action, options: Options, direction: str) -> Action:
     """Returns `cut` as the isolation of its target: of incoming packets, and outgoing ones too if "both"."""
     pivot = options.names[0]
     others = list(options.machines[1:])
@@ -70,7 +72,7 @@ def _isolation(cut: Action, options: Options, direction: str) -> Action:
     return msgspec.structs.replace(cut, pivot=pivot, detail="isolate", cut=grudge)
 
 
-def _apart(side: list[str], other: list[str]) -> Cut:
+def _make_bipartition(side: list[str], other: list[str]) -> Cut:
     """Returns the grudge that separates two groups of machines in both directions."""
     return {**{name: list(other) for name in side}, **{name: list(side) for name in other}}
 
@@ -84,7 +86,7 @@ def _poisson(rng: Random, mean: float) -> int:
     return count
 
 
-def _draw(rng: Random, kind: FaultKind, options: Options) -> Action:
+def _draw_action(rng: Random, kind: FaultKind, options: Options) -> Action:
     election_ns = options.election_ns
     target, pick = _draw_target(rng, options)
     common = Action(
@@ -97,7 +99,7 @@ def _draw(rng: Random, kind: FaultKind, options: Options) -> Action:
         # Long enough to let elections happen, or short enough to interrupt one.
         lasts_ns=int(election_ns * rng.choice((0.2, 1.0, 3.0, 6.0)) * rng.uniform(0.7, 1.4)),
     )
-    changes = _SPECIAL[kind](rng, options) if kind in _SPECIAL else {}
+    changes = _FIELDS_BY_KIND[kind](rng, options) if kind in _FIELDS_BY_KIND else {}
     return msgspec.structs.replace(common, **changes)
 
 
@@ -111,7 +113,7 @@ def _draw_target(rng: Random, options: Options) -> tuple[str, int]:
     return rng.choice(options.names), 0
 
 
-def _cut(rng: Random, options: Options) -> dict[str, object]:
+def _draw_cut_fields(rng: Random, options: Options) -> dict[str, object]:
     names = list(options.machines)
     if len(names) < 2:
         return {"target": "", "cut": {}}
@@ -119,11 +121,13 @@ def _cut(rng: Random, options: Options) -> dict[str, object]:
     names.remove(pivot)
     kind, cut = draw_cut(rng, [pivot, *names])
     target = "leader" if rng.random() < 0.6 else ""
-    lasts_ns = int(options.election_ns * MIN_CUT * rng.choice((1.25, 2.5, 5.0)) * rng.uniform(0.8, 1.3))
+    lasts_ns = int(
+        options.election_ns * MIN_CUT_TIMEOUTS * rng.choice((1.25, 2.5, 5.0)) * rng.uniform(0.8, 1.3)
+    )
     return {"target": target, "cut": cut, "pivot": pivot, "detail": kind, "lasts_ns": lasts_ns}
 
 
-def _pause(rng: Random, options: Options) -> dict[str, object]:
+def _draw_pause_fields(rng: Random, options: Options) -> dict[str, object]:
     """Draws a pause. With leases it outlasts the lease, and usually targets the leader."""
     lease = options.reads == "lease"
     lengths = (2.0, 3.0, 4.0) if lease else (0.5, 1.5, 4.0)
@@ -131,27 +135,27 @@ def _pause(rng: Random, options: Options) -> dict[str, object]:
     return {"lasts_ns": int(options.election_ns * rng.choice(lengths) * rng.uniform(0.7, 1.4)), **changes}
 
 
-def _power(rng: Random, _options: Options) -> dict[str, object]:
+def _draw_power_fields(rng: Random, _options: Options) -> dict[str, object]:
     return {"detail": rng.choice(("", "writing", "writing"))}
 
 
-def _loss(rng: Random, _options: Options) -> dict[str, object]:
+def _draw_loss_fields(rng: Random, _options: Options) -> dict[str, object]:
     return {"target": "", "amount": rng.choice((0.1, 0.3, 0.6))}
 
 
-def _slow(rng: Random, _options: Options) -> dict[str, object]:
+def _draw_slow_fields(rng: Random, _options: Options) -> dict[str, object]:
     return {"amount": rng.choice((3.0, 10.0, 30.0))}
 
 
-def _drift(rng: Random, options: Options) -> dict[str, object]:
+def _draw_drift_fields(rng: Random, options: Options) -> dict[str, object]:
     return {"amount": 1 + rng.uniform(-options.drift, options.drift), "lasts_ns": 0}
 
 
-def _jump(rng: Random, _options: Options) -> dict[str, object]:
+def _draw_jump_fields(rng: Random, _options: Options) -> dict[str, object]:
     return {"amount": rng.choice((-60_000.0, -1000.0, 500.0, 5000.0, 3_600_000.0)), "lasts_ns": 0}
 
 
-def _damage(rng: Random, options: Options) -> dict[str, object]:
+def _draw_damage_fields(rng: Random, options: Options) -> dict[str, object]:
     return {
         "detail": rng.choice(("flip", "lost", "misdirected")),
         "amount": rng.random(),
@@ -159,12 +163,12 @@ def _damage(rng: Random, options: Options) -> dict[str, object]:
     }
 
 
-def _transfer(rng: Random, options: Options) -> dict[str, object]:
+def _draw_transfer_fields(rng: Random, options: Options) -> dict[str, object]:
     to = rng.choice((*options.names, ""))
     return {"target": "leader", "voters": (to,) if to else (), "lasts_ns": 0}
 
 
-def _members(rng: Random, options: Options) -> dict[str, object]:
+def _draw_members_fields(rng: Random, options: Options) -> dict[str, object]:
     """Draws a membership change: either a new set of voters, or several overlapping changes.
 
     The overlapping changes go straight to the leader's core, and shrink the cluster to the leader and
@@ -177,27 +181,27 @@ def _members(rng: Random, options: Options) -> dict[str, object]:
     return {"target": "", "voters": tuple(sorted(rng.sample(machines, size))), "lasts_ns": 0}
 
 
-def _load(rng: Random, _options: Options) -> dict[str, object]:
+def _draw_load_fields(rng: Random, _options: Options) -> dict[str, object]:
     return {"target": "", "amount": float(rng.choice((20, 60))), "lasts_ns": 0}
 
 
-def _all(_rng: Random, _options: Options) -> dict[str, object]:
+def _draw_power_all_fields(_rng: Random, _options: Options) -> dict[str, object]:
     return {"target": ""}
 
 
-_SPECIAL = {
-    "cut": _cut,
-    "power": _power,
-    "pause": _pause,
-    "loss": _loss,
-    "slow": _slow,
-    "slowDisk": _slow,
-    "drift": _drift,
-    "jump": _jump,
-    "damage": _damage,
-    "transfer": _transfer,
-    "members": _members,
-    "load": _load,
-    "powerAll": _all,
+_FIELDS_BY_KIND = {
+    "cut": _draw_cut_fields,
+    "power": _draw_power_fields,
+    "pause": _draw_pause_fields,
+    "loss": _draw_loss_fields,
+    "slow": _draw_slow_fields,
+    "slowDisk": _draw_slow_fields,
+    "drift": _draw_drift_fields,
+    "jump": _draw_jump_fields,
+    "damage": _draw_damage_fields,
+    "transfer": _draw_transfer_fields,
+    "members": _draw_members_fields,
+    "load": _draw_load_fields,
+    "powerAll": _draw_power_all_fields,
 }
 """The functions that draw the fields of an `Action` which are specific to its kind."""

@@ -11,8 +11,8 @@ from faultlab.systems.raft.simulation.supervisor import Supervisor
 
 from .clients import ClientPool
 from .process import Process
-from .trouble import Trouble
-from .world import SimWorld
+from .trouble import LastingFaults
+from .world import RaftSimulation
 
 PROGRESS_OPERATIONS = 10
 """New operations that must succeed before a cluster counts as recovered."""
@@ -21,11 +21,11 @@ PROGRESS_OPERATIONS = 10
 class Recovery:
     """Checks that the cluster makes progress again after the run's faults are undone."""
 
-    def __init__(self, world: SimWorld, supervisor: Supervisor, pool: ClientPool) -> None:
-        self._world = world
+    def __init__(self, sim: RaftSimulation, supervisor: Supervisor, pool: ClientPool) -> None:
+        self._sim = sim
         self._supervisor = supervisor
         self._pool = pool
-        self._rng = world.streams.stream("core")
+        self._rng = sim.streams.stream("core")
         self.core: tuple[str, ...] = ()
         """The healthy machines."""
         self._goal = 0
@@ -34,7 +34,7 @@ class Recovery:
 
     def run(self) -> None:
         """Runs the recovery phase; a lack of progress within the bound is a violation."""
-        sim, options = self._world, self._world.options
+        sim, options = self._sim, self._sim.options
         sim.recorder.record("phase", text="recovery")
         sim.network.heal()
         # Drop the messages in flight. A clogged link could otherwise deliver a configuration that no member
@@ -44,63 +44,65 @@ class Recovery:
             machine.repair()
         self._supervisor.start_all()
         self.core = self._choose_core()
-        lasting_faults = Trouble(sim, self._rng)
+        lasting_faults = LastingFaults(sim, self._rng)
         for name in sim.machines:
             if name not in self.core:
                 lasting_faults.begin(name)
-        self._pool.ask_more(PROGRESS_OPERATIONS)
+        self._pool.add_operations(PROGRESS_OPERATIONS)
         self._goal = self._pool.completions + PROGRESS_OPERATIONS
         self._commit_goal = sim.safety.commit
         sim.loop.after(options.election_ns, self._poll)
         sim.loop.run(sim.loop.now + options.recovery_ns)
-        if sim.observer.violation is None and not (self._done or self._recovered()):
-            sim.observer.violated("", self._what_is_missing())
+        if sim.observer.violation is None and not (self._done or self._has_recovered()):
+            sim.observer.report_violation("", self._describe_liveness_failure())
 
     def _choose_core(self) -> tuple[str, ...]:
         """Chooses the healthy machines, leaving out some that no quorum needs."""
-        names = list(self._world.machines)
+        names = list(self._sim.machines)
         self._rng.shuffle(names)
         outside: list[str] = []
         for name in names[: self._rng.randint(1, len(names))]:
             if self._supervisor.can_spare([*outside, name]):
                 outside.append(name)
-        return tuple(name for name in self._world.machines if name not in outside)
+        return tuple(name for name in self._sim.machines if name not in outside)
 
     def _poll(self) -> None:
         """Stops the run once the cluster has recovered and all operations have started; else polls again."""
         # Recovering once is enough: a restart outside the core or a transfer may depose the leader again.
-        self._done = self._done or self._recovered()
-        if self._done and not self._pool.left:
-            self._world.loop.stopped = True
+        self._done = self._done or self._has_recovered()
+        if self._done and not self._pool.remaining:
+            self._sim.loop.stopped = True
         else:
-            if self._pool.completions < self._goal and not self._pool.left:
-                self._pool.ask_more(PROGRESS_OPERATIONS)
-            self._world.loop.after(self._world.options.election_ns // 2, self._poll)
+            if self._pool.completions < self._goal and not self._pool.remaining:
+                self._pool.add_operations(PROGRESS_OPERATIONS)
+            self._sim.loop.after(self._sim.options.election_ns // 2, self._poll)
 
-    def _recovered(self) -> bool:
+    def _has_recovered(self) -> bool:
         """Returns whether clients are served again, and the core's voters have applied all
         earlier commits."""
-        leader = self._world.leader()
+        leader = self._sim.leader()
         if self._pool.completions < self._goal or leader is None:
             return False
         voters = leader.node.core.configuration.voters
         return all(
             process.node.store.applied_index >= self._commit_goal
-            for process in self._world.processes()
-            if process.id in voters and process.machine.name in self.core and self._can_talk(leader, process)
+            for process in self._sim.processes()
+            if process.id in voters
+            and process.machine.name in self.core
+            and self._are_connected(leader, process)
         )
 
-    def _can_talk(self, leader: Process, process: Process) -> bool:
+    def _are_connected(self, leader: Process, process: Process) -> bool:
         """Returns whether the leader and the process can reach each other.
 
         A leader outside the core may have a majority without reaching all of the core. Raft does not
         guarantee that it makes way for a leader that could reach more.
         """
-        network, leader_name, member_name = self._world.network, leader.machine.name, process.machine.name
+        network, leader_name, member_name = self._sim.network, leader.machine.name, process.machine.name
         return network.hears(leader_name, member_name) and network.hears(member_name, leader_name)
 
-    def _what_is_missing(self) -> str:
-        sim = self._world
+    def _describe_liveness_failure(self) -> str:
+        sim = self._sim
         done = self._pool.completions - self._goal + PROGRESS_OPERATIONS
         states = "; ".join(
             f"{process.id} {process.node.core.role} of term {process.node.core.term}, applied"

@@ -22,7 +22,7 @@ MAX_SEEDS = 2000
 _DATA = "rule_seeds.json"
 
 
-class Found(msgspec.Struct, frozen=True):
+class Counterexample(msgspec.Struct, frozen=True):
     """A seed and the violation that it produced."""
 
     seed: int
@@ -130,7 +130,7 @@ GUARDS: Mapping[Rule, Guard] = MappingProxyType(
     }
 )
 
-EXPECTED: Mapping[Rule, tuple[str, ...]] = MappingProxyType(
+GUARDED_INVARIANTS: Mapping[Rule, tuple[str, ...]] = MappingProxyType(
     {
         "staleReads": ("linearizability",),
         "commitWithoutMajority": ("commitment",),
@@ -163,21 +163,23 @@ EXPECTED: Mapping[Rule, tuple[str, ...]] = MappingProxyType(
 """The invariants that each rule guards. A run that violates a different invariant does not count."""
 
 
-def recorded() -> dict[Rule, Found]:
+def load_counterexamples() -> dict[Rule, Counterexample]:
     """Returns the counterexample for each rule from rule_seeds.json."""
-    return msgspec.json.decode(files(__package__).joinpath(_DATA).read_bytes(), type=dict[Rule, Found])
+    return msgspec.json.decode(
+        files(__package__).joinpath(_DATA).read_bytes(), type=dict[Rule, Counterexample]
+    )
 
 
-def shows(rule: Rule, seed: int) -> Found | None:
+def try_seed(rule: Rule, seed: int) -> Counterexample | None:
     """Returns a counterexample if the seed violates the rule's invariant only with the rule off,
     else None."""
     outcome = simulate(seed, break_rule=rule)
     if outcome.violation is None:
         return None
     invariant = outcome.violation.partition(":")[0]
-    if invariant not in EXPECTED[rule] or not _passes_with_all_rules(seed):
+    if invariant not in GUARDED_INVARIANTS[rule] or not _passes_with_all_rules(seed):
         return None
-    return Found(seed, invariant, outcome.violation)
+    return Counterexample(seed, invariant, outcome.violation)
 
 
 @lru_cache(maxsize=64)
@@ -186,10 +188,10 @@ def _passes_with_all_rules(seed: int) -> bool:
     return simulate(seed).ok
 
 
-def find(rule: Rule, first: int = 1, seeds: int = MAX_SEEDS) -> Found | None:
+def find_counterexample(rule: Rule, first: int = 1, seeds: int = MAX_SEEDS) -> Counterexample | None:
     """Tries `seeds` seeds from `first` on, and returns the first counterexample for the rule, or None."""
     for seed in range(first, first + seeds):
-        found = shows(rule, seed)
+        found = try_seed(rule, seed)
         if found is not None:
             return found
     return None
@@ -197,12 +199,12 @@ def find(rule: Rule, first: int = 1, seeds: int = MAX_SEEDS) -> Found | None:
 
 def main() -> int:
     """Regenerates the table; returns 1 if a rule was not found."""
-    table: dict[str, Found] = {}
-    known = recorded()
+    table: dict[str, Counterexample] = {}
+    known = load_counterexamples()
     for rule in RULES:
         previous = known.get(rule)
-        found = shows(rule, previous.seed) if previous is not None else None
-        found = found or find(rule)
+        found = try_seed(rule, previous.seed) if previous is not None else None
+        found = found or find_counterexample(rule)
         if found is None:
             sys.stderr.write(f"{rule} was not found within {MAX_SEEDS} seeds\n")
         else:

@@ -20,7 +20,7 @@ from faultlab.sim.runner import collect_garbage_afterwards, run_phases
 from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
 from faultlab.sim.world import World
-from faultlab.systems.raft.rules import Rule, rule_named
+from faultlab.systems.raft.rules import Rule, parse_rule
 from faultlab.systems.raft.simulation.supervisor import Supervisor
 
 from .clients import ClientPool
@@ -28,7 +28,7 @@ from .faults import RaftFaults
 from .options import Options, draw_options
 from .plan import draw_plan
 from .recovery import Recovery
-from .world import SimWorld
+from .world import RaftSimulation
 
 
 def simulate(
@@ -45,27 +45,27 @@ def simulate(
     members. `trace` is called with every event.
     """
     with collect_garbage_afterwards():
-        return RaftRun(seed, options, plan, break_rule, trace).outcome()
+        return RaftRun(seed, options, plan, break_rule, trace).run()
 
 
 def run_seed(seed: int, break_rule: str | None = None) -> SimulationOutcome:
     """Simulates a seed and drops the history, so that the outcome is cheap to send between processes."""
-    return msgspec.structs.replace(simulate(seed, break_rule=rule_named(break_rule)), history=())
+    return msgspec.structs.replace(simulate(seed, break_rule=parse_rule(break_rule)), history=())
 
 
-def draw(seed: int) -> tuple[Options, tuple[Action, ...]]:
+def draw_options_and_plan(seed: int) -> tuple[Options, tuple[Action, ...]]:
     """Returns the options and the fault plan that a seed generates."""
     streams = Streams(seed)
     options = draw_options(streams.options, streams.transactions)
     return options, draw_plan(streams.stream("plan"), options)
 
 
-def check_linearizability(world: World[Any], pool: ClientPool) -> None:
+def check_linearizability(sim: World[Any], pool: ClientPool) -> None:
     """Reports a violation unless the clients' history is shown to be linearizable."""
     result = check(pool.history, "kv", time_limit_s=60)
     if result.result != "valid":
         undecided = " undecided" if result.result == "unknown" else ""
-        world.violated("", f"linearizability{undecided}: {result.message}")
+        sim.report_violation("", f"linearizability{undecided}: {result.message}")
 
 
 class RaftRun:
@@ -84,37 +84,37 @@ class RaftRun:
         self._options = options = drawn if options is None else options
         if plan is None:
             plan = draw_plan(streams.stream("plan"), options)
-        self.world = SimWorld(streams, options, break_rule, trace)
-        self._supervisor = Supervisor(self.world)
+        self.sim = RaftSimulation(streams, options, break_rule, trace)
+        self._supervisor = Supervisor(self.sim)
         self._pool = ClientPool(
-            self.world.loop,
+            self.sim.loop,
             streams.clients,
             options.clients,
             options.network.delay_ns,
             options.chaos_ns - options.election_ns,
-            self._asked,
-            self.world.submit,
-            self.world.recorder,
-            self.world,
+            self._list_client_targets,
+            self.sim.submit,
+            self.sim.recorder,
+            self.sim,
         )
-        self._faults = RaftFaults(self.world, self._supervisor, self._pool, plan)
-        self.recovery = Recovery(self.world, self._supervisor, self._pool)
+        self._faults = RaftFaults(self.sim, self._supervisor, self._pool, plan)
+        self.recovery = Recovery(self.sim, self._supervisor, self._pool)
 
-    def outcome(self) -> SimulationOutcome:
+    def run(self) -> SimulationOutcome:
         """Runs all phases, and returns the outcome."""
         return run_phases(
-            self.world,
+            self.sim,
             start=self._start,
             chaos_ns=self._options.chaos_ns,
-            after_chaos=(self._recover, lambda: check_linearizability(self.world, self._pool)),
-            violation=lambda: self.world.observer.violation,
+            after_chaos=(self._recover, lambda: check_linearizability(self.sim, self._pool)),
+            violation=lambda: self.sim.observer.violation,
             operations=lambda: self._pool.operations,
             history=self._pool.history,
         )
 
     def _start(self) -> None:
         self._supervisor.start()
-        self.world.loop.after(self._options.election_ns, self._pool.start)
+        self.sim.loop.after(self._options.election_ns, self._pool.start)
 
     def _recover(self) -> None:
         """Ends the plan's faults, and runs the recovery phase."""
@@ -125,6 +125,6 @@ class RaftRun:
             self._pool.transactions = 0.0
         self.recovery.run()
 
-    def _asked(self) -> Sequence[str]:
+    def _list_client_targets(self) -> Sequence[str]:
         """Returns the machines that clients send requests to: those that have ever run a member."""
-        return [name for name, machine in self.world.machines.items() if machine.lives]
+        return [name for name, machine in self.sim.machines.items() if machine.lives]

@@ -11,16 +11,16 @@ from faultlab.systems.raft.core.configuration import Configuration, name_of
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.node.membership import Goal, Reached
 from faultlab.systems.raft.simulation.process import Process
-from faultlab.systems.raft.simulation.world import SimWorld
+from faultlab.systems.raft.simulation.world import RaftSimulation
 
 
 class Supervisor:
     """Supervises one cluster for the whole run."""
 
-    def __init__(self, world: SimWorld, period_ns: int | None = None) -> None:
+    def __init__(self, sim: RaftSimulation, period_ns: int | None = None) -> None:
         """The supervisor acts every `period_ns`, by default twice per election timeout."""
-        self._world = world
-        self.wanted: tuple[str, ...] = world.options.names
+        self._sim = sim
+        self.desired_voters: tuple[str, ...] = sim.options.names
         """The names of the desired voters."""
         self.damaged: dict[str, None] = {}
         """The ids whose data was damaged, so that quorums must do without them."""
@@ -29,28 +29,28 @@ class Supervisor:
         self._latest_term = 0
         self.reached = True
         """Whether the leader last reported that the voters are the desired ones."""
-        self._period_ns = period_ns or world.options.election_ns // 2
-        world.on_lost_data = self._lost_data
-        world.on_ended = self._restart_later
+        self._period_ns = period_ns or sim.options.election_ns // 2
+        sim.on_lost_data = self._on_lost_data
+        sim.on_ended = self._restart_later
 
     def start(self) -> None:
         """Starts the first members, and supervises them from then on."""
-        for name in self._world.options.names:
-            self._world.start(name)
-        self._world.new_cluster = False
-        self._world.loop.after(self._period_ns, self._poll)
+        for name in self._sim.options.names:
+            self._sim.start(name)
+        self._sim.new_cluster = False
+        self._sim.loop.after(self._period_ns, self._poll)
 
     def start_all(self) -> None:
         """Starts every member that no fault keeps down."""
-        for name in self._world.machines:
-            if self._world.machines[name].lives:
+        for name in self._sim.machines:
+            if self._sim.machines[name].lives:
                 self._restart(name)
 
-    def want(self, names: Iterable[str]) -> None:
-        self.wanted = tuple(names)
+    def set_desired_voters(self, names: Iterable[str]) -> None:
+        self.desired_voters = tuple(names)
         self.reached = False
 
-    def may_lose(self, names: Iterable[str]) -> bool:
+    def can_lose_data(self, names: Iterable[str]) -> bool:
         """Returns whether these machines can lose their data without endangering a quorum.
 
         Every configuration in use must keep a majority with intact data, and no membership change may be in
@@ -63,7 +63,7 @@ class Supervisor:
             not configuration.joint
             and not configuration.learners
             and self._keeps_quorum(configuration.voters, excluded)
-            for configuration in self.configurations()
+            for configuration in self.list_configurations()
         )
 
     def can_spare(self, names: Iterable[str]) -> bool:
@@ -73,23 +73,23 @@ class Supervisor:
         """
         excluded = set(names)
         halves: list[tuple[str, ...]] = []
-        for configuration in self.configurations():
+        for configuration in self.list_configurations():
             halves += (configuration.voters, configuration.outgoing)
-        return all(self._keeps_quorum(half, excluded) for half in (*halves, self.wanted))
+        return all(self._keeps_quorum(half, excluded) for half in (*halves, self.desired_voters))
 
-    def configurations(self) -> list[Configuration]:
+    def list_configurations(self) -> list[Configuration]:
         """Returns the committed configuration and every one that a process is using."""
-        known = [process.node.core.configuration for process in self._world.processes()]
-        return [self._world.observer.configuration, *known]
+        known = [process.node.core.configuration for process in self._sim.processes()]
+        return [self._sim.observer.configuration, *known]
 
-    def _keeps_quorum(self, voters: tuple[str, ...], gone: set[str]) -> bool:
+    def _keeps_quorum(self, voters: tuple[str, ...], excluded: set[str]) -> bool:
         """Returns whether a majority of `voters` is neither damaged nor on an excluded machine."""
-        good = [voter for voter in voters if voter not in self.damaged and name_of(voter) not in gone]
+        good = [voter for voter in voters if voter not in self.damaged and name_of(voter) not in excluded]
         return not voters or len(good) >= majority(len(voters))
 
     def _poll(self) -> None:
         """Reconciles the processes and the membership with the current leader's configuration."""
-        sim = self._world
+        sim = self._sim
         sim.loop.after(self._period_ns, self._poll)
         leader = sim.leader()
         if leader is None or leader.machine.paused or leader.node.core.term < self._latest_term:
@@ -97,13 +97,13 @@ class Supervisor:
         self._latest_term = leader.node.core.term
         configuration = leader.node.core.configuration
         for member in configuration.members:
-            self._bring_in(member)
-        self._dismiss(configuration)
-        leader.enter(self._order, leader)
+            self._ensure_running(member)
+        self._stop_removed(configuration)
+        leader.enter(self._request_membership, leader)
 
-    def _bring_in(self, member: str) -> None:
+    def _ensure_running(self, member: str) -> None:
         """Starts a process under the id that the leader assigned, unless one runs."""
-        sim, name = self._world, name_of(member)
+        sim, name = self._sim, name_of(member)
         machine = sim.machines[name]
         process = machine.process
         if "#" in member:
@@ -114,9 +114,9 @@ class Supervisor:
         if process is None and not machine.held and member not in self.lost:
             sim.start(name)
 
-    def _dismiss(self, configuration: Configuration) -> None:
+    def _stop_removed(self, configuration: Configuration) -> None:
         """Stops processes that are no longer in any configuration."""
-        sim = self._world
+        sim = self._sim
         committed = sim.observer.configuration
         if configuration is not committed and configuration != committed:
             return
@@ -129,17 +129,17 @@ class Supervisor:
             if core.role != "leader" and not waits_to_join:
                 sim.end(process.machine.name, power=False, reason="removed from the cluster")
 
-    def _order(self, leader: Process) -> None:
+    def _request_membership(self, leader: Process) -> None:
         """Gives the leader the desired membership, as the operator does with `POST /membership`."""
         replace = tuple(self.lost)
         if self.reached and not any(lost in leader.node.core.configuration.members for lost in replace):
             return
-        addresses = tuple(PeerAddress(name, name) for name in self.wanted)
-        step = leader.node.changes.want(Goal.of(MembershipRequest(addresses, replace)))
+        addresses = tuple(PeerAddress(name, name) for name in self.desired_voters)
+        step = leader.node.changes.set_goal(Goal.from_request(MembershipRequest(addresses, replace)))
         if isinstance(step, Reached):
             self.reached = True
 
-    def _lost_data(self, name: str, member_id: str) -> None:
+    def _on_lost_data(self, name: str, member_id: str) -> None:
         """Marks a member that lost its data for replacement."""
         del name
         self.damaged[member_id] = None
@@ -148,26 +148,26 @@ class Supervisor:
 
     def _restart_later(self, name: str) -> None:
         """Schedules the restart of a process that exited by itself."""
-        self._world.loop.after(self._period_ns, self._restart, name)
+        self._sim.loop.after(self._period_ns, self._restart, name)
 
     def _restart(self, name: str) -> None:
-        machine = self._world.machines[name]
+        machine = self._sim.machines[name]
         if machine.held or machine.process is not None:
             return
-        if not self._world.start(name) and not self.is_lost(name):
+        if not self._sim.start(name) and not self.is_lost(name):
             self._restart_later(name)
 
     def is_lost(self, name: str) -> bool:
         """Returns whether the machine's current member has lost its data and must be replaced."""
-        return self._world.ids.get(name, name) in self.lost
+        return self._sim.ids.get(name, name) in self.lost
 
-    def damage(self, member_id: str) -> None:
+    def mark_damaged(self, member_id: str) -> None:
         """Records that a member's data is damaged, before the member notices."""
         self.damaged[member_id] = None
 
-    def damaged_in_use(self) -> bool:
+    def is_damaged_member_in_use(self) -> bool:
         """Returns whether a member that has lost data is still in any configuration in use."""
         return any(
             not self.damaged.keys().isdisjoint(configuration.members)
-            for configuration in self.configurations()
+            for configuration in self.list_configurations()
         )

@@ -13,13 +13,13 @@ from faultlab.systems.raft.core.messages import (
     decode,
 )
 from faultlab.systems.raft.errors import MalformedMessage
-from faultlab.systems.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL
+from faultlab.systems.raft.node.forwarding import REPLY_CHANNEL, REQUEST_CHANNEL
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
 
 _HEARTBEATS = (Heartbeat, HeartbeatResponse)
 
 
-def frame_in_words(event: TraceEvent) -> str:
+def describe_frame(event: TraceEvent) -> str:
     """Describes a frame: `append 12..15 of term 3, commit 11`."""
     channel = int(event.text or 0)
     if channel == RAFT_CHANNEL:
@@ -27,8 +27,8 @@ def frame_in_words(event: TraceEvent) -> str:
             messages = decode(event.data)
         except MalformedMessage:
             return f"{len(event.data)} bytes that are not valid messages"
-        return "; ".join(message_in_words(message) for message in messages)
-    channel_names = {REQUEST_CHANNEL: "requests passed on", ANSWER_CHANNEL: "answers to requests"}
+        return "; ".join(describe_message(message) for message in messages)
+    channel_names = {REQUEST_CHANNEL: "requests passed on", REPLY_CHANNEL: "answers to requests"}
     return f"{channel_names.get(channel, f'channel {channel}')} ({len(event.data)} bytes)"
 
 
@@ -42,13 +42,15 @@ def is_heartbeat(event: TraceEvent) -> bool:
         return False
 
 
-def message_in_words(message: Message) -> str:
+def describe_message(message: Message) -> str:
     """Describes one Raft message, including its term."""
     match message:
         case Append():
             first, last = message.prev_index + 1, message.prev_index + len(message.entries)
             summary = (
-                f"append {_range(first, last)}" if message.entries else f"append nothing after {first - 1}"
+                f"append {_format_range(first, last)}"
+                if message.entries
+                else f"append nothing after {first - 1}"
             )
             return f"{summary}, term {message.term}, commit {message.commit}"
         case AppendResponse():
@@ -68,20 +70,20 @@ def message_in_words(message: Message) -> str:
             kind = "pre-vote" if message.pre_vote else "vote"
             return f"{kind} {'granted' if message.granted else 'refused'}, term {message.term}"
         case _:
-            return f"{_plain(type(message).__name__)}, term {message.term}"
+            return f"{_split_camel_case(type(message).__name__)}, term {message.term}"
 
 
-def _range(first: int, last: int) -> str:
+def _format_range(first: int, last: int) -> str:
     return str(first) if first == last else f"{first}..{last}"
 
 
-def _plain(name: str) -> str:
+def _split_camel_case(name: str) -> str:
     """Turns `TimeoutNow` into `timeout now`."""
     return "".join(f" {letter.lower()}" if letter.isupper() else letter for letter in name).strip()
 
 
 FORMATTER = TraceFormatter(
-    frame=frame_in_words,
+    frame=describe_frame,
     is_routine=is_heartbeat,
     states={
         "leader": "leader",

@@ -30,16 +30,16 @@ from faultlab.systems.raft.node.forwarding import REQUEST_CHANNEL
 from faultlab.systems.raft.node.host import Host
 from faultlab.systems.raft.node.raft_node import RaftNode
 from faultlab.systems.raft.rules import Rule
-from faultlab.systems.raft.settings import core_config
+from faultlab.systems.raft.settings import make_core_config
 from faultlab.systems.raft.simulation.checks.instrumentation import (
     STATE_STRIDE,
+    InstrumentedRaft,
+    InstrumentedStorage,
     SimEventReporter,
-    WatchedRaft,
-    WatchedStorage,
 )
 from faultlab.systems.raft.simulation.checks.marks import MARKS
 from faultlab.systems.raft.simulation.checks.observer import Observer, ProcessView
-from faultlab.systems.raft.simulation.checks.safety import Safety
+from faultlab.systems.raft.simulation.checks.safety import SafetyChecker
 from faultlab.systems.raft.storage.errors import StorageError
 from faultlab.systems.raft.storage.log_writer import StorageSettings
 from faultlab.systems.raft.storage.store import Storage
@@ -51,7 +51,7 @@ CLUSTER = "simulated"
 DATA_DIR = Path("/data")
 
 
-class SimWorld(World[RaftNode]):
+class RaftSimulation(World[RaftNode]):
     """A simulated Raft cluster: its machines, network and invariant checks."""
 
     def __init__(
@@ -78,7 +78,7 @@ class SimWorld(World[RaftNode]):
         self.options = options
         self.break_rule = break_rule
         self.keep_events = keep_events
-        self.safety = Safety(self.violated)
+        self.safety = SafetyChecker(self.report_violation)
         self.observer = Observer(self.safety, self.marks, self.recorder)
         self.new_cluster = True
         """Whether the cluster is still bootstrapping, so that an empty disk does not mean lost data."""
@@ -94,12 +94,12 @@ class SimWorld(World[RaftNode]):
         machine = self.machines[name]
         if machine.process is not None:
             return True
-        config = self.config_of(name)
+        config = self.make_config(name)
         try:
             identity = choose_identity(machine.files, config, name)
         except IdentityRefused:
             self.marks.reach("wiped member refused")
-            self._lost(name, self.ids.get(name, name))
+            self._on_data_lost(name, self.ids.get(name, name))
             return False
         process = Process(machine, identity.id, self.options.turn_ns)
         try:
@@ -108,7 +108,7 @@ class SimWorld(World[RaftNode]):
             machine.files.release_locks()
             if not isinstance(error.__cause__, OSError):
                 self.marks.reach("damaged log refused")
-                self._lost(name, identity.id)
+                self._on_data_lost(name, identity.id)
             return False
         except OSError as error:
             machine.files.release_locks()
@@ -118,7 +118,7 @@ class SimWorld(World[RaftNode]):
         self.recorder.record(
             "started", name, process.id, number=process.life, term=process.node.core.term, index=view.log.last
         )
-        self.observer.started(view)
+        self.observer.on_started(view)
         self.begin_ticks(process)
         return True
 
@@ -137,28 +137,30 @@ class SimWorld(World[RaftNode]):
             machine.files,
             rng,
             machine.clock,
-            core_settings=core_settings(config, options, process.id, process.log_version),
+            core_settings=make_core_settings(config, options, process.id, process.log_version),
             log_settings=StorageSettings(options.disk.segment_bytes, 0),
-            make_core=WatchedRaft,
+            make_core=InstrumentedRaft,
             make_uuid=lambda: f"{rng.getrandbits(128):032x}",
         )
-        assert isinstance(core, WatchedRaft)
+        assert isinstance(core, InstrumentedRaft)
         if recovered.snapshot.index:
             self.marks.reach("restarted from a snapshot")
         if recovered.truncated_bytes:
             self.marks.reach("restarted with a torn tail")
-        log = self.safety.started(process.id, recovered)
+        log = self.safety.check_started(process.id, recovered)
         view = ProcessView(process, log, core.configuration)
-        core.observer, core.seen = self.observer, view
+        core.observer, core.view = self.observer, view
         reporter = SimEventReporter(
             machine.name, machine.clock, options.tick_ns / 1e9, f"{machine.name}/{process.life}"
         )
-        reporter.observer, reporter.seen, reporter.keeps_events = self.observer, view, self.keep_events
+        reporter.observer, reporter.view, reporter.keeps_events = self.observer, view, self.keep_events
         reporter.stride = STATE_STRIDE
         process.watch = reporter
         process.uuid = recovered.uuid
         process.known = dict(recovered.known_peers)
-        instrumented_storage = cast("Storage", WatchedStorage(storage, partial(self.observer.synced, view)))
+        instrumented_storage = cast(
+            "Storage", InstrumentedStorage(storage, partial(self.observer.on_synced, view))
+        )
         process.node = RaftNode(
             config,
             process.id,
@@ -172,9 +174,9 @@ class SimWorld(World[RaftNode]):
 
     def ended(self, name: str) -> None:
         """Notifies the observer that a process has ended."""
-        self.observer.ended(name)
+        self.observer.on_ended(name)
 
-    def config_of(self, name: str) -> RaftConfig:
+    def make_config(self, name: str) -> RaftConfig:
         """Returns the configuration with which a process on this machine starts."""
         del name
         options = self.options
@@ -213,13 +215,13 @@ class SimWorld(World[RaftNode]):
         process.enter(process.node.submit, kind, command, slot)
         return True
 
-    def client_saw(self, what: str) -> None:
+    def on_client_mark(self, what: str) -> None:
         """Records a coverage mark that a client reached."""
         self.marks.reach(what)
 
-    def violated(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, what: str) -> None:
         """Records an invariant violation and stops the run."""
-        self.observer.violated(member, what)
+        self.observer.report_violation(member, what)
         self.loop.stopped = True
 
     # Callbacks for machines and their connections.
@@ -239,7 +241,7 @@ class SimWorld(World[RaftNode]):
         if self.break_rule != "reviveEmpty":
             self.loop.after(1, self.refused_by_peer, changed)
             return False
-        self.safety.revived(changed.id)
+        self.safety.report_revived(changed.id)
         return True
 
     def refused_by_peer(self, process: Process) -> None:
@@ -247,7 +249,7 @@ class SimWorld(World[RaftNode]):
         if not process.ended:
             self.marks.reach("wiped member refused")
             self.end(process.machine.name, power=False, reason="refused by a peer: its data was lost")
-            self._lost(process.machine.name, process.id)
+            self._on_data_lost(process.machine.name, process.id)
 
     def broke(self, process: Process, error: BaseException) -> None:
         """Ends a process that raised. Anything but a disk or storage error is a violation."""
@@ -259,25 +261,25 @@ class SimWorld(World[RaftNode]):
             return
         if isinstance(error, StorageError):
             self.end(name, power=False, reason=str(error))
-            self._lost(name, process.id)
+            self._on_data_lost(name, process.id)
             return
         description = f"{type(error).__name__}: {error}" if isinstance(error, RaftError) else repr(error)
         self.end(name, power=False, reason=description)
-        self.violated(process.id, f"member broken: {description}")
+        self.report_violation(process.id, f"member broken: {description}")
         self.observer.error = self.observer.error or error
 
-    def _lost(self, name: str, member_id: str) -> None:
+    def _on_data_lost(self, name: str, member_id: str) -> None:
         self.observer.lost[name] = None
         self.recorder.record("stopped", name, member_id, text="its acknowledged state is lost")
         self.on_lost_data(name, member_id)
 
 
-def core_settings(
+def make_core_settings(
     config: RaftConfig, options: Options, member_id: str, log_version: int = LOG_VERSION
 ) -> CoreConfig:
     """Returns a real member's core settings, with the run's tick length and limits small enough to reach."""
     return msgspec.structs.replace(
-        core_config(config, member_id),
+        make_core_config(config, member_id),
         election_ticks=options.election_ticks,
         heartbeat_ticks=options.heartbeat_ticks,
         tick_ns=options.tick_ns,

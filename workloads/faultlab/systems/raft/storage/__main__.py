@@ -9,7 +9,7 @@ from pathlib import Path
 
 from faultlab.runtime.files import RealFiles
 
-from .inspection import KeepsChanging, NothingHere, inspect_directory, member_directories
+from .inspection import LogKeepsChanging, NoLogFound, find_member_directories, inspect_directory
 
 
 def main(arguments: list[str]) -> None:
@@ -18,9 +18,9 @@ def main(arguments: list[str]) -> None:
         sys.exit("usage: python -m faultlab.systems.raft.storage DATA_DIR")
     files = RealFiles()
     try:
-        for directory in member_directories(files, Path(arguments[0])):
-            print(f"{directory}: {''.join(inspect_directory(files, directory).verdict())}")
-    except (NothingHere, KeepsChanging, OSError) as error:
+        for directory in find_member_directories(files, Path(arguments[0])):
+            print(f"{directory}: {''.join(inspect_directory(files, directory).format_verdict())}")
+    except (NoLogFound, LogKeepsChanging, OSError) as error:
         sys.exit(str(error))
 
 

@@ -30,7 +30,7 @@ def segment_name(number: int) -> str:
     return f"{number:010d}{SEGMENT_SUFFIX}"
 
 
-def segment_number(name: str) -> int | None:
+def parse_segment_name(name: str) -> int | None:
     """Returns the number in a segment's file name; None if the name is not a segment's."""
     stem = name.removesuffix(SEGMENT_SUFFIX)
     return int(stem) if name == f"{stem}{SEGMENT_SUFFIX}" and len(stem) == 10 and stem.isdecimal() else None
@@ -41,7 +41,7 @@ def snapshot_name(index: int, term: int) -> str:
     return f"{index:012d}-{term:06d}{SNAPSHOT_SUFFIX}"
 
 
-def snapshot_position(name: str) -> tuple[int, int] | None:
+def parse_snapshot_name(name: str) -> tuple[int, int] | None:
     """Returns (index, term) from a snapshot's file name; None if the name is not a snapshot's."""
     index, _, term = name.removesuffix(SNAPSHOT_SUFFIX).partition("-")
     if not (index.isdecimal() and term.isdecimal()):
@@ -49,27 +49,27 @@ def snapshot_position(name: str) -> tuple[int, int] | None:
     return (int(index), int(term)) if name == snapshot_name(int(index), int(term)) else None
 
 
-def list_if_there(files: FileSystem, directory: Path) -> list[str]:
+def list_if_exists(files: FileSystem, directory: Path) -> list[str]:
     """Returns the sorted names in a directory; an empty list if it does not exist."""
     return files.listdir(directory) if files.exists(directory) else []
 
 
-def segments_in(files: FileSystem, member_dir: Path) -> dict[int, Path]:
+def list_segments(files: FileSystem, member_dir: Path) -> dict[int, Path]:
     """Returns the paths of one id's segments by their number, in ascending order."""
     wal = member_dir / WAL
     segments: dict[int, Path] = {}
-    for name in list_if_there(files, wal):
-        if (number := segment_number(name)) is not None:
+    for name in list_if_exists(files, wal):
+        if (number := parse_segment_name(name)) is not None:
             segments[number] = wal / name
     return dict(sorted(segments.items()))
 
 
-def snapshots_in(files: FileSystem, member_dir: Path) -> dict[tuple[int, int], Path]:
+def list_snapshots(files: FileSystem, member_dir: Path) -> dict[tuple[int, int], Path]:
     """Returns the paths of one id's snapshots by (index, term), in ascending order."""
     folder = member_dir / SNAPSHOTS
     snapshots: dict[tuple[int, int], Path] = {}
-    for name in list_if_there(files, folder):
-        if (position := snapshot_position(name)) is not None:
+    for name in list_if_exists(files, folder):
+        if (position := parse_snapshot_name(name)) is not None:
             snapshots[position] = folder / name
     return dict(sorted(snapshots.items()))
 
@@ -80,25 +80,29 @@ def is_initialised(files: FileSystem, data_dir: Path, member: NodeId) -> bool:
     A directory whose creation was interrupted by a crash does not count: nothing was acknowledged from it.
     """
     member_dir = data_dir / member
-    return bool(segments_in(files, member_dir) or snapshots_in(files, member_dir))
+    return bool(list_segments(files, member_dir) or list_snapshots(files, member_dir))
 
 
-def ids_of(files: FileSystem, data_dir: Path, name: str) -> list[NodeId]:
+def list_ids(files: FileSystem, data_dir: Path, name: str) -> list[NodeId]:
     """Returns the ids of the member `name` that have started a log here, newest last."""
     found = [
         other
-        for other in list_if_there(files, data_dir)
+        for other in list_if_exists(files, data_dir)
         if name_of(other) == name and is_initialised(files, data_dir, other)
     ]
-    return sorted(found, key=age_of)
+    return sorted(found, key=parse_join_index)
 
 
-def remove_older(files: FileSystem, data_dir: Path, member: NodeId) -> list[NodeId]:
+def remove_older_ids(files: FileSystem, data_dir: Path, member: NodeId) -> list[NodeId]:
     """Removes the directories of earlier ids with the same name, and returns these ids.
 
     Call it only once `member` is a voter. Until then the removed data might be the only copy.
     """
-    older = [other for other in ids_of(files, data_dir, name_of(member)) if age_of(other) < age_of(member)]
+    older = [
+        other
+        for other in list_ids(files, data_dir, name_of(member))
+        if parse_join_index(other) < parse_join_index(member)
+    ]
     for other in older:
         _remove_tree(files, data_dir / other)
     if older:
@@ -109,7 +113,7 @@ def remove_older(files: FileSystem, data_dir: Path, member: NodeId) -> list[Node
 def remove_unfinished(files: FileSystem, member_dir: Path) -> None:
     """Removes the temporary files that were never renamed to their final name."""
     for folder in (member_dir / WAL, member_dir / SNAPSHOTS):
-        for name in list_if_there(files, folder):
+        for name in list_if_exists(files, folder):
             if name.endswith(UNFINISHED_SUFFIX):
                 files.remove(folder / name)
 
@@ -119,7 +123,7 @@ def _remove_tree(files: FileSystem, member_dir: Path) -> None:
 
     A crash in between then leaves a log that is refused as incomplete, not one that looks intact.
     """
-    for name in list_if_there(files, member_dir):
+    for name in list_if_exists(files, member_dir):
         folder = member_dir / name
         for inner in files.listdir(folder):
             files.remove(folder / inner)
@@ -127,7 +131,7 @@ def _remove_tree(files: FileSystem, member_dir: Path) -> None:
     files.remove_directory(member_dir)
 
 
-def age_of(member: NodeId) -> int:
+def parse_join_index(member: NodeId) -> int:
     """Returns the N in the id `name#N`, or 0 for a founding member. A higher N means a later id."""
     _, _, index = member.partition("#")
     return int(index) if index.isdecimal() else 0

@@ -12,16 +12,16 @@ class StorageError(RaftError):
 class DamagedLog(StorageError):
     """Data that was synced differs from what was written. The log is never repaired by guessing."""
 
-    def __init__(self, path: Path, offset: int, what: str) -> None:
+    def __init__(self, path: Path, offset: int, problem: str) -> None:
         super().__init__(
-            f"{path} is damaged at byte {offset}: {what}. This member may have acknowledged what is lost, "
+            f"{path} is damaged at byte {offset}: {problem}. This member may have acknowledged what is lost, "
             "so it must not continue. Replace it: under a new id it gets everything from the others "
             "(`faultlab-node raft --replace`; in Kubernetes the operator does it by itself). For a "
             "ShardedStore node, delete its data directory"
         )
         self.path = path
         self.offset = offset
-        self.what = what
+        self.problem = problem
 
 
 class ForeignLog(StorageError):

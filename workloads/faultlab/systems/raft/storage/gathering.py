@@ -9,7 +9,7 @@ from faultlab.systems.raft.core.messages import Entry, HardState, NodeId
 from .groups import GroupBody, Reset
 
 
-class Gathering(ABC):
+class BatchingLog(ABC):
     """The log as `Storage` writes to it. Buffers records; a subclass decides where their bytes go."""
 
     def __init__(self, peers: dict[NodeId, str]) -> None:
@@ -17,7 +17,7 @@ class Gathering(ABC):
         """The uuid of each peer's data."""
         self.appended_bytes = 0
         """Bytes submitted to the disk since the start."""
-        self._gathered = False
+        self._has_batch = False
         self._new_reset: Reset | None = None
         self._new_entries: list[Entry] = []
         self._new_max_index = 0
@@ -43,18 +43,18 @@ class Gathering(ABC):
         """Buffers at least one entry. Each entry replaces the log from its index on."""
         self._new_entries += entries
         self._new_max_index = max(self._new_max_index, entries[-1].index)
-        self._gathered = True
+        self._has_batch = True
 
     def add_hard_state(self, state: HardState) -> None:
         """Buffers a hard state that replaces the previous one."""
         self._new_hard_state = state
-        self._gathered = True
+        self._has_batch = True
 
     def add_peer(self, peer: NodeId, uuid: str) -> None:
         """Buffers the uuid of a peer's data."""
         self.peers[peer] = uuid
         self._new_peers[peer] = uuid
-        self._gathered = True
+        self._has_batch = True
 
     def reset(self, reset: Reset) -> None:
         """Restarts the log after a snapshot, and drops the buffered entries.
@@ -63,10 +63,10 @@ class Gathering(ABC):
         """
         self._new_reset = reset
         self._forget_entries()
-        self._gathered = True
+        self._has_batch = True
 
     @abstractmethod
-    def take(self) -> Callable[[], None] | None:
+    def take_write_job(self) -> Callable[[], None] | None:
         """Empties the buffer, and returns the disk job that makes it durable; None if it was empty."""
 
     @abstractmethod
@@ -86,7 +86,7 @@ class Gathering(ABC):
         if self._new_peers:
             self._new_peers = {}
         self._new_reset = None
-        self._gathered = False
+        self._has_batch = False
         return body
 
     def _forget_entries(self) -> None:

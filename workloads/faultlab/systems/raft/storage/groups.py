@@ -95,10 +95,10 @@ class GroupHeader(NamedTuple):
     @property
     def end(self) -> int:
         """The offset at which the next group begins."""
-        return padded(self.offset + HEADER_BYTES + self.length)
+        return pad_to_sectors(self.offset + HEADER_BYTES + self.length)
 
 
-class Place(NamedTuple):
+class WritePosition(NamedTuple):
     """The position of the next group, and the values that chain it to the previous one."""
 
     segment: int
@@ -107,21 +107,21 @@ class Place(NamedTuple):
     previous: int
     salt: int
 
-    def after(self, header: GroupHeader) -> "Place":
+    def after(self, header: GroupHeader) -> "WritePosition":
         """Returns the position that follows the group with this header."""
-        return Place(self.segment, header.end, header.number + 1, header.crc, self.salt)
+        return WritePosition(self.segment, header.end, header.number + 1, header.crc, self.salt)
 
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(GroupBody).decode
 
 
-def padded(size: int) -> int:
+def pad_to_sectors(size: int) -> int:
     """Returns `size` rounded up to whole sectors."""
     return -(-size // SECTOR_BYTES) * SECTOR_BYTES
 
 
-def salt_of(uuid: str) -> int:
+def compute_salt(uuid: str) -> int:
     """Returns the initial value of a log's header CRCs."""
     return crc32c(uuid.encode())
 
@@ -131,13 +131,13 @@ def encode_body(body: GroupBody) -> bytes:
     return _encode(body)
 
 
-def encode_group(position: Place, body: bytes) -> tuple[bytes, GroupHeader]:
+def encode_group(position: WritePosition, body: bytes) -> tuple[bytes, GroupHeader]:
     """Returns the bytes of a group at `position`, padded to whole sectors, and the group's header."""
     length = len(body)
-    size = padded(HEADER_BYTES + length)
+    size = pad_to_sectors(HEADER_BYTES + length)
     content = body + bytes(size - HEADER_BYTES - length)
     # The fast substring search rules out zero sectors, so the exact count is seldom needed.
-    zeros = _zero_sectors_behind_header(content) if ZERO_SECTOR in content else 0
+    zeros = _count_zero_sectors_after_header(content) if ZERO_SECTOR in content else 0
     fields = (
         position.number,
         position.offset,
@@ -152,21 +152,21 @@ def encode_group(position: Place, body: bytes) -> tuple[bytes, GroupHeader]:
     return b"".join((_PREFIX.pack(MAGIC, crc), rest, content)), GroupHeader._make((*fields, crc))
 
 
-def read_header(data: bytes, at: int, salt: int) -> GroupHeader | None:
+def read_header(data: bytes, offset: int, salt: int) -> GroupHeader | None:
     """Returns the header at byte `offset` of a segment; None unless there is one with a valid CRC.
 
     The caller must check that the header's `offset` and `segment` match where it was found.
     """
-    if at + HEADER_BYTES > len(data) or data[at : at + 4] != MAGIC:
+    if offset + HEADER_BYTES > len(data) or data[offset : offset + 4] != MAGIC:
         return None
-    rest = data[at + _PREFIX.size : at + HEADER_BYTES]
-    _, crc = _PREFIX.unpack_from(data, at)
+    rest = data[offset + _PREFIX.size : offset + HEADER_BYTES]
+    _, crc = _PREFIX.unpack_from(data, offset)
     if extend_crc32c(salt, rest) != crc:
         return None
     return GroupHeader._make((*_REST.unpack(rest), crc))
 
 
-def body_is_whole(data: bytes, header: GroupHeader) -> bool:
+def is_body_intact(data: bytes, header: GroupHeader) -> bool:
     """Returns whether `data` contains the group's complete body, with the right checksum."""
     content = data[header.offset + HEADER_BYTES : header.end]
     return len(content) == header.end - header.offset - HEADER_BYTES and crc32c(content) == header.body_crc
@@ -188,5 +188,5 @@ def count_zero_sectors(data: bytes, start: int, end: int) -> int:
     )
 
 
-def _zero_sectors_behind_header(content: bytes) -> int:
+def _count_zero_sectors_after_header(content: bytes) -> int:
     return count_zero_sectors(content, SECTOR_BYTES - HEADER_BYTES, len(content))

@@ -16,9 +16,9 @@ from faultlab.systems.raft.core.configuration import Configuration, NodeId, deco
 from faultlab.systems.raft.core.messages import Entry, EntryKind, HardState, SnapshotMeta
 
 from ..errors import MalformedMessage
-from .directories import OLD_LOG, segments_in, snapshots_in
+from .directories import OLD_LOG, list_segments, list_snapshots
 from .errors import DamagedLog, ForeignLog
-from .recovery import Group, LogReader, Replay, Segment, read_start
+from .recovery import Group, LogReader, Replay, Segment, read_segment_start
 from .snapshots import read_meta, verify
 
 State: TypeAlias = Literal["ok", "torn", "damaged"]
@@ -34,7 +34,7 @@ class Range(msgspec.Struct, rename="camel"):
     first: int
     last: int
 
-    def take(self, first: int, last: int) -> None:
+    def extend(self, first: int, last: int) -> None:
         """Extends the range so that it includes `first` and `last`."""
         self.first = min(self.first, first)
         self.last = max(self.last, last)
@@ -102,7 +102,7 @@ class WalReport(msgspec.Struct, rename="camel"):
     snapshots: list[SnapshotReport] = []
     last_groups: list[GroupReport] = []
 
-    def verdict(self) -> tuple[str, str]:
+    def format_verdict(self) -> tuple[str, str]:
         """Returns a sentence in two pieces: the state, and then the problem and what a start would do."""
         location = "" if self.file is None else f" at {self.file}:{self.offset}: {self.what}"
         return (
@@ -111,35 +111,35 @@ class WalReport(msgspec.Struct, rename="camel"):
         )
 
 
-class NothingHere(Exception):
+class NoLogFound(Exception):
     """A directory that holds no log; the message says what it holds instead."""
 
 
-class KeepsChanging(Exception):
+class LogKeepsChanging(Exception):
     """A log whose member changed it during every read, so that nothing can be said about it."""
 
 
-def member_directories(files: FileSystem, directory: Path) -> list[Path]:
+def find_member_directories(files: FileSystem, directory: Path) -> list[Path]:
     """Returns the ids' directories in `directory`, or the one that it is or is part of; raises NoLogFound."""
     if not files.exists(directory):
-        raise NothingHere(f"there is no directory {directory}; name a member's data directory")
+        raise NoLogFound(f"there is no directory {directory}; name a member's data directory")
     try:
         names = files.listdir(directory)
     except NotADirectoryError as error:
-        raise NothingHere(f"{directory} is a file; name a member's data directory") from error
-    if _holds_log(files, directory):
+        raise NoLogFound(f"{directory} is a file; name a member's data directory") from error
+    if _contains_log(files, directory):
         return [directory]
-    if directory.name in ("wal", "snapshots") and _holds_log(files, directory.parent):
+    if directory.name in ("wal", "snapshots") and _contains_log(files, directory.parent):
         return [directory.parent]
-    found = [directory / name for name in names if _holds_log(files, directory / name)]
+    found = [directory / name for name in names if _contains_log(files, directory / name)]
     if found:
         return found
     if files.exists(directory / OLD_LOG):
-        raise NothingHere(f"{directory / OLD_LOG} is a log of format 1, which this version does not read")
+        raise NoLogFound(f"{directory / OLD_LOG} is a log of format 1, which this version does not read")
     contents = "it is empty"
     if names:
         contents = f"it holds {', '.join(names[:5])}{', ...' if len(names) > 5 else ''}"
-    raise NothingHere(
+    raise NoLogFound(
         f"{directory} is not a member's data directory: {contents}; expected an id's directory (`demo-0`) "
         "with `wal` in it, or one that contains such directories"
     )
@@ -158,7 +158,7 @@ def inspect_directory(files: FileSystem, member_dir: Path, last_groups: int = 0)
             return report
         previous_problem = problem
         time.sleep(PAUSE_S)
-    raise KeepsChanging(
+    raise LogKeepsChanging(
         f"{member_dir} changed during each of {MAX_ATTEMPTS} reads; try again, or stop the member first"
     )
 
@@ -169,9 +169,9 @@ def _inspect_once(files: FileSystem, member_dir: Path, last_groups: int) -> WalR
         snapshot = _inspect_snapshots(files, member_dir, report)
         _inspect_log(files, member_dir, report, snapshot, last_groups)
     except DamagedLog as error:
-        _blame(report, "damaged", error.what, error.path, error.offset)
+        _record_problem(report, "damaged", error.problem, error.path, error.offset)
     except (ForeignLog, FileNotFoundError) as error:
-        _blame(report, "damaged", str(error), member_dir, 0)
+        _record_problem(report, "damaged", str(error), member_dir, 0)
     return report
 
 
@@ -179,7 +179,7 @@ def _inspect_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -
     """Adds all snapshots to the report, and returns the latest; raises DamagedLog if that one is damaged."""
     latest: SnapshotMeta | None = None
     damaged: DamagedLog | None = None
-    for (index, term), path in snapshots_in(files, member_dir).items():
+    for (index, term), path in list_snapshots(files, member_dir).items():
         snapshot_report = SnapshotReport(path.name, index, term, 0, "", None)
         damaged = None
         try:
@@ -187,7 +187,7 @@ def _inspect_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -
             snapshot_report.bytes, snapshot_report.checksum = latest.size, f"{latest.checksum:08x}"
             verify(files, path, latest)
         except DamagedLog as error:
-            damaged, snapshot_report.damage = error, error.what
+            damaged, snapshot_report.damage = error, error.problem
         report.snapshots.append(snapshot_report)
     if damaged is not None:
         raise damaged
@@ -198,23 +198,23 @@ def _inspect_log(
     files: FileSystem, member_dir: Path, report: WalReport, snapshot: SnapshotMeta | None, last_groups: int
 ) -> None:
     """Replays the log and adds its contents to the report; raises DamagedLog if a start would refuse it."""
-    segments = segments_in(files, member_dir)
+    segments = list_segments(files, member_dir)
     if not segments:
         raise DamagedLog(member_dir / "wal", 0, "there are snapshots, but no segment of the log")
     first_number, first_path = next(iter(segments.items()))
-    owner = read_start(files, first_path, first_number).owner
+    owner = read_segment_start(files, first_path, first_number).owner
     report.cluster, report.member, report.uuid = owner.cluster, owner.member, owner.uuid
     snapshot = snapshot or SnapshotMeta(configuration=owner.bootstrap)
     report.snapshot_index, report.configuration = snapshot.index, snapshot.configuration
     reader = LogReader(files, member_dir)
     replay = Replay()
     recent: deque[GroupReport] = deque(maxlen=last_groups)
-    for group in reader.groups():
+    for group in reader.read_groups():
         try:
-            replay.take(group.body)
+            replay.apply_group(group.body)
         except ValueError as error:
             raise DamagedLog(group.segment.path, group.header.offset, str(error)) from error
-        described = _describe(group)
+        described = _describe_group(group)
         recent.append(described)
         _add_to_segment(report, group.segment, described)
     report.last_groups = list(recent)
@@ -223,19 +223,21 @@ def _inspect_log(
     if tail.verdict == "damaged":
         raise DamagedLog(path, tail.offset, tail.what)
     try:
-        entries = replay.entries_behind(snapshot) or []
+        entries = replay.get_entries_after(snapshot) or []
     except ValueError as error:
         raise DamagedLog(reader.segments[0].path, 0, str(error)) from error
-    _describe_log(report, replay, snapshot, entries)
+    _add_recovered_state(report, replay, snapshot, entries)
     if tail.verdict == "torn":
-        _blame(report, "torn", tail.what, path, tail.offset)
+        _record_problem(report, "torn", tail.what, path, tail.offset)
         report.a_start_would = (
             f"cut off {tail.end - tail.offset} bytes, treated as an unfinished write, and continue"
         )
 
 
-def _describe_log(report: WalReport, replay: Replay, snapshot: SnapshotMeta, entries: list[Entry]) -> None:
-    report.hard_state = replay.hard_state_with(snapshot)
+def _add_recovered_state(
+    report: WalReport, replay: Replay, snapshot: SnapshotMeta, entries: list[Entry]
+) -> None:
+    report.hard_state = replay.derive_hard_state(snapshot)
     report.known_peers = replay.peers
     if entries:
         report.entries = Range(entries[0].index, entries[-1].index)
@@ -250,7 +252,7 @@ def _describe_log(report: WalReport, replay: Replay, snapshot: SnapshotMeta, ent
             break
 
 
-def _describe(group: Group) -> GroupReport:
+def _describe_group(group: Group) -> GroupReport:
     header, body = group.header, group.body
     entries = body.entries
     return GroupReport(
@@ -273,7 +275,7 @@ def _add_to_segment(report: WalReport, segment: Segment, group: GroupReport) -> 
         )
     segment_report = report.segments[-1]
     segment_report.bytes_used = group.offset + group.bytes
-    segment_report.groups.take(group.number, group.number)
+    segment_report.groups.extend(group.number, group.number)
     for name in ("entries", "terms"):
         new, old = getattr(group, name), getattr(segment_report, name)
         if new is not None and old is not None:
@@ -282,16 +284,16 @@ def _add_to_segment(report: WalReport, segment: Segment, group: GroupReport) -> 
             setattr(segment_report, name, Range(new.first, new.last))
 
 
-def _blame(report: WalReport, state: State, what: str, path: Path, offset: int) -> None:
-    report.state, report.what, report.file, report.offset = state, what, str(path), offset
+def _record_problem(report: WalReport, state: State, problem: str, path: Path, offset: int) -> None:
+    report.state, report.what, report.file, report.offset = state, problem, str(path), offset
     if state == "damaged":
         report.a_start_would = (
             "be refused (exit code 65), as what is lost may have been acknowledged; replace the member"
         )
 
 
-def _holds_log(files: FileSystem, directory: Path) -> bool:
+def _contains_log(files: FileSystem, directory: Path) -> bool:
     try:
-        return bool(segments_in(files, directory) or snapshots_in(files, directory))
+        return bool(list_segments(files, directory) or list_snapshots(files, directory))
     except NotADirectoryError:
         return False

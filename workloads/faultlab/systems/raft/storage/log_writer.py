@@ -21,8 +21,17 @@ from faultlab.systems.raft.core.messages import HardState, NodeId
 
 from ..rules import Rule
 from .directories import UNFINISHED_SUFFIX, WAL, segment_name
-from .gathering import Gathering
-from .groups import HEADER_BYTES, GroupBody, Owner, Place, encode_body, encode_group, padded, salt_of
+from .gathering import BatchingLog
+from .groups import (
+    HEADER_BYTES,
+    GroupBody,
+    Owner,
+    WritePosition,
+    compute_salt,
+    encode_body,
+    encode_group,
+    pad_to_sectors,
+)
 from .recovery import Segment
 
 
@@ -35,7 +44,7 @@ class StorageSettings(msgspec.Struct, frozen=True):
     """How many bytes of zeros are written ahead of the groups at a time; 0 turns this off."""
 
 
-class LogWriter(Gathering):
+class LogWriter(BatchingLog):
     """Writes each batch of records as one group of the write-ahead log."""
 
     def __init__(
@@ -51,52 +60,52 @@ class LogWriter(Gathering):
         self._files = files
         self._folder = member_dir / WAL
         self._owner = owner
-        self._salt = salt_of(owner.uuid)
+        self._salt = compute_salt(owner.uuid)
         self._settings = settings
         self._break_rule = break_rule
         self._segments: list[Segment] = []
-        self._place = Place(0, 0, 1, 0, 0)
+        self._position = WritePosition(0, 0, 1, 0, 0)
         self._file: File | None = None
-        self._filled = 0
+        self._zeroed_until = 0
         self._hard_state: HardState | None = None
 
-    def go_on(
+    def resume(
         self,
         segments: list[Segment],
-        position: Place,
+        position: WritePosition,
         file: File,
         hard_state: HardState | None,
         peers: dict[NodeId, str],
     ) -> None:
         """Continues a recovered log at `position`. `file` is the open last segment."""
         self._segments = segments
-        self._place = position
+        self._position = position
         self._file = file
-        self._filled = position.offset
+        self._zeroed_until = position.offset
         self._hard_state = hard_state
         self.peers = peers
 
     @property
     def log_bytes(self) -> int:
         """The size of the log, excluding the unused part of the last segment."""
-        return sum(segment.size for segment in self._segments[:-1]) + self._place.offset
+        return sum(segment.size for segment in self._segments[:-1]) + self._position.offset
 
-    def take(self) -> Callable[[], None] | None:
+    def take_write_job(self) -> Callable[[], None] | None:
         """Empties the buffer, and returns the disk job that writes it as one group; None if it was empty."""
-        if not self._gathered:
+        if not self._has_batch:
             return None
         new_max_index, new_peers = self._new_max_index, self._new_peers
         batch = self._take_body()
         body = encode_body(batch)
         new_segment = None
-        if self._place.offset + padded(HEADER_BYTES + len(body)) > self._segments[-1].size:
-            new_segment = self._cut(padded(HEADER_BYTES + len(body)), new_peers)
-        offset = self._place.offset
-        data, header = encode_group(self._place, body)
-        self._place = self._place.after(header)
+        if self._position.offset + pad_to_sectors(HEADER_BYTES + len(body)) > self._segments[-1].size:
+            new_segment = self._start_segment(pad_to_sectors(HEADER_BYTES + len(body)), new_peers)
+        offset = self._position.offset
+        data, header = encode_group(self._position, body)
+        self._position = self._position.after(header)
         self.appended_bytes += len(data)
-        if self._place.offset > self._filled:
-            data += self._zeros_ahead()
+        if self._position.offset > self._zeroed_until:
+            data += self._take_zero_fill()
         if batch.entries:
             segment = self._segments[-1]
             segment.max_index = max(segment.max_index, new_max_index)
@@ -113,36 +122,38 @@ class LogWriter(Gathering):
 
     def close(self) -> None:
         """Writes the buffered records and closes the file. No disk job may be in progress."""
-        job = self.take()
+        job = self.take_write_job()
         if job is not None:
             job()
         if self._file is not None:
             self._file.close()
 
-    def _cut(self, group_bytes: int, new_peers: dict[NodeId, str]) -> tuple[Segment, bytes]:
+    def _start_segment(self, group_bytes: int, new_peers: dict[NodeId, str]) -> tuple[Segment, bytes]:
         """Plans the next segment, and returns it with the bytes of its first group.
 
         That group omits `new_peers`, because the group after it contains them.
         """
-        position = Place(self._place.segment + 1, 0, self._place.number, self._place.previous, 0)
+        position = WritePosition(
+            self._position.segment + 1, 0, self._position.number, self._position.previous, 0
+        )
         peers = {peer: uuid for peer, uuid in self.peers.items() if peer not in new_peers}
-        segment, data, self._place = plan_segment(
+        segment, data, self._position = plan_segment(
             self._folder, position, self._owner, self._settings, self._hard_state, peers, group_bytes
         )
         self._segments.append(segment)
-        self._filled = 0
+        self._zeroed_until = 0
         return segment, data
 
-    def _zeros_ahead(self) -> bytes:
+    def _take_zero_fill(self) -> bytes:
         """Returns the zeros to write after the current group, and records that they are written."""
-        end = min(self._place.offset + self._settings.fill_bytes, self._segments[-1].size)
-        self._filled = end
-        return bytes(end - self._place.offset)
+        end = min(self._position.offset + self._settings.fill_bytes, self._segments[-1].size)
+        self._zeroed_until = end
+        return bytes(end - self._position.offset)
 
-    def _write(self, cut: tuple[Segment, bytes] | None, offset: int, data: bytes) -> None:
+    def _write(self, new_segment: tuple[Segment, bytes] | None, offset: int, data: bytes) -> None:
         """Runs as a disk job: creates the new segment, if any, and writes and syncs one group."""
-        if cut is not None:
-            segment, first_group = cut
+        if new_segment is not None:
+            segment, first_group = new_segment
             if self._file is not None:
                 self._file.close()
             self._file = create_segment(self._files, segment, first_group, self._break_rule)
@@ -162,19 +173,19 @@ class LogWriter(Gathering):
 
 def plan_segment(
     folder: Path,
-    position: Place,
+    position: WritePosition,
     owner: Owner,
     settings: StorageSettings,
     hard_state: HardState | None = None,
     peers: dict[NodeId, str] | None = None,
     group_bytes: int = 0,
-) -> tuple[Segment, bytes, Place]:
+) -> tuple[Segment, bytes, WritePosition]:
     """Plans a segment at `position` with room for a group of `group_bytes`.
 
     Returns the segment, the bytes of its first group, and the position after that group. The first group
     repeats the hard state and the peers, which would otherwise be lost when older segments are dropped.
     """
-    size = padded(settings.segment_bytes)
+    size = pad_to_sectors(settings.segment_bytes)
     while True:
         body = GroupBody(
             hard_state=hard_state,
@@ -184,9 +195,9 @@ def plan_segment(
         data, header = encode_group(position, encode_body(body))
         if len(data) + group_bytes <= size:
             break
-        size = padded(len(data) + group_bytes + HEADER_BYTES)
+        size = pad_to_sectors(len(data) + group_bytes + HEADER_BYTES)
     segment = Segment(position.segment, folder / segment_name(position.segment), size)
-    return segment, data, position.after(header)._replace(salt=salt_of(owner.uuid))
+    return segment, data, position.after(header)._replace(salt=compute_salt(owner.uuid))
 
 
 def create_segment(

@@ -16,12 +16,12 @@ from .directories import (
     OLD_LOG,
     SNAPSHOTS,
     WAL,
+    list_segments,
+    list_snapshots,
     remove_unfinished,
-    segments_in,
-    snapshots_in,
 )
 from .errors import DamagedLog, DirectoryInUse, DirectoryUnusable, ForeignLog
-from .groups import FORMAT, Owner, Place, padded
+from .groups import FORMAT, Owner, WritePosition, pad_to_sectors
 from .log_writer import StorageSettings, create_segment, plan_segment
 from .recovery import LogReader, Replay, Segment, check_owner, read_snapshots
 
@@ -30,12 +30,12 @@ log = logging.getLogger("faultlab.storage")
 _ZEROING_BYTES = 1024 * 1024
 
 
-class Opened(msgspec.Struct, frozen=True):
+class OpenedLog(msgspec.Struct, frozen=True):
     """A log that was replayed and repaired. Writing continues at `place` in `file`."""
 
     owner: Owner
     segments: list[Segment]
-    place: Place
+    place: WritePosition
     file: File
     snapshots: list[SnapshotMeta]
     snapshot: SnapshotMeta
@@ -49,7 +49,7 @@ class Opened(msgspec.Struct, frozen=True):
     bytes_behind_snapshot: int
 
 
-def take_directory(files: FileSystem, data_dir: Path, member: NodeId) -> Lock:
+def lock_directory(files: FileSystem, data_dir: Path, member: NodeId) -> Lock:
     """Makes the directories and takes the lock; raises DirectoryInUse, DirectoryUnusable or ForeignLog."""
     try:
         files.make_directories(data_dir)
@@ -60,7 +60,7 @@ def take_directory(files: FileSystem, data_dir: Path, member: NodeId) -> Lock:
             " its own"
         ) from error
     except OSError as error:
-        raise _unusable(data_dir, error) from error
+        raise _make_unusable_error(data_dir, error) from error
     try:
         if files.exists(data_dir / OLD_LOG):
             raise ForeignLog(
@@ -72,7 +72,7 @@ def take_directory(files: FileSystem, data_dir: Path, member: NodeId) -> Lock:
             files.make_directories(data_dir / member / folder)
     except OSError as error:
         lock.release()
-        raise _unusable(data_dir, error) from error
+        raise _make_unusable_error(data_dir, error) from error
     except BaseException:
         lock.release()
         raise
@@ -88,29 +88,29 @@ def open_log(
     break_rule: Rule | None,
     settings: StorageSettings,
     make_uuid: Callable[[], str],
-) -> Opened:
+) -> OpenedLog:
     """Opens and recovers the log for `store.open_storage`, once the directory is locked."""
     try:
         remove_unfinished(files, member_dir)
-        if not segments_in(files, member_dir):
-            if snapshots_in(files, member_dir):
+        if not list_segments(files, member_dir):
+            if list_snapshots(files, member_dir):
                 raise DamagedLog(member_dir / WAL, 0, "there are snapshots, but no segment of the log")
             owner = Owner(FORMAT, cluster, member, make_uuid(), bootstrap or Configuration(), 0)
-            _create(files, member_dir, owner, settings)
-        return _read_back(files, member_dir, cluster, member, break_rule)
+            _create_log(files, member_dir, owner, settings)
+        return _recover(files, member_dir, cluster, member, break_rule)
     except OSError as error:
-        raise _unusable(member_dir, error) from error
+        raise _make_unusable_error(member_dir, error) from error
 
 
-def _create(files: FileSystem, member_dir: Path, owner: Owner, settings: StorageSettings) -> None:
-    position = Place(1, 0, 1, 0, 0)
+def _create_log(files: FileSystem, member_dir: Path, owner: Owner, settings: StorageSettings) -> None:
+    position = WritePosition(1, 0, 1, 0, 0)
     segment, first_group, _ = plan_segment(member_dir / WAL, position, owner, settings)
     create_segment(files, segment, first_group).close()
 
 
-def _read_back(
+def _recover(
     files: FileSystem, member_dir: Path, cluster: str, member: NodeId, break_rule: Rule | None
-) -> Opened:
+) -> OpenedLog:
     """Replays the log, repairs its tail and opens it; raises DamagedLog or ForeignLog."""
     reader = LogReader(files, member_dir, ignore_damage=break_rule == "ignoreDamage")
     check_owner(reader.segments[0].path, reader.owner, cluster, member)
@@ -118,12 +118,12 @@ def _read_back(
     snapshot = snapshots[-1] if snapshots else SnapshotMeta(configuration=reader.owner.bootstrap)
     replay = Replay()
     bytes_after_snapshot = 0
-    for group in reader.groups():
+    for group in reader.read_groups():
         written = group.body.entries
         if written and written[-1].index > snapshot.index:
             bytes_after_snapshot += group.header.end - group.header.offset
         try:
-            replay.take(group.body)
+            replay.apply_group(group.body)
         except ValueError as error:
             raise DamagedLog(group.segment.path, group.header.offset, str(error)) from error
     last = reader.segments[-1]
@@ -131,11 +131,11 @@ def _read_back(
     if tail.verdict == "damaged":
         raise DamagedLog(last.path, tail.offset, tail.what)
     try:
-        entries = replay.entries_behind(snapshot)
+        entries = replay.get_entries_after(snapshot)
     except ValueError as error:
         raise DamagedLog(reader.segments[0].path, 0, str(error)) from error
-    truncated = _make_good(files, reader)
-    return Opened(
+    truncated = _repair_tail(files, reader)
+    return OpenedLog(
         reader.owner,
         reader.segments,
         reader.position,
@@ -144,7 +144,7 @@ def _read_back(
         snapshot,
         entries or [],
         entries is not None,
-        replay.hard_state_with(snapshot),
+        replay.derive_hard_state(snapshot),
         replay.hard_state,
         replay.peers,
         truncated,
@@ -152,28 +152,28 @@ def _read_back(
     )
 
 
-def _make_good(files: FileSystem, reader: LogReader) -> int:
+def _repair_tail(files: FileSystem, reader: LogReader) -> int:
     """Zeroes everything after the log's end, syncs the recovered log, and returns the bytes cut off.
 
     A process that died between a write and its sync leaves groups that exist only in the page cache, and a
     failed sync may have marked their pages as clean. This can affect only the last group, so that group is
     written again.
     """
-    segment, tail, last = reader.segments[-1], reader.tail, reader.last
+    segment, tail, last = reader.segments[-1], reader.tail, reader.last_group
     assert last is not None, "a segment that was read has a first group"
     file = files.open(segment.path)
     try:
-        if segment.size < reader.size_of_last:
-            file.preallocate(reader.size_of_last)
-        for start in range(tail.offset, padded(tail.end), _ZEROING_BYTES):
-            stop = min(start + _ZEROING_BYTES, padded(tail.end))
+        if segment.size < reader.last_segment_bytes:
+            file.preallocate(reader.last_segment_bytes)
+        for start in range(tail.offset, pad_to_sectors(tail.end), _ZEROING_BYTES):
+            stop = min(start + _ZEROING_BYTES, pad_to_sectors(tail.end))
             file.write_at(start, bytes(stop - start))
         header = last.header
         file.write_at(header.offset, file.read_at(header.offset, header.end - header.offset))
         file.sync()
     finally:
         file.close()
-    segment.size = max(segment.size, reader.size_of_last)
+    segment.size = max(segment.size, reader.last_segment_bytes)
     for path in reader.dropped:
         files.remove(path)
     for folder in (segment.path.parent, segment.path.parent.parent / SNAPSHOTS):
@@ -190,7 +190,7 @@ def _make_good(files: FileSystem, reader: LogReader) -> int:
     return truncated
 
 
-def _unusable(path: Path, error: OSError) -> DirectoryUnusable:
+def _make_unusable_error(path: Path, error: OSError) -> DirectoryUnusable:
     return DirectoryUnusable(
         f"cannot use {error.filename or path} in the data directory {path}: {error.strerror or error}; it"
         " must exist or be creatable, be writable by this process, and have room"

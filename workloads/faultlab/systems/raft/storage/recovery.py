@@ -10,7 +10,7 @@ from faultlab.runtime.files import FileSystem
 from faultlab.systems.raft.core.messages import Entry, HardState, NodeId, SnapshotMeta
 
 from ..rules import Rule
-from .directories import segments_in, snapshots_in
+from .directories import list_segments, list_snapshots
 from .errors import DamagedLog, ForeignLog
 from .groups import (
     FORMAT,
@@ -18,14 +18,14 @@ from .groups import (
     GroupBody,
     GroupHeader,
     Owner,
-    Place,
-    body_is_whole,
+    WritePosition,
+    compute_salt,
     decode_body,
+    is_body_intact,
     read_header,
-    salt_of,
 )
 from .snapshots import read_meta, verify
-from .tail import Tail, group_at, judge_tail
+from .tail import Tail, classify_tail, find_group_at
 
 _index = attrgetter("index")
 
@@ -58,7 +58,7 @@ class SegmentStart(msgspec.Struct, frozen=True):
     owner: Owner
 
 
-def read_start(files: FileSystem, path: Path, number: int) -> SegmentStart:
+def read_segment_start(files: FileSystem, path: Path, number: int) -> SegmentStart:
     """Reads a segment's first group; raises DamagedLog if it is bad, since it was synced before
     the rename."""
     file = files.open(path)
@@ -69,7 +69,7 @@ def read_start(files: FileSystem, path: Path, number: int) -> SegmentStart:
             data = file.read_at(0, header.end)
     finally:
         file.close()
-    if header is None or (header.offset, header.segment) != (0, number) or not body_is_whole(data, header):
+    if header is None or (header.offset, header.segment) != (0, number) or not is_body_intact(data, header):
         raise DamagedLog(path, 0, "the first group of the segment, synced before it got its name, is bad")
     try:
         owner = decode_body(data, header).owner
@@ -91,8 +91,8 @@ class LogReader:
         """
         self._files = files
         self._ignore_damage = ignore_damage
-        paths = segments_in(files, member_dir)
-        self._starts = {number: read_start(files, path, number) for number, path in paths.items()}
+        paths = list_segments(files, member_dir)
+        self._starts = {number: read_segment_start(files, path, number) for number, path in paths.items()}
         self.segments = [Segment(number, path, 0) for number, path in paths.items()]
         for before, after in zip(self.segments, self.segments[1:], strict=False):
             if after.number != before.number + 1:
@@ -101,51 +101,53 @@ class LogReader:
         for segment in self.segments[1:]:
             if self._starts[segment.number].owner.uuid != self.owner.uuid:
                 raise ForeignLog(f"{segment.path} belongs to another log than {self.segments[0].path}")
-        self.salt = salt_of(self.owner.uuid)
-        self.position = Place(self.segments[0].number, 0, 0, 0, 0)
-        self.last: Group | None = None
+        self.salt = compute_salt(self.owner.uuid)
+        self.position = WritePosition(self.segments[0].number, 0, 0, 0, 0)
+        self.last_group: Group | None = None
         self.tail = Tail("clean", 0, "", 0)
         self.dropped: list[Path] = []
         """The segments after the damage that `ignore_damage` discards."""
 
     @property
-    def size_of_last(self) -> int:
+    def last_segment_bytes(self) -> int:
         """The size with which the last segment was created."""
         return self._starts[self.segments[-1].number].owner.segment_bytes
 
-    def groups(self) -> Iterator[Group]:
+    def read_groups(self) -> Iterator[Group]:
         """Yields every complete group in order, and then sets `tail` to describe the end of the last segment.
 
         Raises DamagedLog for an incomplete group that was certainly synced.
         """
         first = self._starts[self.segments[0].number].header
-        self.position = Place(first.segment, 0, first.number, first.previous, 0)
+        self.position = WritePosition(first.segment, 0, first.number, first.previous, 0)
         for segment, following in zip(self.segments, [*self.segments[1:], None], strict=True):
             self.position = self.position._replace(segment=segment.number, offset=0, salt=0)
             data = self._files.read(segment.path)
             segment.size = len(data)
-            yield from self._groups_of(segment, data)
+            yield from self._read_segment(segment, data)
             if following is None:
-                self.tail = self._judge(data)
-            elif not self._is_whole(segment, data, self._starts[following.number].header):
-                self.tail = self._judge(data)
+                self.tail = self._classify_tail(data)
+            elif not self._check_segment_complete(segment, data, self._starts[following.number].header):
+                self.tail = self._classify_tail(data)
                 self.dropped = [later.path for later in self.segments if later.number > segment.number]
                 del self.segments[-len(self.dropped) :]
                 return
 
-    def _groups_of(self, segment: Segment, data: bytes) -> Iterator[Group]:
-        while (header := group_at(data, self.position)) is not None:
+    def _read_segment(self, segment: Segment, data: bytes) -> Iterator[Group]:
+        while (header := find_group_at(data, self.position)) is not None:
             try:
                 group = Group(segment, header, decode_body(data, header))
             except ValueError as error:
                 raise DamagedLog(segment.path, header.offset, str(error)) from error
             if group.body.entries:
                 segment.max_index = max(segment.max_index, max(map(_index, group.body.entries)))
-            self.last = group
-            self.position = Place(self.position.segment, header.end, header.number + 1, header.crc, self.salt)
+            self.last_group = group
+            self.position = WritePosition(
+                self.position.segment, header.end, header.number + 1, header.crc, self.salt
+            )
             yield group
 
-    def _is_whole(self, segment: Segment, data: bytes, following: GroupHeader) -> bool:
+    def _check_segment_complete(self, segment: Segment, data: bytes, following: GroupHeader) -> bool:
         """Returns whether the segment's groups chain to the next segment's first header, `following`.
 
         If they do not, raises DamagedLog unless damage is ignored.
@@ -155,7 +157,7 @@ class LogReader:
             return True
         if self._ignore_damage:
             return False
-        problem = judge_tail(data, position).what or f"group {position.number} is gone"
+        problem = classify_tail(data, position).what or f"group {position.number} is gone"
         raise DamagedLog(
             segment.path,
             position.offset,
@@ -163,8 +165,8 @@ class LogReader:
             f" that groups up to {following.number - 1} were here",
         )
 
-    def _judge(self, data: bytes) -> Tail:
-        tail = judge_tail(data, self.position)
+    def _classify_tail(self, data: bytes) -> Tail:
+        tail = classify_tail(data, self.position)
         if tail.verdict == "damaged" and self._ignore_damage:
             return msgspec.structs.replace(tail, verdict="torn")
         return tail
@@ -181,20 +183,20 @@ class Replay:
         self.peers: dict[NodeId, str] = {}
         self._begun = False
 
-    def take(self, body: GroupBody) -> None:
+    def apply_group(self, body: GroupBody) -> None:
         """Applies one group; raises ValueError for entries that leave a gap."""
         if body.reset is not None:
             self.entries = []
             self.base = body.reset.index + 1
             self._begun = True
         if body.entries:
-            self._take_entries(body.entries)
+            self._add_entries(body.entries)
         if body.hard_state is not None:
             self.hard_state = body.hard_state
         if body.peers:
             self.peers.update(body.peers)
 
-    def entries_behind(self, snapshot: SnapshotMeta) -> list[Entry] | None:
+    def get_entries_after(self, snapshot: SnapshotMeta) -> list[Entry] | None:
         """Returns the entries after the snapshot; raises ValueError if there is a gap between them.
 
         Returns None if the log ends before the snapshot or contradicts it. That happens after a crash between
@@ -211,7 +213,7 @@ class Replay:
             return None
         return self.entries[index + 1 - self.base :]
 
-    def hard_state_with(self, snapshot: SnapshotMeta) -> HardState:
+    def derive_hard_state(self, snapshot: SnapshotMeta) -> HardState:
         """Returns the last hard state written, advanced to the term and index that the log and snapshot
         imply.
 
@@ -223,7 +225,7 @@ class Replay:
         vote = state.vote if term == state.term else None
         return HardState(term, vote, max(state.commit, snapshot.index), state.promise_ns)
 
-    def _take_entries(self, entries: list[Entry]) -> None:
+    def _add_entries(self, entries: list[Entry]) -> None:
         first, next_index = entries[0].index, self.base + len(self.entries)
         if not self._begun:
             # Earlier entries were in removed segments, and are in a snapshot. `get_entries_after` checks
@@ -233,9 +235,9 @@ class Replay:
             self.entries += entries
             return
         for entry in entries:
-            self._take_entry(entry)
+            self._add_entry(entry)
 
-    def _take_entry(self, entry: Entry) -> None:
+    def _add_entry(self, entry: Entry) -> None:
         next_index = self.base + len(self.entries)
         if not 1 <= entry.index <= next_index:
             raise ValueError(f"entry {entry.index} where {next_index} or an earlier one may come")
@@ -262,7 +264,7 @@ def read_snapshots(
 
     A damaged older snapshot is left out, because nothing depends on it.
     """
-    paths = snapshots_in(files, member_dir)
+    paths = list_snapshots(files, member_dir)
     metas: list[SnapshotMeta] = []
     for position, path in paths.items():
         is_latest = position == next(reversed(paths))

@@ -62,7 +62,7 @@ class SnapshotWriter:
 
     def write(self, data: bytes) -> None:
         """Appends `data` to the payload."""
-        file = self._opened()
+        file = self._ensure_open()
         file.write_at(self.size, data)
         self.size += len(data)
         if self.size - self._synced >= _SYNC_BYTES:
@@ -100,7 +100,7 @@ class SnapshotWriter:
             self._exists = False
             self._files.remove(self._path)
 
-    def _opened(self) -> File:
+    def _ensure_open(self) -> File:
         if self._file is None:
             self._file = self._files.open(self._path, create=True)
             self._exists = True
@@ -110,7 +110,7 @@ class SnapshotWriter:
     def _complete(self, meta: SnapshotMeta) -> None:
         """Appends the footer, syncs the file, and durably renames it to its final name."""
         footer = msgspec.msgpack.encode(Footer(self._cluster, meta))
-        file = self._opened()
+        file = self._ensure_open()
         file.write_at(self.size, footer + _END.pack(len(footer), crc32c(footer), MAGIC))
         file.sync()
         file.close()
@@ -127,12 +127,12 @@ class IncomingSnapshot:
         self._files = files
         self._member_dir = member_dir
         self._cluster = cluster
-        self._of: tuple[int, int, int, int] | None = None
+        self._current_identity: tuple[int, int, int, int] | None = None
         self._writer: SnapshotWriter | None = None
 
     def write(self, meta: SnapshotMeta, offset: int, data: bytes) -> None:
         """Appends a chunk. Offset 0 begins a new file; any other offset must continue the file."""
-        if offset == 0 or self._writer is None or self._of != _identity(meta):
+        if offset == 0 or self._writer is None or self._current_identity != _identify(meta):
             self._begin(meta)
         assert self._writer is not None
         if offset != self._writer.size:
@@ -141,21 +141,21 @@ class IncomingSnapshot:
 
     def finish(self, meta: SnapshotMeta) -> None:
         """Syncs and renames the file; raises OSError if it does not match `meta`."""
-        if self._writer is None or self._of != _identity(meta):
+        if self._writer is None or self._current_identity != _identify(meta):
             self._begin(meta)
         assert self._writer is not None
         self._writer.finish_received(meta)
-        self._of = self._writer = None
+        self._current_identity = self._writer = None
 
     def _begin(self, meta: SnapshotMeta) -> None:
         """Discards any unfinished file, and starts one for the snapshot `meta`."""
         if self._writer is not None:
             self._writer.discard()
-        self._of = _identity(meta)
+        self._current_identity = _identify(meta)
         self._writer = SnapshotWriter(self._files, self._member_dir, self._cluster, _INCOMING)
 
 
-def _identity(meta: SnapshotMeta) -> tuple[int, int, int, int]:
+def _identify(meta: SnapshotMeta) -> tuple[int, int, int, int]:
     """Returns a key that is equal for snapshots with the same bytes, whichever leader sends them."""
     return (meta.index, meta.term, meta.size, meta.checksum)
 
@@ -212,7 +212,7 @@ def read_payload(files: FileSystem, path: Path, meta: SnapshotMeta) -> Iterator[
         raise DamagedLog(path, 0, f"the first {meta.size} bytes of the snapshot are not what was written")
 
 
-def read_part(files: FileSystem, path: Path, meta: SnapshotMeta, offset: int, count: int) -> bytes | None:
+def read_chunk(files: FileSystem, path: Path, meta: SnapshotMeta, offset: int, count: int) -> bytes | None:
     """Returns at most `count` bytes of the payload from `offset`; None if the file is gone."""
     try:
         file = files.open(path)

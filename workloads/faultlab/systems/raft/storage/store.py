@@ -22,10 +22,10 @@ from faultlab.systems.raft.core.messages import Entry, HardState, NodeId, Snapsh
 from ..rules import Rule
 from . import snapshots
 from .directories import SNAPSHOTS, snapshot_name
-from .gathering import Gathering
+from .gathering import BatchingLog
 from .groups import Reset
 from .log_writer import LogWriter, StorageSettings
-from .opening import open_log, take_directory
+from .opening import lock_directory, open_log
 
 KEPT_SNAPSHOTS = 2
 """The latest snapshot is kept, and the previous one, which a follower may still be receiving."""
@@ -56,10 +56,10 @@ class Storage:
         member_dir: Path,
         cluster: str,
         lock: Lock,
-        found: list[SnapshotMeta],
+        existing_snapshots: list[SnapshotMeta],
         uuid: str,
         bytes_behind_snapshot: int,
-        writer: Gathering,
+        writer: BatchingLog,
     ) -> None:
         """Use `open_storage` instead of calling this directly.
 
@@ -71,7 +71,7 @@ class Storage:
         self._cluster = cluster
         self._lock = lock
         self._writer = writer
-        self._snapshots = found
+        self._snapshots = existing_snapshots
         """The snapshots on disk, latest last. The snapshot of index 0 has no file."""
         self.uuid = uuid
         self._covered_bytes = -bytes_behind_snapshot
@@ -113,7 +113,7 @@ class Storage:
 
     def start_sync(self, disk: DiskQueue, done: Callable[[], None]) -> None:
         """Queues a disk job that writes and syncs the buffered records, and calls `done` after it."""
-        disk.run(self._writer.take() or _nothing, done)
+        disk.run(self._writer.take_write_job() or _do_nothing, done)
 
     def open_snapshot_writer(self) -> snapshots.SnapshotWriter:
         """Returns a writer for a snapshot of the current state. Only one may be in use at a time.
@@ -135,7 +135,7 @@ class Storage:
         if keep_after_index > meta.index:
             raise ValueError(f"entries up to {keep_after_index} are not all in a snapshot up to {meta.index}")
         self._covered_bytes = self._frozen_at_bytes
-        disk.run(self._take_latest(meta), _nothing)
+        disk.run(self._register_snapshot(meta), _do_nothing)
         self._writer.drop_until(keep_after_index, disk, done)
 
     def install(self, meta: SnapshotMeta, disk: DiskQueue, done: Callable[[], None]) -> None:
@@ -145,10 +145,10 @@ class Storage:
         `meta`, the job fails with OSError. The log restarts after the snapshot, and buffered entries are
         dropped.
         """
-        disk.run(partial(self.incoming.finish, meta), _nothing)
+        disk.run(partial(self.incoming.finish, meta), _do_nothing)
         self._writer.reset(Reset(meta.index, meta.term))
         self._covered_bytes = self._frozen_at_bytes = self._writer.appended_bytes
-        disk.run(self._take_latest(meta), done)
+        disk.run(self._register_snapshot(meta), done)
 
     def read_snapshot(self, meta: SnapshotMeta) -> Iterator[bytes]:
         """Yields a snapshot's payload in blocks; raises DamagedLog if it is damaged.
@@ -162,7 +162,7 @@ class Storage:
 
         May be called in a disk job.
         """
-        return snapshots.read_part(self._files, self._path_of(meta), meta, offset, count)
+        return snapshots.read_chunk(self._files, self._path_of(meta), meta, offset, count)
 
     def close(self) -> None:
         """Writes the buffered records and unlocks the directory. The disk queue must have stopped."""
@@ -175,7 +175,7 @@ class Storage:
         """Unlocks the directory without writing anything, for when the disk hangs."""
         self._lock.release()
 
-    def _take_latest(self, meta: SnapshotMeta) -> Callable[[], None]:
+    def _register_snapshot(self, meta: SnapshotMeta) -> Callable[[], None]:
         """Records `meta` as the latest snapshot, and returns the job that removes the surplus old ones."""
         kept = [*(other for other in self._snapshots if other.index != meta.index), meta]
         kept, dropped = kept[-KEPT_SNAPSHOTS:], kept[:-KEPT_SNAPSHOTS]
@@ -212,7 +212,7 @@ def open_storage(
     DirectoryUnusable, ForeignLog or DamagedLog, without changing any log.
     """
     settings = settings or StorageSettings()
-    lock = take_directory(files, data_dir, member)
+    lock = lock_directory(files, data_dir, member)
     try:
         opened = open_log(
             files, data_dir / member, cluster, member, bootstrap, break_rule, settings, make_uuid
@@ -221,7 +221,7 @@ def open_storage(
         lock.release()
         raise
     writer = LogWriter(files, data_dir / member, opened.owner, settings, break_rule)
-    writer.go_on(opened.segments, opened.place, opened.file, opened.written_state, dict(opened.peers))
+    writer.resume(opened.segments, opened.place, opened.file, opened.written_state, dict(opened.peers))
     if not opened.follows:
         writer.reset(Reset(opened.snapshot.index, opened.snapshot.term))
     recovered = Recovered(
@@ -245,5 +245,5 @@ def open_storage(
     return storage, recovered
 
 
-def _nothing() -> None:
+def _do_nothing() -> None:
     """Serves as an empty disk job or callback."""

@@ -24,9 +24,9 @@ from .groups import (
     MAGIC,
     SECTOR_BYTES,
     GroupHeader,
-    Place,
-    body_is_whole,
+    WritePosition,
     count_zero_sectors,
+    is_body_intact,
     read_header,
 )
 
@@ -49,29 +49,29 @@ class Tail(msgspec.Struct, frozen=True):
     """The offset after the last non-zero byte; `offset` if there are only zeros."""
 
 
-def group_at(data: bytes, position: Place) -> GroupHeader | None:
+def find_group_at(data: bytes, position: WritePosition) -> GroupHeader | None:
     """Returns the header of the intact group at `position`, if it chains to the previous group; else None."""
-    header = _header_at(data, position)
-    return header if header is not None and body_is_whole(data, header) else None
+    header = _read_chained_header(data, position)
+    return header if header is not None and is_body_intact(data, header) else None
 
 
-def judge_tail(data: bytes, position: Place) -> Tail:
+def classify_tail(data: bytes, position: WritePosition) -> Tail:
     """Classifies the rest of the last segment from `position`, where there is no complete group."""
     offset = position.offset
-    end = _content_end(data, offset)
+    end = _find_content_end(data, offset)
     if end == offset:
         return Tail("clean", offset, "", end)
-    verdict, explanation = _judge(data, position, end)
+    verdict, explanation = _classify_invalid_group(data, position, end)
     return Tail(verdict, offset, explanation, end)
 
 
-def _judge(data: bytes, position: Place, end: int) -> tuple[Verdict, str]:
+def _classify_invalid_group(data: bytes, position: WritePosition, end: int) -> tuple[Verdict, str]:
     """Returns the verdict on the invalid group at `position`, and an explanation. Only zeros follow `end`."""
     offset, number = position.offset, position.number
-    proof = _proof_of_damage(data, position)
+    proof = _find_proof_of_damage(data, position)
     if proof is not None:
         return "damaged", proof
-    header = _header_at(data, position)
+    header = _read_chained_header(data, position)
     if header is None:
         if offset + SECTOR_BYTES > len(data):
             return "torn", f"the file ends in the header of group {number}"
@@ -91,7 +91,7 @@ def _judge(data: bytes, position: Place, end: int) -> tuple[Verdict, str]:
     return "damaged", f"group {number} is not what was written, though all of its sectors were"
 
 
-def _header_at(data: bytes, position: Place) -> GroupHeader | None:
+def _read_chained_header(data: bytes, position: WritePosition) -> GroupHeader | None:
     """Returns the header at `position` if it belongs there and chains to the previous group; else None."""
     header = read_header(data, position.offset, position.salt)
     if header is None or (header.segment, header.offset) != (position.segment, position.offset):
@@ -99,7 +99,7 @@ def _header_at(data: bytes, position: Place) -> GroupHeader | None:
     return header if (header.number, header.previous) == (position.number, position.previous) else None
 
 
-def _proof_of_damage(data: bytes, position: Place) -> str | None:
+def _find_proof_of_damage(data: bytes, position: WritePosition) -> str | None:
     """Returns evidence from later headers that the group at `position` is damaged, or None.
 
     A header is enough: it lies in one sector, and was written after all earlier groups were synced.
@@ -118,7 +118,7 @@ def _proof_of_damage(data: bytes, position: Place) -> str | None:
     return None
 
 
-def _content_end(data: bytes, start: int) -> int:
+def _find_content_end(data: bytes, start: int) -> int:
     """Returns the offset after the last non-zero byte from `start` on; `start` if there is none."""
     end = len(data)
     while end > start:

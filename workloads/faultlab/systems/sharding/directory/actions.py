@@ -6,28 +6,28 @@ from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.mitigator.contract import (
     Action,
     DropRule,
-    LeadElsewhere,
     MergeShard,
     MoveShard,
     SetReaders,
     SetRule,
     SplitShard,
+    TransferLeadership,
 )
 from faultlab.systems.sharding.placement.plan import rebalance
 from faultlab.systems.sharding.placement.shard_map import ShardId, ShardMap
 
-MOST_MOVES = 3
+MAX_CONCURRENT_MOVES = 3
 """More concurrent moves would each take longer, and leave less capacity for clients."""
 
 
-def act(old: ShardMap, action: Action, reason: str) -> ShardMap:
+def apply_action(old: ShardMap, action: Action, reason: str) -> ShardMap:
     """Returns the next map, in which the action is done, or started if it has to copy data.
 
     Raises ChangeRefused if the map does not allow the action.
     """
     match action:
-        case LeadElsewhere(shard, to):
-            return changes.lead_elsewhere(old, shard, to)
+        case TransferLeadership(shard, to):
+            return changes.set_preferred_leader(old, shard, to)
         case MoveShard(shard, nodes):
             return changes.begin_move(old, shard, nodes, reason)
         case SplitShard(shard, at, nodes):
@@ -42,26 +42,26 @@ def act(old: ShardMap, action: Action, reason: str) -> ShardMap:
             return changes.drop_rule(old, rule)
 
 
-def needs_plan(shard_map: ShardMap) -> bool:
+def needs_rebalancing(shard_map: ShardMap) -> bool:
     """Returns whether a node is joining or leaving, and no move is in progress."""
     return not shard_map.moves and any(node.leaving or not node.settled for node in shard_map.nodes.values())
 
 
-def next_by_plan(old: ShardMap, loads: Mapping[ShardId, float] | None) -> ShardMap:
+def apply_rebalancing(old: ShardMap, loads: Mapping[ShardId, float] | None) -> ShardMap:
     """Returns the map with the next steps for joining or leaving nodes; the same map if there are none."""
-    if not needs_plan(old):
+    if not needs_rebalancing(old):
         return old
     leaving = [name for name, node in old.nodes.items() if node.leaving]
     joining = [name for name, node in old.nodes.items() if not node.settled and not node.leaving]
     reason = f"draining {', '.join(leaving)}" if leaving else f"{', '.join(joining)} has joined"
     steps = rebalance(old, loads)
     if not steps:
-        return changes.settled(old)
+        return changes.finish_rebalancing(old)
     planned, moves = old, 0
     for step in steps:
         if isinstance(step, MoveShard):
             moves += 1
-            if moves > MOST_MOVES:
+            if moves > MAX_CONCURRENT_MOVES:
                 break
-        planned = act(planned, step, reason)
+        planned = apply_action(planned, step, reason)
     return planned

@@ -9,7 +9,7 @@ import msgspec
 from faultlab.contract.sharding import MoveOrder, MoveReply, SettingsReply, StoreSettings
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.directory.controller import Controller
-from faultlab.systems.sharding.directory.maps import Maps
+from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.shard_map import ShardMap
 
 if TYPE_CHECKING:  # Not imported at run time, because aiohttp is slow to load.
@@ -24,7 +24,11 @@ class AdminCommands:
     """A node's admin commands. Any node but the directory's leader replies 409 and names the leader."""
 
     def __init__(
-        self, controller: Controller, maps: Maps, leads: Callable[[], bool], leader: Callable[[], str | None]
+        self,
+        controller: Controller,
+        maps: MapCache,
+        leads: Callable[[], bool],
+        leader: Callable[[], str | None],
     ) -> None:
         """`leads()` returns whether this node leads the directory, and `leader()` returns who does."""
         self._controller = controller
@@ -41,9 +45,9 @@ class AdminCommands:
         desired = _decode(body, StoreSettings)
         if not self._leads() or self._maps.current is None:
             return 409, SettingsReply(False, leader=self._leader())
-        await self._change(lambda old: changes.with_settings(old, desired))
+        await self._update_map(lambda old: changes.apply_settings(old, desired))
         current = self._maps.current
-        waiting_for = changes.missing(current, desired)
+        waiting_for = changes.describe_waiting_for(current, desired)
         return (202 if waiting_for else 200), SettingsReply(waiting_for is None, waiting_for)
 
     async def moves(self, body: bytes) -> tuple[int, msgspec.Struct]:
@@ -55,15 +59,15 @@ class AdminCommands:
         if not self._leads() or self._maps.current is None:
             return 409, MoveReply(leader=self._leader())
         try:
-            changed = await self._change(lambda old: changes.ordered(old, order))
-        except changes.NotNow as error:
+            changed = await self._update_map(lambda old: changes.apply_order(old, order))
+        except changes.ChangeRefused as error:
             return 409, MoveReply(error=str(error))
         if not changed:
             return 409, MoveReply(error="the map could not be changed in time; try again")
         current = self._maps.current
         return 200, MoveReply(order.move or current.last_move or None)
 
-    async def _change(self, how: Callable[[ShardMap], ShardMap]) -> bool:
+    async def _update_map(self, change_map: Callable[[ShardMap], ShardMap]) -> bool:
         """Applies `change_map` to the current map, retrying on conflicts; returns whether that succeeded.
 
         `change_map` returns its argument if nothing has to change.
@@ -71,7 +75,7 @@ class AdminCommands:
         for _ in range(int(_TIMEOUT_S / _POLL_S)):
             old = self._maps.current
             assert old is not None
-            new = how(old)
+            new = change_map(old)
             if new is old:
                 return True
             changed = asyncio.get_running_loop().create_future()

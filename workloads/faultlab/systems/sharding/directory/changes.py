@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from faultlab.contract.sharding import MoveOrder, StoreSettings
 
 from ..placement.intervals import Interval, Intervals, intersection
-from ..placement.plan import settle, split_place
-from ..placement.regions import passed
+from ..placement.plan import find_split_token, mark_settled
+from ..placement.regions import reassign_ranges
 from ..placement.shard_map import (
     MAX_GROUPS,
     GroupId,
@@ -26,7 +26,7 @@ from ..placement.shard_map import (
 )
 
 
-class NotNow(ValueError):
+class ChangeRefused(ValueError):
     """The map does not allow a change, or not at the moment. The message says why."""
 
 
@@ -37,31 +37,31 @@ def next_version(old: ShardMap, **changes: object) -> ShardMap:
 
 def begin_move(old: ShardMap, shard: ShardId, nodes: tuple[str, ...], reason: str) -> ShardMap:
     """Starts moving a whole shard to these nodes; the first becomes its leader."""
-    source = _free(old, shard)
+    source = _require_idle_shard(old, shard)
     _check_nodes(old, nodes)
     if set(nodes) == set(source.nodes):
-        raise NotNow(f"shard {shard} is on {', '.join(nodes)} already; another leader needs no move")
-    return _begin(old, "move", shard, shard, nodes, old.places_of(shard), reason)
+        raise ChangeRefused(f"shard {shard} is on {', '.join(nodes)} already; another leader needs no move")
+    return _add_move_to_new_group(old, "move", shard, shard, nodes, old.ranges_of(shard), reason)
 
 
 def begin_split(old: ShardMap, shard: ShardId, at: bytes, nodes: tuple[str, ...], reason: str) -> ShardMap:
     """Starts moving a shard's tokens from `at` onwards into a new shard."""
-    _free(old, shard)
+    _require_idle_shard(old, shard)
     _check_nodes(old, nodes)
-    owned = old.places_of(shard)
+    owned = old.ranges_of(shard)
     ranges = intersection(owned, (Interval(at, None),))
     if not ranges or ranges == owned:
-        raise NotNow(f"shard {shard} cannot be split there: all that it owns lies on one side")
-    begun = _begin(old, "split", shard, old.last_shard + 1, nodes, ranges, reason)
+        raise ChangeRefused(f"shard {shard} cannot be split there: all that it owns lies on one side")
+    begun = _add_move_to_new_group(old, "split", shard, old.last_shard + 1, nodes, ranges, reason)
     return replace(begun, last_shard=old.last_shard + 1)
 
 
 def begin_merge(old: ShardMap, shard: ShardId, into: ShardId, reason: str) -> ShardMap:
     """Starts merging a shard into another."""
-    _free(old, shard)
-    target = _free(old, into)
+    _require_idle_shard(old, shard)
+    target = _require_idle_shard(old, into)
     if shard == into:
-        raise NotNow("a shard cannot be merged into itself: name another one")
+        raise ChangeRefused("a shard cannot be merged into itself: name another one")
     move = Move(
         id=old.last_move + 1,
         kind="merge",
@@ -70,7 +70,7 @@ def begin_merge(old: ShardMap, shard: ShardId, into: ShardId, reason: str) -> Sh
         source_group=old.shards[shard].group,
         target_group=target.group,
         nodes=target.nodes,
-        places=old.places_of(shard),
+        places=old.ranges_of(shard),
         reason=reason,
     )
     return next_version(old, moves=(*old.moves, move), last_move=move.id)
@@ -79,37 +79,37 @@ def begin_merge(old: ShardMap, shard: ShardId, into: ShardId, reason: str) -> Sh
 def cancel(old: ShardMap, move_id: int) -> ShardMap:
     """Marks a move as cancelled. It still completes if its target has already taken over."""
     if all(move.id != move_id for move in old.moves):
-        raise NotNow(f"move {move_id} is not under way")
+        raise ChangeRefused(f"move {move_id} is not under way")
     moves = tuple(replace(move, cancelled=True) if move.id == move_id else move for move in old.moves)
     return next_version(old, moves=moves)
 
 
-def done(old: ShardMap, move: Move) -> ShardMap:
+def complete_move(old: ShardMap, move: Move) -> ShardMap:
     """Returns the map in which the move is over and its target owns the ranges."""
     shards = dict(old.shards)
     regions = old.regions
     if move.kind == "move":
         shards[move.target] = replace(shards[move.source], group=move.target_group, nodes=move.nodes)
     else:
-        regions = passed(old.regions, move.places, move.target)
+        regions = reassign_ranges(old.regions, move.places, move.target)
         if move.kind == "merge":
             del shards[move.source]
         else:
             readers = min(shards[move.source].readers, len(move.nodes) - 1)
             shards[move.target] = Shard(move.target_group, move.nodes, readers)
-    return next_version(old, shards=shards, regions=regions, moves=_without(old, move))
+    return next_version(old, shards=shards, regions=regions, moves=_remove_move(old, move))
 
 
-def given_up(old: ShardMap, move: Move) -> ShardMap:
+def abort_move(old: ShardMap, move: Move) -> ShardMap:
     """Returns the map in which the move is over and its source keeps the ranges."""
-    return next_version(old, moves=_without(old, move))
+    return next_version(old, moves=_remove_move(old, move))
 
 
-def lead_elsewhere(old: ShardMap, shard: ShardId, to: str) -> ShardMap:
+def set_preferred_leader(old: ShardMap, shard: ShardId, to: str) -> ShardMap:
     """Makes `to`, which must have a replica, the shard's preferred leader."""
     placement = old.shards[shard]
     if to not in placement.nodes:
-        raise NotNow(f"{to} has no replica of shard {shard}, which is on {', '.join(placement.nodes)}")
+        raise ChangeRefused(f"{to} has no replica of shard {shard}, which is on {', '.join(placement.nodes)}")
     nodes = (to, *(name for name in placement.nodes if name != to))
     return next_version(old, shards={**old.shards, shard: replace(placement, nodes=nodes)})
 
@@ -125,7 +125,7 @@ def set_readers(old: ShardMap, shards: Iterable[ShardId], readers: int) -> Shard
 
 def set_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
     """Adds a rule, replacing any rule for the same keys."""
-    rules = [other for other in old.rules if not _same_keys(other, rule)]
+    rules = [other for other in old.rules if not _is_same_rule_target(other, rule)]
     since = dict(old.counted_since)
     if isinstance(rule, SubSharded):
         since.setdefault(rule.key, old.version + 1)
@@ -134,10 +134,12 @@ def set_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
 
 def drop_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
     """Removes the rule of this type for these keys."""
-    return next_version(old, rules=tuple(other for other in old.rules if not _same_keys(other, rule)))
+    return next_version(
+        old, rules=tuple(other for other in old.rules if not _is_same_rule_target(other, rule))
+    )
 
 
-def with_settings(old: ShardMap, settings: StoreSettings) -> ShardMap:
+def apply_settings(old: ShardMap, settings: StoreSettings) -> ShardMap:
     """Applies new settings; returns the same map if nothing changes.
 
     A node that the settings omit is marked as leaving, and is removed once it has no shards.
@@ -154,14 +156,14 @@ def with_settings(old: ShardMap, settings: StoreSettings) -> ShardMap:
     changed = replace(
         old,
         nodes=nodes,
-        shards=_with_readers(old, settings.read_replicas),
+        shards=_apply_readers(old, settings.read_replicas),
         mitigation=settings.mitigator,
         readers=settings.read_replicas,
     )
     return old if changed == old else next_version(changed)
 
 
-def _with_readers(old: ShardMap, readers: int) -> dict[ShardId, Shard]:
+def _apply_readers(old: ShardMap, readers: int) -> dict[ShardId, Shard]:
     """Sets the configured number of readers; shards keep extra ones that the mitigator added."""
     if readers == old.readers:
         return old.shards
@@ -173,7 +175,7 @@ def _with_readers(old: ShardMap, readers: int) -> dict[ShardId, Shard]:
     return shards
 
 
-def missing(current: ShardMap, settings: StoreSettings) -> str | None:
+def describe_waiting_for(current: ShardMap, settings: StoreSettings) -> str | None:
     """Returns what the store is waiting for before it matches `settings`; None once it matches."""
     leaving = [name for name, node in current.nodes.items() if node.leaving]
     if leaving:
@@ -181,10 +183,10 @@ def missing(current: ShardMap, settings: StoreSettings) -> str | None:
     joining = [name for name, node in current.nodes.items() if not node.settled]
     if joining:
         return f"{', '.join(joining)} to get a share of the shards"
-    return None if with_settings(current, settings) is current else "the map to change"
+    return None if apply_settings(current, settings) is current else "the map to change"
 
 
-def ordered(old: ShardMap, order: MoveOrder) -> ShardMap:
+def apply_order(old: ShardMap, order: MoveOrder) -> ShardMap:
     """Applies a user's order to move, split, merge or cancel. Raises ChangeRefused."""
     reason = "ordered by hand"
     match order.do:
@@ -194,30 +196,30 @@ def ordered(old: ShardMap, order: MoveOrder) -> ShardMap:
             return begin_merge(old, order.shard, order.into, reason)
     placement = old.shards.get(order.shard)
     if placement is None:
-        raise NotNow(f"there is no shard {order.shard}")
+        raise ChangeRefused(f"there is no shard {order.shard}")
     if order.do == "move":
         nodes = tuple(dict.fromkeys((*order.to, *placement.nodes)))[
             : max(len(placement.nodes), len(order.to))
         ]
         if set(nodes) == set(placement.nodes):
-            return lead_elsewhere(old, order.shard, nodes[0])
+            return set_preferred_leader(old, order.shard, nodes[0])
         return begin_move(old, order.shard, nodes, reason)
-    at = split_place(old, order.shard) if order.at is None else old.space.place(order.at.encode())
+    at = find_split_token(old, order.shard) if order.at is None else old.space.token_of(order.at.encode())
     if at is None:
-        raise NotNow(f"shard {order.shard} owns only one slot or key, which cannot be split")
+        raise ChangeRefused(f"shard {order.shard} owns only one slot or key, which cannot be split")
     return begin_split(old, order.shard, at, order.to or placement.nodes, reason)
 
 
-def settled(old: ShardMap) -> ShardMap:
+def finish_rebalancing(old: ShardMap) -> ShardMap:
     """Marks all staying nodes as settled, and removes the drained ones; returns the same map if that is no
     change.
     """
-    marked = settle(old)
+    marked = mark_settled(old)
     nodes = {name: node for name, node in marked.nodes.items() if not node.leaving or old.groups_of(name)}
     return old if nodes == old.nodes else next_version(marked, nodes=nodes)
 
 
-def busy_groups(shard_map: ShardMap) -> frozenset[GroupId]:
+def find_busy_groups(shard_map: ShardMap) -> frozenset[GroupId]:
     """Returns the groups that take part in a move."""
     groups: set[GroupId] = set()
     for move in shard_map.moves:
@@ -225,17 +227,17 @@ def busy_groups(shard_map: ShardMap) -> frozenset[GroupId]:
     return frozenset(groups)
 
 
-def _begin(
+def _add_move_to_new_group(
     old: ShardMap,
     kind: str,
     source: ShardId,
     target: ShardId,
     nodes: tuple[str, ...],
-    places: Intervals,
+    ranges: Intervals,
     reason: str,
 ) -> ShardMap:
     if len(old.shards) + sum(move.kind != "merge" for move in old.moves) >= MAX_GROUPS:
-        raise NotNow(f"there are {MAX_GROUPS} groups already: merge shards, or wait for moves to end")
+        raise ChangeRefused(f"there are {MAX_GROUPS} groups already: merge shards, or wait for moves to end")
     group = old.last_group + 1
     move = Move(
         id=old.last_move + 1,
@@ -245,38 +247,38 @@ def _begin(
         source_group=old.shards[source].group,
         target_group=group,
         nodes=nodes,
-        places=places,
+        places=ranges,
         reason=reason,
     )
     return next_version(old, moves=(*old.moves, move), last_move=move.id, last_group=group)
 
 
-def _free(old: ShardMap, shard: ShardId) -> Shard:
+def _require_idle_shard(old: ShardMap, shard: ShardId) -> Shard:
     """Returns the shard's placement; raises ChangeRefused if it does not exist or takes part in a move."""
     placement = old.shards.get(shard)
     if placement is None:
-        raise NotNow(f"there is no shard {shard}")
-    if placement.group in busy_groups(old):
-        raise NotNow(f"shard {shard} is already part of a move: wait until it is over")
+        raise ChangeRefused(f"there is no shard {shard}")
+    if placement.group in find_busy_groups(old):
+        raise ChangeRefused(f"shard {shard} is already part of a move: wait until it is over")
     return placement
 
 
 def _check_nodes(old: ShardMap, nodes: tuple[str, ...]) -> None:
     """Raises ChangeRefused unless `nodes` are at least one, distinct, known and not leaving."""
     if not nodes or len(set(nodes)) != len(nodes):
-        raise NotNow(f"{', '.join(nodes) or 'no nodes'}: name each node once, and at least one")
+        raise ChangeRefused(f"{', '.join(nodes) or 'no nodes'}: name each node once, and at least one")
     for name in nodes:
         if name not in old.nodes:
-            raise NotNow(f"there is no node {name}: there are {', '.join(old.nodes)}")
+            raise ChangeRefused(f"there is no node {name}: there are {', '.join(old.nodes)}")
         if old.nodes[name].leaving:
-            raise NotNow(f"{name} is leaving: name a node that stays")
+            raise ChangeRefused(f"{name} is leaving: name a node that stays")
 
 
-def _without(old: ShardMap, move: Move) -> tuple[Move, ...]:
+def _remove_move(old: ShardMap, move: Move) -> tuple[Move, ...]:
     return tuple(other for other in old.moves if other.id != move.id)
 
 
-def _same_keys(one: KeyRule, other: KeyRule) -> bool:
+def _is_same_rule_target(first: KeyRule, second: KeyRule) -> bool:
     """Returns whether two rules have the same type and apply to the same key or prefix."""
-    keys = [getattr(rule, "key", None) or getattr(rule, "prefix", None) for rule in (one, other)]
-    return type(one) is type(other) and keys[0] == keys[1]
+    keys = [getattr(rule, "key", None) or getattr(rule, "prefix", None) for rule in (first, second)]
+    return type(first) is type(second) and keys[0] == keys[1]

@@ -17,26 +17,28 @@ from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.sharding.events import EventEmitter
 
 from ..placement.intervals import Interval, intersection
-from ..placement.partition import first_map
+from ..placement.partition import make_initial_map
 from ..placement.shard_map import DIRECTORY, GroupId, Move, Scattered, ShardMap
-from ..placement.space import behind_all
+from ..placement.space import prefix_end
 from ..store import steps
 from . import changes
-from .maps import Maps, encode_map
+from .maps import MapCache, encode_map
 
 MAP_KEY = b"map"
 """The map's key in the directory's store."""
 
 OTHER_CHANGE = "another change came first"
 
-Ask = Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None]
+SendToGroup = Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None]
 """Sends a command to a group. The callback gets an error reply on failure or if the outcome is unknown."""
 
 
 class Controller:
     """Drives map changes and moves while this node leads the directory."""
 
-    def __init__(self, config: ShardsConfig, maps: Maps, send: Ask, emitter: EventEmitter) -> None:
+    def __init__(
+        self, config: ShardsConfig, maps: MapCache, send: SendToGroup, emitter: EventEmitter
+    ) -> None:
         self._config = config
         self._maps = maps
         self._send = send
@@ -46,18 +48,18 @@ class Controller:
         """The groups that are known to have their initial ranges."""
         self._begun: set[int] = set()
         """The moves that are known to have begun at their source."""
-        self._known: dict[GroupId, int] = {}
+        self._required_map_versions: dict[GroupId, int] = {}
         """The minimum map version that this node has set in each group."""
-        self._reported_version = 0
+        self._last_reported_move = 0
         """The id of the latest move whose start was reported."""
-        self._asked: set[GroupId] = set()
+        self._in_flight: set[GroupId] = set()
         """The groups with a request in flight."""
 
     def stop(self) -> None:
         """Forgets what it knows about the groups, because this node no longer leads the directory."""
         self._founded.clear()
         self._begun.clear()
-        self._known.clear()
+        self._required_map_versions.clear()
 
     def advance(self) -> None:
         """Takes the next steps. The directory's leader calls this on every tick."""
@@ -65,18 +67,18 @@ class Controller:
             return
         current = self._maps.current
         if current is None:
-            self._begin()
+            self._create_first_map()
             return
-        self._found_shards(current)
+        self._initialise_shards(current)
         unfounded = {placement.group for placement in current.shards.values()} - self._founded
         for move in current.moves:
             # A group that took part in a move before it got its initial ranges would never get them.
             if unfounded.isdisjoint((move.source_group, move.target_group)):
-                self._see_through(move)
-        self._make_known(current)
+                self._drive_move(move)
+        self._require_map_versions(current)
 
     @property
-    def is_free(self) -> bool:
+    def is_idle(self) -> bool:
         """Whether no change of the map is being written, so that `change` would start one."""
         return not self._writing
 
@@ -84,9 +86,9 @@ class Controller:
         """Emits the events for a new version of the map. Call it only on the directory's leader."""
         self._emitter.emit("MapChanged", f"has version {new.version} of the map", "detail", index=new.version)
         for move in new.moves:
-            if move.id > self._reported_version:
-                self._reported_version = move.id
-                message = f"begins {describe(move)}: {move.reason or 'no reason given'}"
+            if move.id > self._last_reported_move:
+                self._last_reported_move = move.id
+                message = f"begins {describe_move(move)}: {move.reason or 'no reason given'}"
                 facts = MoveNotice(move.kind, description=message, shard=move.source)
                 self._emitter.emit("MoveBegun", message, index=move.id, detail=move.kind, facts=facts)
 
@@ -112,13 +114,13 @@ class Controller:
         """
         current = self._maps.current
         assert current is not None
-        keys = (Interval(rule.first, behind_all(rule.prefix)),)
+        keys = (Interval(rule.first, prefix_end(rule.prefix)),)
         groups = {
             placement.group
             for shard, placement in current.shards.items()
-            if intersection(current.places_of(shard), keys)
+            if intersection(current.ranges_of(shard), keys)
         }
-        if not groups.isdisjoint(changes.busy_groups(current)):
+        if not groups.isdisjoint(changes.find_busy_groups(current)):
             on_done("their shard takes part in a move")
             return
         counts: list[Result] = []
@@ -135,12 +137,12 @@ class Controller:
                 on_done(OTHER_CHANGE)
 
         for group in groups:
-            self._send(group, Kind.READ, steps.count(*keys[0], False), answered)
+            self._send(group, Kind.READ, steps.encode_count(*keys[0], False), answered)
 
-    def _begin(self) -> None:
+    def _create_first_map(self) -> None:
         """Creates the store's first map, unless another leader already has."""
         config = self._config
-        first = first_map(config.partitioning, config.shards, config.replicas, config.settings.nodes)
+        first = make_initial_map(config.partitioning, config.shards, config.replicas, config.settings.nodes)
         first = replace(first, mitigation=config.settings.mitigator, readers=config.settings.read_replicas)
         readers = min(config.settings.read_replicas, config.replicas - 1)
         if readers:
@@ -157,62 +159,74 @@ class Controller:
         def on_written(result: Result) -> None:
             self._writing = False
             if result == 1:
-                self._maps.take(encoded, spread=True)
+                self._maps.adopt(encoded, broadcast=True)
             on_done(result == 1)
 
         self._send(DIRECTORY, Kind.WRITE, command, on_written)
 
-    def _found_shards(self, current: ShardMap) -> None:
+    def _initialise_shards(self, current: ShardMap) -> None:
         """Gives each group of the first map its ranges. A group that has ever had ranges ignores this."""
         for shard, placement in current.shards.items():
             group = placement.group
-            if group not in self._founded and group not in self._asked:
-                self._ask_once(
-                    group, Kind.WRITE, steps.found(current.places_of(shard)), self._was_founded(group)
+            if group not in self._founded and group not in self._in_flight:
+                self._send_unless_busy(
+                    group,
+                    Kind.WRITE,
+                    steps.encode_found(current.ranges_of(shard)),
+                    self._make_founded_callback(group),
                 )
 
-    def _was_founded(self, group: GroupId) -> Callable[[Result], None]:
+    def _make_founded_callback(self, group: GroupId) -> Callable[[Result], None]:
         def answered(result: Result) -> None:
             if result == "+OK":
                 self._founded.add(group)
 
         return answered
 
-    def _make_known(self, current: ShardMap) -> None:
+    def _require_map_versions(self, current: ShardMap) -> None:
         """Makes the shards of sub-sharded counters record the map version that introduced the rule."""
         for key, since in current.counted_since.items():
             group = self._maps.group_of(key)
-            if group is not None and self._known.get(group, 0) < since:
-                self._ask_once(group, Kind.WRITE, steps.know(since), self._is_known(group, since))
+            if group is not None and self._required_map_versions.get(group, 0) < since:
+                self._send_unless_busy(
+                    group,
+                    Kind.WRITE,
+                    steps.encode_require_map_version(since),
+                    self._make_version_callback(group, since),
+                )
 
-    def _is_known(self, group: GroupId, since: int) -> Callable[[Result], None]:
+    def _make_version_callback(self, group: GroupId, since: int) -> Callable[[Result], None]:
         def answered(result: Result) -> None:
             if result == "+OK":
-                self._known[group] = since
+                self._required_map_versions[group] = since
 
         return answered
 
-    def _see_through(self, move: Move) -> None:
+    def _drive_move(self, move: Move) -> None:
         """Starts the move at the source, polls its progress, and records the outcome."""
         if move.cancelled:
-            self._ask_once(move.target_group, Kind.WRITE, steps.refuse(move.id), lambda _: None)
+            self._send_unless_busy(
+                move.target_group, Kind.WRITE, steps.encode_refuse(move.id), lambda _: None
+            )
 
         def answered(result: Result) -> None:
             if not isinstance(result, list):
                 return
             self._begun.add(move.id)
             if result[0] == b"gave":
-                self._end(move, changes.done, "MoveDone", "is done")
+                self._end_move(move, changes.complete_move, "MoveDone", "is done")
             elif result[0] == b"kept":
-                self._end(move, changes.given_up, "MoveCancelled", "was cancelled")
+                self._end_move(move, changes.abort_move, "MoveCancelled", "was cancelled")
 
         if move.id in self._begun:
-            self._ask_once(move.source_group, Kind.READ, steps.ask(move.id), answered)
+            self._send_unless_busy(move.source_group, Kind.READ, steps.encode_state_query(move.id), answered)
         else:
-            command = steps.begin(move.id, move.places, move.target_group)
-            self._ask_once(move.source_group, Kind.WRITE, command, answered)
+            command = steps.encode_begin(move.id, move.places, move.target_group)
+            self._send_unless_busy(move.source_group, Kind.WRITE, command, answered)
 
-    def _end(self, move: Move, how: Callable[[ShardMap, Move], ShardMap], event: str, what: str) -> None:
+    def _end_move(
+        self, move: Move, change_map: Callable[[ShardMap, Move], ShardMap], event: str, outcome: str
+    ) -> None:
         """Removes a finished move from the map with `change_map`, and then emits `event`."""
         current = self._maps.current
         if current is None or all(other.id != move.id for other in current.moves):
@@ -222,26 +236,28 @@ class Controller:
             if not changed:
                 return
             self._begun.discard(move.id)
-            facts = MoveNotice(move.kind, description=f"{describe(move)} {what}", shard=move.source)
+            facts = MoveNotice(move.kind, description=f"{describe_move(move)} {outcome}", shard=move.source)
             message = f"says that {facts.description}"
             self._emitter.emit(event, message, index=move.id, detail=move.kind, facts=facts)
 
-        self.change(how(current, move), on_done)
+        self.change(change_map(current, move), on_done)
 
-    def _ask_once(self, group: GroupId, kind: Kind, command: bytes, then: Callable[[Result], None]) -> None:
+    def _send_unless_busy(
+        self, group: GroupId, kind: Kind, command: bytes, on_result: Callable[[Result], None]
+    ) -> None:
         """Sends a command to a group, unless the group already has a request in flight."""
-        if group in self._asked:
+        if group in self._in_flight:
             return
-        self._asked.add(group)
+        self._in_flight.add(group)
 
         def answered(result: Result) -> None:
-            self._asked.discard(group)
-            then(result)
+            self._in_flight.discard(group)
+            on_result(result)
 
         self._send(group, kind, command, answered)
 
 
-def describe(move: Move) -> str:
+def describe_move(move: Move) -> str:
     """Returns a phrase such as "the move of shard 3 to demo-1, demo-2"."""
     match move.kind:
         case "move":

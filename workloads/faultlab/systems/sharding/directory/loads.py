@@ -26,65 +26,65 @@ def decode_sample(data: bytes) -> NodeSample:
     return _decoder.decode(data)
 
 
-class Loads:
+class LoadSamples:
     """The latest sample of each node."""
 
     def __init__(self) -> None:
         self._samples: dict[str, tuple[float, NodeSample]] = {}
 
-    def take(self, now_s: float, sample: NodeSample) -> None:
+    def add(self, now_s: float, sample: NodeSample) -> None:
         """Stores a node's latest sample."""
         self._samples[sample.node] = now_s, sample
 
-    def samples(self, now_s: float) -> list[NodeSample]:
+    def get_recent(self, now_s: float) -> list[NodeSample]:
         """Returns the samples that are younger than STALE_S."""
         return [sample for at_s, sample in self._samples.values() if now_s - at_s < STALE_S]
 
-    def by_shard(self, now_s: float) -> dict[ShardId, float]:
+    def get_shard_rates(self, now_s: float) -> dict[ShardId, float]:
         """Returns each shard's operations per second, summed over all nodes.
 
         Leaves out shard 0, which is reported by groups that do not know their shard yet.
         """
         rates: defaultdict[ShardId, float] = defaultdict(float)
-        for _, shard in self._shards(now_s):
+        for _, shard in self._list_shard_samples(now_s):
             if shard.shard:
                 rates[shard.shard] += shard.reads + shard.writes
         return dict(rates)
 
-    def costs(self, now_s: float) -> dict[ShardId, tuple[float, float]]:
+    def get_shard_costs(self, now_s: float) -> dict[ShardId, tuple[float, float]]:
         """Returns each shard's (bytes per second, share of a core), summed over all nodes."""
         costs: defaultdict[ShardId, tuple[float, float]] = defaultdict(lambda: (0.0, 0.0))
-        for _, shard in self._shards(now_s):
+        for _, shard in self._list_shard_samples(now_s):
             data_bytes, cpu = costs[shard.shard]
             costs[shard.shard] = data_bytes + shard.data_bytes, cpu + shard.cpu
         return dict(costs)
 
-    def keys(self, now_s: float) -> dict[ShardId, int]:
+    def get_key_counts(self, now_s: float) -> dict[ShardId, int]:
         """Returns each shard's number of keys, as reported by its leader."""
-        return {shard.shard: shard.keys for _, shard in self._shards(now_s) if shard.led}
+        return {shard.shard: shard.keys for _, shard in self._list_shard_samples(now_s) if shard.led}
 
-    def leaders(self, now_s: float) -> dict[ShardId, str]:
+    def get_leaders(self, now_s: float) -> dict[ShardId, str]:
         """Returns each shard's leader, as reported by the nodes."""
-        return {shard.shard: node for node, shard in self._shards(now_s) if shard.led}
+        return {shard.shard: node for node, shard in self._list_shard_samples(now_s) if shard.led}
 
-    def picture(self, now_s: float) -> LoadSample:
+    def to_heat_map_column(self, now_s: float) -> LoadSample:
         """Returns the current load of nodes and shards, which is one column of the heat map."""
         return LoadSample(
-            nodes={sample.node: round(sample.served, 1) for sample in self.samples(now_s)},
-            shards={f"shard {shard}": round(rate, 1) for shard, rate in self.by_shard(now_s).items()},
-            led={f"shard {shard}": node for shard, node in self.leaders(now_s).items()},
+            nodes={sample.node: round(sample.served, 1) for sample in self.get_recent(now_s)},
+            shards={f"shard {shard}": round(rate, 1) for shard, rate in self.get_shard_rates(now_s).items()},
+            led={f"shard {shard}": node for shard, node in self.get_leaders(now_s).items()},
         )
 
     def max_to_mean(self, now_s: float) -> float | None:
         """Returns the busiest node's load divided by the mean; None without load."""
-        served = [sample.served for sample in self.samples(now_s)]
+        served = [sample.served for sample in self.get_recent(now_s)]
         return max(served) * len(served) / sum(served) if sum(served) > 0 else None
 
-    def hot_keys(self, now_s: float, count: int = 8) -> tuple[KeyLoad, ...]:
+    def find_hot_keys(self, now_s: float, count: int = 8) -> tuple[KeyLoad, ...]:
         """Returns the store's `count` busiest keys with their share of all operations, busiest first."""
-        total = sum(sample.served for sample in self.samples(now_s))
+        total = sum(sample.served for sample in self.get_recent(now_s))
         rates: defaultdict[bytes, float] = defaultdict(float)
-        for _, shard in self._shards(now_s):
+        for _, shard in self._list_shard_samples(now_s):
             for key in shard.hot:
                 rates[key.key] += key.reads + key.writes
         hottest = sorted(rates, key=lambda name: -rates[name])[:count]
@@ -92,9 +92,9 @@ class Loads:
             return ()
         return tuple(KeyLoad(name.decode("utf-8", "replace"), rates[name] / total) for name in hottest)
 
-    def _shards(self, now_s: float) -> list[tuple[str, ShardSample]]:
+    def _list_shard_samples(self, now_s: float) -> list[tuple[str, ShardSample]]:
         """Returns every recent shard sample with the node that sent it."""
         shards: list[tuple[str, ShardSample]] = []
-        for sample in self.samples(now_s):
+        for sample in self.get_recent(now_s):
             shards += [(sample.node, shard) for shard in sample.shards]
         return shards

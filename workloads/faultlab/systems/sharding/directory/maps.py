@@ -18,8 +18,8 @@ from ..placement.shard_map import DIRECTORY, GroupId, ShardId, ShardMap
 MAP_CHANNEL = FIRST_CHANNEL + 3
 
 _encoder = msgspec.msgpack.Encoder()
-_maps = msgspec.msgpack.Decoder(ShardMap)
-_frames = msgspec.msgpack.Decoder(tuple[int, bytes])
+_map_decoder = msgspec.msgpack.Decoder(ShardMap)
+_frame_decoder = msgspec.msgpack.Decoder(tuple[int, bytes])
 
 
 def encode_map(shard_map: ShardMap) -> bytes:
@@ -29,10 +29,10 @@ def encode_map(shard_map: ShardMap) -> bytes:
 
 def decode_map(data: bytes) -> ShardMap:
     """Decodes a map; raises msgspec.MsgspecError."""
-    return _maps.decode(data)
+    return _map_decoder.decode(data)
 
 
-class Maps:
+class MapCache:
     """The latest shard map that a node knows, with lookups in it."""
 
     def __init__(
@@ -45,7 +45,7 @@ class Maps:
         self._encoded = b""
         self.current: ShardMap | None = None
         self._shard_of: Callable[[bytes], int] = lambda _: 0
-        self._wanted = False
+        self._needs_newer = False
 
     @property
     def version(self) -> int:
@@ -73,7 +73,7 @@ class Maps:
                 return shard.nodes
         return next((move.nodes for move in current.moves if move.target_group == group), ())
 
-    def unreachable(self, group: GroupId) -> list[str]:
+    def list_unreachable(self, group: GroupId) -> list[str]:
         """Returns the group's other nodes to which this node has no connection."""
         links = self._links
         return [name for name in self.members_of(group) if name in links and not links[name].connected]
@@ -88,7 +88,7 @@ class Maps:
         )
         return existing or next((move.target for move in current.moves if move.target_group == group), 0)
 
-    def take(self, encoded: bytes, *, spread: bool = False) -> None:
+    def adopt(self, encoded: bytes, *, broadcast: bool = False) -> None:
         """Adopts an encoded map if it is newer, and with `broadcast` sends it to all peers.
 
         Raises MsgspecError.
@@ -99,30 +99,30 @@ class Maps:
         if new.version <= self.version:
             return
         self.current, self._encoded = new, encoded
-        self._shard_of = new.finder()
-        self._wanted = False
-        if spread:
+        self._shard_of = new.make_shard_finder()
+        self._needs_newer = False
+        if broadcast:
             self._send(self._links, (new.version, encoded))
         self._on_new(new)
 
-    def want_newer(self) -> None:
+    def mark_outdated(self) -> None:
         """Notes that this map seems out of date, so that the next `gossip` asks the directory's members."""
-        self._wanted = True
+        self._needs_newer = True
 
-    def ask_around(self, peers: Iterable[str]) -> None:
+    def gossip(self, peers: Iterable[str]) -> None:
         """Announces the local version, so that any recipient with a newer map sends it. Call it periodically.
 
         The recipients are `peers`, or the directory's members after `mark_outdated`.
         """
-        self._send(self._directory if self._wanted else peers, (self.version, b""))
+        self._send(self._directory if self._needs_newer else peers, (self.version, b""))
 
-    def received(self, peer: str, payload: bytes) -> None:
+    def on_frame(self, peer: str, payload: bytes) -> None:
         """Adopts the map in a frame from `peer`, or sends it a newer one; raises ProtocolError
         if malformed."""
         try:
-            version, encoded = _frames.decode(payload)
+            version, encoded = _frame_decoder.decode(payload)
             if encoded:
-                self.take(encoded)
+                self.adopt(encoded)
         except msgspec.MsgspecError as error:
             raise ProtocolError(f"invalid shard map: {error}") from error
         if version < self.version:

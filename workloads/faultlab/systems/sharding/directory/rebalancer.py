@@ -13,26 +13,26 @@ import msgspec
 
 from faultlab.contract.facts.sharding import HotSpotNotice, MitigationNotice
 from faultlab.contract.sharding import DecisionStatus, HotSpotKind, Mitigation
-from faultlab.systems.sharding.directory.actions import act, needs_plan, next_by_plan
-from faultlab.systems.sharding.directory.changes import NotNow
+from faultlab.systems.sharding.directory.actions import apply_action, apply_rebalancing, needs_rebalancing
+from faultlab.systems.sharding.directory.changes import ChangeRefused
 from faultlab.systems.sharding.directory.controller import OTHER_CHANGE, Controller
-from faultlab.systems.sharding.directory.loads import Loads
+from faultlab.systems.sharding.directory.loads import LoadSamples
 from faultlab.systems.sharding.events import EventEmitter
 from faultlab.systems.sharding.mitigator.contract import Decision, DropRule, HotSpot, NodeSample, SetRule
 from faultlab.systems.sharding.placement.shard_map import Scattered, ShardMap
 
-Spot: TypeAlias = tuple[HotSpotKind, str]
+SpotKey: TypeAlias = tuple[HotSpotKind, str]
 """Identifies a hot spot by its kind and its label."""
 
 INTERVAL_S = 0.5
 """The interval between load evaluations."""
-PICTURE_S = 1.0
-KEPT_DECISIONS = 20
+LOAD_EVENT_INTERVAL_S = 1.0
+MAX_DECISIONS = 20
 POPULAR_SHARE = 0.1
 """A key with at least this share of all operations is reported."""
 
 
-class Planner(Protocol):
+class MitigatorProtocol(Protocol):
     """The part of `Mitigator` that the rebalancer uses."""
 
     settings: Mitigation
@@ -54,19 +54,19 @@ class Rebalancer:
     def __init__(
         self,
         controller: Controller,
-        loads: Loads,
+        loads: LoadSamples,
         emitter: EventEmitter,
-        make: Callable[[Mitigation, int], Planner],
+        make_mitigator: Callable[[Mitigation, int], MitigatorProtocol],
     ) -> None:
         """`make_mitigator` creates a mitigator from its settings and the number of permanent
         read replicas."""
         self._controller = controller
         self._loads = loads
         self._emitter = emitter
-        self._make = make
-        self._mitigator: Planner | None = None
-        self._next_evaluation_s = self._next_picture_s = 0.0
-        self.decisions: deque[DecisionStatus] = deque(maxlen=KEPT_DECISIONS)
+        self._make_mitigator = make_mitigator
+        self._mitigator: MitigatorProtocol | None = None
+        self._next_evaluation_s = self._next_load_event_s = 0.0
+        self.decisions: deque[DecisionStatus] = deque(maxlen=MAX_DECISIONS)
         """The latest decisions, newest last."""
 
     def stop(self) -> None:
@@ -75,12 +75,12 @@ class Rebalancer:
 
     def advance(self, now_s: float, current: ShardMap) -> None:
         """Runs one iteration; the directory's leader calls it periodically."""
-        if now_s >= self._next_picture_s:
-            self._next_picture_s = now_s + PICTURE_S
+        if now_s >= self._next_load_event_s:
+            self._next_load_event_s = now_s + LOAD_EVENT_INTERVAL_S
             self._emit_loads(now_s)
         planned = current
-        if needs_plan(current):
-            planned = next_by_plan(current, self._loads.by_shard(now_s) or None)
+        if needs_rebalancing(current):
+            planned = apply_rebalancing(current, self._loads.get_shard_rates(now_s) or None)
         if planned is not current:
             self._controller.change(planned, lambda _: None)
         elif now_s >= self._next_evaluation_s:
@@ -88,7 +88,7 @@ class Rebalancer:
             self._evaluate(now_s, current)
 
     def _emit_loads(self, now_s: float) -> None:
-        loads = self._loads.picture(now_s)
+        loads = self._loads.to_heat_map_column(now_s)
         busiest = max(loads.nodes, key=loads.nodes.__getitem__, default=None)
         if busiest is not None:
             message = f"sees that {busiest} is the busiest node, with {loads.nodes[busiest]:.0f} operations/s"
@@ -103,53 +103,59 @@ class Rebalancer:
             self._mitigator = None
             return
         if self._mitigator is None:
-            self._mitigator = self._make(settings, current.readers)
+            self._mitigator = self._make_mitigator(settings, current.readers)
         # Keep the mitigator across settings changes: only it knows its past splits and actions.
         mitigator = self._mitigator
         mitigator.settings, mitigator.readers = settings, current.readers
-        before = {(spot.kind, spot.where): spot for spot in mitigator.hot_spots}
-        decisions = mitigator.evaluate(now_s, current, self._loads.samples(now_s))
-        self._emit_spots(now_s, before, {(spot.kind, spot.where): spot for spot in mitigator.hot_spots})
+        before = {(spot.kind, spot.label): spot for spot in mitigator.hot_spots}
+        decisions = mitigator.evaluate(now_s, current, self._loads.get_recent(now_s))
+        self._emit_hot_spot_changes(
+            now_s, before, {(spot.kind, spot.label): spot for spot in mitigator.hot_spots}
+        )
         new = current
         applied: list[Decision] = []
         for decision in decisions:
             if settings.mode == "observe" or decision.action is None:
-                self._write_down(decision, acted=False)
+                self._record_decision(decision, acted=False)
                 continue
             if isinstance(decision.action, SetRule) and isinstance(decision.action.rule, Scattered):
-                self._controller.scatter(decision.action.rule, partial(self._scattered, decision))
+                self._controller.scatter(decision.action.rule, partial(self._on_scatter_done, decision))
                 continue
             try:
-                new = act(new, decision.action, decision.what)
+                new = apply_action(new, decision.action, decision.explanation)
                 applied.append(decision)
-            except NotNow as error:
-                self._write_down(decision, acted=False, why=str(error))
+            except ChangeRefused as error:
+                self._record_decision(decision, acted=False, failure=str(error))
         if new is not current:
-            self._controller.change(new, lambda changed: self._changed(applied, changed))
+            self._controller.change(new, lambda changed: self._on_change_done(applied, changed))
 
-    def _emit_spots(self, now_s: float, before: Mapping[Spot, HotSpot], now: Mapping[Spot, HotSpot]) -> None:
-        for key in now.keys() - before.keys():
-            spot = now[key]
-            cause = "" if spot.kind == "node" else f" because of {spot.where}"
+    def _emit_hot_spot_changes(
+        self, now_s: float, before: Mapping[SpotKey, HotSpot], after: Mapping[SpotKey, HotSpot]
+    ) -> None:
+        for key in after.keys() - before.keys():
+            spot = after[key]
+            cause = "" if spot.kind == "node" else f" because of {spot.label}"
             description = f"{spot.node} is a hot spot{cause}: it carries {spot.heat:.2f} times the mean"
-            facts = HotSpotNotice(spot.where, description=description, shard=_hot_shard(spot), node=spot.node)
-            self._emitter.emit("HotSpotFound", f"says that {description}", detail=spot.where, facts=facts)
-        for key in before.keys() - now.keys():
+            facts = HotSpotNotice(
+                spot.label, description=description, shard=_get_hot_shard(spot), node=spot.node
+            )
+            self._emitter.emit("HotSpotFound", f"says that {description}", detail=spot.label, facts=facts)
+        for key in before.keys() - after.keys():
             spot = before[key]
             description = describe_relief(spot, self._loads, now_s)
-            facts = HotSpotNotice(spot.where, description=description, node=spot.node)
-            self._emitter.emit("HotSpotGone", f"says that {description}", detail=spot.where, facts=facts)
+            facts = HotSpotNotice(spot.label, description=description, node=spot.node)
+            self._emitter.emit("HotSpotGone", f"says that {description}", detail=spot.label, facts=facts)
 
-    def _scattered(self, decision: Decision, why_not: str) -> None:
-        self._write_down(decision, acted=not why_not, why=why_not)
+    def _on_scatter_done(self, decision: Decision, failure: str) -> None:
+        self._record_decision(decision, acted=not failure, failure=failure)
 
-    def _changed(self, decisions: Sequence[Decision], changed: bool) -> None:
+    def _on_change_done(self, decisions: Sequence[Decision], changed: bool) -> None:
         for decision in decisions:
-            self._write_down(decision, acted=changed, why="" if changed else OTHER_CHANGE)
+            self._record_decision(decision, acted=changed, failure="" if changed else OTHER_CHANGE)
 
-    def _write_down(self, decision: Decision, *, acted: bool, why: str = "") -> None:
+    def _record_decision(self, decision: Decision, *, acted: bool, failure: str = "") -> None:
         """Emits an event for a decision, and adds it to the status. `failure` says why it was not applied."""
-        description = f"{decision.what} ({why})" if why else decision.what
+        description = f"{decision.explanation} ({failure})" if failure else decision.explanation
         if decision.spot is None:
             kind = "CureEnded"
         elif acted:
@@ -158,37 +164,37 @@ class Rebalancer:
             kind = "CureRefused"
         spot = decision.spot
         facts = MitigationNotice(
-            decision.cure,
+            decision.mitigation,
             description=description,
-            shard=_shard_of(decision),
+            shard=_get_affected_shard(decision),
             node=None if spot is None else spot.node,
         )
-        self._emitter.emit(kind, f"decides: {description}", detail=decision.cure, facts=facts)
+        self._emitter.emit(kind, f"decides: {description}", detail=decision.mitigation, facts=facts)
         self.decisions.append(
-            DecisionStatus(self._emitter.clock.wall_time(), decision.cure, description, acted)
+            DecisionStatus(self._emitter.clock.wall_time(), decision.mitigation, description, acted)
         )
 
 
-def describe_relief(spot: HotSpot, loads: Loads, now_s: float) -> str:
+def describe_relief(spot: HotSpot, loads: LoadSamples, now_s: float) -> str:
     """Returns a sentence on how a hot spot ended. The node has cooled, but its key may still be popular."""
-    if all(sample.node != spot.node for sample in loads.samples(now_s)):
+    if all(sample.node != spot.node for sample in loads.get_recent(now_s)):
         return f"{spot.node}, which was a hot spot, no longer reports its load"
     relief = f"{spot.node} no longer stands out"
     if spot.kind == "key" and spot.key is not None:
         name = spot.key.decode("utf-8", "replace")
-        share = next((hot.share for hot in loads.hot_keys(now_s) if hot.key == name), 0.0)
+        share = next((hot.share for hot in loads.find_hot_keys(now_s) if hot.key == name), 0.0)
         if share >= POPULAR_SHARE:
-            return f"{relief}, although {spot.where} still gets {share:.0%} of all operations"
+            return f"{relief}, although {spot.label} still gets {share:.0%} of all operations"
     return relief
 
 
-def _hot_shard(spot: HotSpot) -> int | None:
+def _get_hot_shard(spot: HotSpot) -> int | None:
     """Returns the shard that causes a hot spot; None if the cause is a whole node or a single key."""
     return spot.shard if spot.kind in ("range", "frontier") else None
 
 
-def _shard_of(decision: Decision) -> int | None:
+def _get_affected_shard(decision: Decision) -> int | None:
     """Returns the shard that a decision changes, or else the shard that is hot, if any."""
     if decision.action is not None and not isinstance(decision.action, SetRule | DropRule):
         return decision.action.shard
-    return None if decision.spot is None else _hot_shard(decision.spot)
+    return None if decision.spot is None else _get_hot_shard(decision.spot)

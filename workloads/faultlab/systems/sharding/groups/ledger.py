@@ -30,7 +30,7 @@ class Founding(msgspec.Struct, frozen=True, array_like=True):
     """Empty if the node joined as a replacement; its id in the group is then `name#version`."""
 
 
-class Part(msgspec.Struct, frozen=True, array_like=True):
+class GroupWrite(msgspec.Struct, frozen=True, array_like=True):
     """What one group writes to the node's log in one batch."""
 
     group: GroupId
@@ -42,7 +42,7 @@ class Part(msgspec.Struct, frozen=True, array_like=True):
     """The version of the map that ended the membership."""
 
 
-class Kept:
+class GroupState:
     """One group's log and hard state, as far as they are durable or being written."""
 
     def __init__(self, founding: Founding) -> None:
@@ -58,66 +58,66 @@ class Kept:
             replay.base += dropped
 
 
-class Ledger(dict[GroupId, Kept]):
+class Ledger(dict[GroupId, GroupState]):
     """The replayed state of every group, by group number."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.last_end: Part | None = None
+        self.last_end: GroupWrite | None = None
         """The write that ended a membership with the highest map version so far."""
 
-    def take(self, parts: Iterable[Part]) -> None:
+    def apply_batch(self, writes: Iterable[GroupWrite]) -> None:
         """Applies a batch of writes. Raises ValueError if it does not fit the current state."""
-        for write in parts:
+        for write in writes:
             if write.ended:
                 self.pop(write.group, None)
                 if self.last_end is None or write.version > self.last_end.version:
                     self.last_end = write
                 continue
             if write.founding is not None:
-                self[write.group] = Kept(write.founding)
+                self[write.group] = GroupState(write.founding)
             if write.group not in self:
                 raise ValueError(f"a part of group {write.group}, which was never created here")
-            self[write.group].replay.take(write.body)
+            self[write.group].replay.apply_group(write.body)
 
-    def freeze(self) -> list[Part]:
+    def freeze(self) -> list[GroupWrite]:
         """Returns an immutable copy of the state, as the writes that would recreate it."""
         writes = [] if self.last_end is None else [self.last_end]
         for group, state in self.items():
             replay = state.replay
             reset = Reset(replay.base - 1, 0) if replay.base > 1 else None
             body = GroupBody(reset, replay.entries.copy(), replay.hard_state)
-            writes.append(Part(group, body, state.founding))
+            writes.append(GroupWrite(group, body, state.founding))
         return writes
 
 
 _encoder = msgspec.msgpack.Encoder()
-_batch = msgspec.msgpack.Decoder(list[Part])
-_part = msgspec.msgpack.Decoder(Part)
+_batch_decoder = msgspec.msgpack.Decoder(list[GroupWrite])
+_write_decoder = msgspec.msgpack.Decoder(GroupWrite)
 
 
-def encode_batch(parts: list[Part]) -> bytes:
+def encode_batch(writes: list[GroupWrite]) -> bytes:
     """Encodes a batch as the data of one entry of the node's log."""
-    return _encoder.encode(parts)
+    return _encoder.encode(writes)
 
 
-def decode_batch(data: bytes) -> list[Part]:
+def decode_batch(data: bytes) -> list[GroupWrite]:
     """Decodes the output of `encode_batch`; raises BadState for anything else."""
     try:
-        return _batch.decode(data)
+        return _batch_decoder.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise BadState(
             f"the node's log has an entry that is not a batch of groups' parts: {error}"
         ) from error
 
 
-def frame(part: Part) -> bytes:
+def encode_frame(write: GroupWrite) -> bytes:
     """Encodes a write with a length prefix, as the node's snapshots store it."""
-    data = _encoder.encode(part)
+    data = _encoder.encode(write)
     return _LENGTH.pack(len(data)) + data
 
 
-def read_frames(blocks: Iterable[bytes]) -> Iterator[Part]:
+def read_frames(blocks: Iterable[bytes]) -> Iterator[GroupWrite]:
     """Yields the writes in a node's snapshot, from blocks of any size; raises BadState for invalid data."""
     buffer = bytearray()
     for block in blocks:
@@ -129,7 +129,7 @@ def read_frames(blocks: Iterable[bytes]) -> Iterator[Part]:
                 break
             offset += _LENGTH.size
             try:
-                yield _part.decode(memoryview(buffer)[offset : offset + length])
+                yield _write_decoder.decode(memoryview(buffer)[offset : offset + length])
             except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
                 raise BadState(f"the node's snapshot has a part that cannot be read: {error}") from error
             offset += length

@@ -31,7 +31,7 @@ MAX_FRAME_BYTES = 4 * 1024 * 1024
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[int | bytes]).decode
-_addressed = msgspec.msgpack.Decoder(tuple[GroupId, NodeId, NodeId, bytes])
+_addressed_decoder = msgspec.msgpack.Decoder(tuple[GroupId, NodeId, NodeId, bytes])
 
 
 class _Outbox:
@@ -52,7 +52,7 @@ class GroupLinks:
         self._scheduler = scheduler
         self._outboxes: dict[str, _Outbox] = {}
 
-    def of(self, group: GroupId, sender: NodeId) -> "GroupPeers":
+    def peers_for(self, group: GroupId, sender: NodeId) -> "GroupPeers":
         """Returns a group's view of its peers."""
         return GroupPeers(_LinksById(partial(GroupLink, self, group, sender)))
 
@@ -77,10 +77,10 @@ class GroupLinks:
             if link is None:
                 continue
             if outbox.urgent:
-                for frame in _frames(outbox.urgent):
+                for frame in _encode_frames(outbox.urgent):
                     link.send_urgent(GROUPS_CHANNEL, frame)
             if outbox.bulk:
-                for frame in _frames(outbox.bulk):
+                for frame in _encode_frames(outbox.bulk):
                     link.send_bulk(GROUPS_CHANNEL, frame)
 
 
@@ -104,19 +104,19 @@ class GroupLink:
     def send_urgent(self, channel: int, payload: bytes) -> None:
         """Queues an urgent message. The channel is ignored, because groups send only Raft messages."""
         del channel
-        self._links.outbox(self._peer).urgent += self._part(payload)
+        self._links.outbox(self._peer).urgent += self._address(payload)
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
         """Queues a bulk message."""
         del channel
-        self._links.outbox(self._peer).bulk += self._part(payload)
+        self._links.outbox(self._peer).bulk += self._address(payload)
 
     def send_request(self, channel: int, payload: bytes) -> bool:
         """Sends nothing, because the router forwards requests (router/)."""
         del channel, payload
         return False
 
-    def _part(self, payload: bytes) -> tuple[int, bytes]:
+    def _address(self, payload: bytes) -> tuple[int, bytes]:
         """Returns the (group, payload) pair for the frame, with the Raft ids if they are needed."""
         if self._ids is None:
             return self._group, payload
@@ -154,7 +154,7 @@ class GroupPeers:
         """Does nothing, because the node manages the connections according to its map."""
 
 
-def read_parts(payload: bytes) -> Iterator[tuple[GroupId, bytes]]:
+def read_group_payloads(payload: bytes) -> Iterator[tuple[GroupId, bytes]]:
     """Yields (group, payload) for each message in a frame; raises ProtocolError if it is malformed."""
     try:
         fields = _decode(payload)
@@ -172,24 +172,26 @@ def read_parts(payload: bytes) -> Iterator[tuple[GroupId, bytes]]:
 def read_addressed(data: bytes) -> tuple[GroupId, NodeId, NodeId, bytes]:
     """Decodes an ADDRESSED payload into (group, sender, recipient, payload); raises ProtocolError."""
     try:
-        return _addressed.decode(data)
+        return _addressed_decoder.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         raise ProtocolError(f"malformed message for a group: {error}") from error
 
 
-def _frames(parts: list[int | bytes]) -> list[bytes]:
+def _encode_frames(fields: list[int | bytes]) -> list[bytes]:
     """Encodes messages into as few frames as possible, which is nearly always one."""
-    whole = _encode(parts)
-    return [whole] if len(whole) <= MAX_FRAME_BYTES else [_encode(batch) for batch in _cut(parts)]
+    whole = _encode(fields)
+    return (
+        [whole] if len(whole) <= MAX_FRAME_BYTES else [_encode(batch) for batch in _split_into_frames(fields)]
+    )
 
 
-def _cut(parts: list[int | bytes]) -> Iterator[list[int | bytes]]:
+def _split_into_frames(fields: list[int | bytes]) -> Iterator[list[int | bytes]]:
     """Splits messages into frames of about MAX_FRAME_BYTES; a longer message gets its own frame."""
     begin = size = 0
-    for index in range(1, len(parts), 2):
-        length = len(parts[index])  # type: ignore[arg-type]
+    for index in range(1, len(fields), 2):
+        length = len(fields[index])  # type: ignore[arg-type]
         if size and size + length > MAX_FRAME_BYTES:
-            yield parts[begin : index - 1]
+            yield fields[begin : index - 1]
             begin, size = index - 1, 0
         size += length
-    yield parts[begin:]
+    yield fields[begin:]

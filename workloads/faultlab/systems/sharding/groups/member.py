@@ -11,20 +11,20 @@ from faultlab.runtime.clock import Clock
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.host import Timer
 from faultlab.systems.raft.core.config import CoreConfig
-from faultlab.systems.raft.core.configuration import id_at, name_of
+from faultlab.systems.raft.core.configuration import make_node_id, name_of
 from faultlab.systems.raft.core.raft import Raft
 from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.node.events import EventReporter
 from faultlab.systems.raft.node.host import Host
 from faultlab.systems.raft.node.raft_node import RaftNode
-from faultlab.systems.raft.settings import core_config
+from faultlab.systems.raft.settings import make_core_config
 
 from ..placement.shard_map import GroupId, ShardId
 from .links import GroupLinks
 from .shared_log import SharedLog
 
 
-class Shared(NamedTuple):
+class SharedResources(NamedTuple):
     """Resources shared by all groups of a node."""
 
     node: str
@@ -44,7 +44,9 @@ class Shared(NamedTuple):
 class GroupMember:
     """A running member of one Raft group."""
 
-    def __init__(self, group: GroupId, shared: Shared, store: KeyValueStore, watch: EventReporter) -> None:
+    def __init__(
+        self, group: GroupId, shared: SharedResources, store: KeyValueStore, reporter: EventReporter
+    ) -> None:
         """Opens a group that exists in the node's log. Raises StorageError, or BadState."""
         self.group = group
         self.store = store
@@ -54,26 +56,26 @@ class GroupMember:
         """
         storage, recovered = shared.log.open(group)
         founding = shared.log.groups[group]
-        member_id = shared.node if founding.members.voters else id_at(shared.node, founding.version)
+        member_id = shared.node if founding.members.voters else make_node_id(shared.node, founding.version)
         if recovered.snapshot.index:
             store.restore(storage.read_snapshot(recovered.snapshot))
         config = msgspec.structs.replace(shared.settings, priorities=self._priorities)
         core = Raft(
-            shared.core_settings(core_config(config, member_id)),
+            shared.core_settings(make_core_config(config, member_id)),
             recovered.hard_state,
             recovered.snapshot,
             recovered.entries,
             shared.rng,
             shared.clock.monotonic_ns,
         )
-        peers = shared.links.of(group, member_id)
+        peers = shared.links.peers_for(group, member_id)
         host = Host(shared.timer, shared.clock, storage, shared.disk, peers, shares_log=True)
         self.shard: ShardId | None = None
         """The group's shard according to the latest map; None until a map names it."""
-        self.node = RaftNode(config, member_id, core, store, host, watch, shared.on_broken)
+        self.node = RaftNode(config, member_id, core, store, host, reporter, shared.on_broken)
 
     @property
-    def leads(self) -> bool:
+    def is_leader(self) -> bool:
         """Whether this node leads the group, as far as it knows."""
         return self.node.core.role == "leader"
 
@@ -84,7 +86,7 @@ class GroupMember:
         return None if leader is None else name_of(leader)
 
     @property
-    def votes(self) -> bool:
+    def is_voter(self) -> bool:
         """Whether this member is a voter in the committed configuration.
 
         A replacement is not, until promoted.
@@ -92,7 +94,7 @@ class GroupMember:
         core, member_id = self.node.core, self.node.member_id
         return member_id in core.configuration_at(core.commit).voters
 
-    def prefer(self, leader: str) -> None:
+    def set_preferred_leader(self, leader: str) -> None:
         """Sets the preferred leader, which takes over as soon as it can."""
         if self._priorities.keys() != {leader}:
             self._priorities.clear()

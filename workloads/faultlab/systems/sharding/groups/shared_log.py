@@ -25,7 +25,7 @@ from faultlab.systems.raft.core.messages import Entry, SnapshotMeta
 from faultlab.systems.raft.storage.directories import (
     SNAPSHOTS,
     UNFINISHED_SUFFIX,
-    list_if_there,
+    list_if_exists,
 )
 from faultlab.systems.raft.storage.log_writer import StorageSettings
 from faultlab.systems.raft.storage.recovery import read_snapshots
@@ -33,7 +33,7 @@ from faultlab.systems.raft.storage.store import Recovered, Storage, open_storage
 
 from ..placement.shard_map import GroupId
 from .group_storage import GroupLog, GroupStorage
-from .ledger import Founding, Ledger, Part, decode_batch, encode_batch, frame, read_frames
+from .ledger import Founding, GroupWrite, Ledger, decode_batch, encode_batch, encode_frame, read_frames
 
 GROUPS = "groups"
 """The folder in the node's directory that contains a folder of snapshots for each group."""
@@ -73,7 +73,7 @@ class SharedLog:
         self._scheduler = scheduler
         self._disk = disk
         self._limit_bytes = settings.snapshot_bytes
-        self._parts: list[Part] = []
+        self._writes: list[GroupWrite] = []
         self._waiting: list[Callable[[], None]] = []
         self._scheduled = self._syncing = self._snapshotting = False
         self._open: dict[GroupId, GroupLog] = {}
@@ -102,11 +102,11 @@ class SharedLog:
     def add_peer(self, peer: str, uuid: str) -> None:
         """Records a peer's identity; the next sync, which follows soon, persists it."""
         self._storage.add_peer(peer, uuid)
-        self.sync(None, _nothing)
+        self.sync(None, _do_nothing)
 
-    def found(self, group: GroupId, founding: Founding) -> None:
+    def create_group(self, group: GroupId, founding: Founding) -> None:
         """Adds a new group, which becomes durable with the next sync."""
-        self._add(Part(group, founding=founding))
+        self._add(GroupWrite(group, founding=founding))
 
     def open(self, group: GroupId) -> tuple[GroupStorage, Recovered]:
         """Returns the storage of an existing group, and its recovered state. Raises StorageError."""
@@ -114,23 +114,23 @@ class SharedLog:
         folder = self._directory / GROUPS / str(group)
         snapshots = folder / SNAPSHOTS
         self._files.make_directories(snapshots)
-        for name in list_if_there(self._files, snapshots):
+        for name in list_if_exists(self._files, snapshots):
             if name.endswith(UNFINISHED_SUFFIX):
                 self._files.remove(snapshots / name)
         metas = read_snapshots(self._files, folder, self._cluster)
         snapshot = metas[-1] if metas else SnapshotMeta(configuration=state.founding.members)
-        entries = state.replay.entries_behind(snapshot)
+        entries = state.replay.get_entries_after(snapshot)
         log = GroupLog(group, state, snapshot)
         storage = GroupStorage(self._files, folder, self._cluster, metas, self._storage.uuid, log, self.sync)
         if entries is None:
-            log.begin_behind(snapshot)
+            log.restart_after(snapshot)
         self._open[group] = log
         return storage, Recovered(
-            state.replay.hard_state_with(snapshot), snapshot, entries or [], 0, self._storage.uuid, {}
+            state.replay.derive_hard_state(snapshot), snapshot, entries or [], 0, self._storage.uuid, {}
         )
 
     @property
-    def version(self) -> int:
+    def min_map_version(self) -> int:
         """The oldest map version from which this node may create groups.
 
         An older map may name a group that this node has left, and whose votes it has therefore forgotten.
@@ -141,15 +141,15 @@ class SharedLog:
     def end(self, group: GroupId, version: int) -> None:
         """Ends this node's membership of a group, as of map `version`, and deletes the group's data."""
         self._open.pop(group, None)
-        self._add(Part(group, ended=True, version=version))
-        self.sync(None, partial(self._disk.run, partial(self._remove, group), _nothing))
+        self._add(GroupWrite(group, ended=True, version=version))
+        self.sync(None, partial(self._disk.run, partial(self._remove, group), _do_nothing))
 
-    def sync(self, part: Part | None, done: Callable[[], None]) -> None:
+    def sync(self, write_record: GroupWrite | None, done: Callable[[], None]) -> None:
         """Adds a group's write to the next batch, and calls `done` once that and all earlier jobs are
         durable.
         """
-        if part is not None:
-            self._add(part)
+        if write_record is not None:
+            self._add(write_record)
         self._waiting.append(done)
         if not self._scheduled and not self._syncing:
             self._scheduled = True
@@ -158,24 +158,24 @@ class SharedLog:
     def close(self) -> None:
         """Writes the buffered records and unlocks the directory. The disk queue must have stopped."""
         for log in self._open.values():
-            write_record = log.take_part()
+            write_record = log.take_write()
             if write_record is not None:
                 self._add(write_record)
-        self._hand_over()
+        self._append_batch()
         self._storage.close()
 
     def abandon(self) -> None:
         """Unlocks the directory without writing anything."""
         self._storage.abandon()
 
-    def _add(self, part: Part) -> None:
-        self._ledger.take([part])
-        self._parts.append(part)
+    def _add(self, write_record: GroupWrite) -> None:
+        self._ledger.apply_batch([write_record])
+        self._writes.append(write_record)
 
-    def _hand_over(self) -> None:
+    def _append_batch(self) -> None:
         """Passes the collected writes to the storage as one entry."""
-        if self._parts:
-            writes, self._parts = self._parts, []
+        if self._writes:
+            writes, self._writes = self._writes, []
             self._last_index += 1
             self._storage.add_entries([Entry(self._last_index, _TERM, encode_batch(writes))])
 
@@ -185,11 +185,11 @@ class SharedLog:
         if self._syncing:
             return
         waiting, self._waiting = self._waiting, []
-        self._hand_over()
+        self._append_batch()
         self._syncing = True
-        self._storage.start_sync(self._disk, partial(self._synced, waiting))
+        self._storage.start_sync(self._disk, partial(self._on_synced, waiting))
 
-    def _synced(self, waiting: list[Callable[[], None]]) -> None:
+    def _on_synced(self, waiting: list[Callable[[], None]]) -> None:
         self._syncing = False
         self.syncs += 1
         for done in waiting:
@@ -202,7 +202,7 @@ class SharedLog:
     def _take_snapshot(self) -> None:
         """Writes the node's snapshot, one group per disk job, so that it does not stall the log."""
         self._snapshotting = True
-        self._hand_over()
+        self._append_batch()
         meta = SnapshotMeta(self._last_index, _TERM, Configuration())
         writes = iter(self._ledger.freeze())
         writer = self._storage.open_snapshot_writer()
@@ -211,13 +211,13 @@ class SharedLog:
         def write() -> None:
             write_record = next(writes, None)
             if write_record is not None:
-                writer.write(frame(write_record))
+                writer.write(encode_frame(write_record))
             else:
                 finished.append(writer.finish(meta))
 
         def on_written() -> None:
             if finished:
-                self._storage.compact(finished[0], meta.index, self._disk, _nothing)
+                self._storage.compact(finished[0], meta.index, self._disk, _do_nothing)
                 self._snapshotting = False
             else:
                 self._disk.run(write, on_written)
@@ -231,7 +231,7 @@ class SharedLog:
 def remove_group(files: FileSystem, directory: Path, group: str) -> None:
     """Removes the snapshots of a group."""
     folder = directory / GROUPS / group
-    for name in list_if_there(files, folder / SNAPSHOTS):
+    for name in list_if_exists(files, folder / SNAPSHOTS):
         files.remove(folder / SNAPSHOTS / name)
     for emptied in (folder / SNAPSHOTS, folder):
         if files.exists(emptied):
@@ -260,15 +260,15 @@ def open_shared_log(
     )
     ledger = Ledger()
     if recovered.snapshot.index:
-        ledger.take(read_frames(storage.read_snapshot(recovered.snapshot)))
+        ledger.apply_batch(read_frames(storage.read_snapshot(recovered.snapshot)))
     for entry in recovered.entries:
-        ledger.take(decode_batch(entry.data))
-    for name in list_if_there(files, data_dir / node / GROUPS):
+        ledger.apply_batch(decode_batch(entry.data))
+    for name in list_if_exists(files, data_dir / node / GROUPS):
         if name not in map(str, ledger):
             remove_group(files, data_dir / node, name)
     last_index = recovered.entries[-1].index if recovered.entries else recovered.snapshot.index
     return SharedLog(files, data_dir / node, cluster, storage, ledger, last_index, scheduler, disk, settings)
 
 
-def _nothing() -> None:
+def _do_nothing() -> None:
     """Serves as an empty disk job or callback."""

@@ -10,18 +10,18 @@ from faultlab.contract.sharding import Mitigation, MitigationKind
 
 from . import words
 from .contract import HotSpot
-from .cures import CURES, FOR, Proposal
-from .picture import Picture
+from .cures import MITIGATIONS_BY_CAUSE, STRATEGIES, Proposal
+from .picture import LoadSnapshot
 
-MOST_COST = 50.0
+MAX_COST_PER_RELIEF = 50.0
 """The highest acceptable cost per mean load of relief.
 
 A leader change, which costs 1, must therefore relieve a node of a fiftieth of the mean load.
 """
-LEAST_PART = 0.2
+MIN_SHARE_OF_EXCESS = 0.2
 """The share of the excess load that a mitigation must remove if it leaves a rule or a new shard behind."""
 
-_WORDS: dict[MitigationKind, str] = {
+_MITIGATION_NAMES: dict[MitigationKind, str] = {
     "move": "moving shards",
     "split": "a split",
     "cache": "caching a key",
@@ -43,82 +43,87 @@ class _Candidate(NamedTuple):
         return self.proposal.cost / self.relief
 
 
-class Chosen(NamedTuple):
+class Choice(NamedTuple):
     """The best proposal for a hot spot."""
 
     proposal: Proposal
     relief: float
     """How far the heat should fall: from the hot node's heat to that of the hottest node that the action
     affects. A fall below `cool_at` does not count."""
-    what: str
+    explanation: str
     """A sentence for users: what is hot, what is done about it, and why the runner-up lost."""
 
 
-def choose(
-    spot: HotSpot, picture: Picture, settings: Mitigation, may: Callable[[Proposal], bool]
-) -> Chosen | None:
+def choose_mitigation(
+    spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation, is_allowed: Callable[[Proposal], bool]
+) -> Choice | None:
     """Returns the allowed proposal with the lowest cost for its relief, or None if nothing helps enough.
 
     A proposal is allowed if `settings.allow` lists its mitigation and `is_allowed` accepts it.
     """
-    for tier in FOR[spot.kind]:
+    for tier in MITIGATIONS_BY_CAUSE[spot.kind]:
         candidates = [
             candidate
-            for candidate in _helpful(spot, picture, settings, tier)
-            if candidate.proposal.cure in settings.allow and may(candidate.proposal)
+            for candidate in _find_candidates(spot, snapshot, settings, tier)
+            if candidate.proposal.mitigation in settings.allow and is_allowed(candidate.proposal)
         ]
         if not candidates:
             continue
         best, *others = sorted(candidates, key=lambda candidate: candidate.cost_per_relief)
-        explanation = f"{describe(spot)}; {best.proposal.because}"
-        runner_up = next((other for other in others if other.proposal.cure != best.proposal.cure), None)
+        explanation = f"{describe_heat(spot)}; {best.proposal.reason}"
+        runner_up = next(
+            (other for other in others if other.proposal.mitigation != best.proposal.mitigation), None
+        )
         if runner_up is not None:
-            explanation += f"; {_compare(runner_up, best)}"
-        return Chosen(best.proposal, best.relief, explanation)
+            explanation += f"; {_explain_rejection(runner_up, best)}"
+        return Choice(best.proposal, best.relief, explanation)
     return None
 
 
-def regret(spot: HotSpot, picture: Picture, settings: Mitigation) -> str:
+def explain_no_action(spot: HotSpot, picture: LoadSnapshot, settings: Mitigation) -> str:
     """Returns a sentence that says why a hot spot is not mitigated, naming what the settings rule out."""
-    mitigations = list(chain.from_iterable(FOR[spot.kind]))
+    mitigations = list(chain.from_iterable(MITIGATIONS_BY_CAUSE[spot.kind]))
 
     def find_helpful(assumed: Mitigation) -> set[MitigationKind]:
-        return {candidate.proposal.cure for candidate in _helpful(spot, picture, assumed, mitigations)}
+        return {
+            candidate.proposal.mitigation
+            for candidate in _find_candidates(spot, picture, assumed, mitigations)
+        }
 
     allowed = find_helpful(settings) & set(settings.allow)
     # Every key begins with "", so these settings permit caching and sub-sharding for all keys.
     unrestricted = replace(settings, linearizable_keys=(), sub_shardable_keys=("",))
     forbidden = find_helpful(unrestricted) - allowed
-    problem = describe(spot)
+    problem = describe_heat(spot)
     if spot.kind != "node":
-        problem += f" because of {spot.where}"
+        problem += f" because of {spot.label}"
     if forbidden:
         names = " or ".join(f"`{mitigation}`" for mitigation in sorted(forbidden))
         return f"{problem}; {names} would help, but the settings forbid it here"
     return f"{problem}, and nothing that could be done now would help enough"
 
 
-def _compare(rejected: _Candidate, best: _Candidate) -> str:
+def _explain_rejection(rejected: _Candidate, best: _Candidate) -> str:
     """Returns a clause that says why `rejected` lost to `best`, such as "a split would cost more"."""
     drawback = "help less" if rejected.relief < best.relief else "cost more"
-    return f"{_WORDS[rejected.proposal.cure]} would {drawback}"
+    return f"{_MITIGATION_NAMES[rejected.proposal.mitigation]} would {drawback}"
 
 
-def describe(spot: HotSpot) -> str:
+def describe_heat(spot: HotSpot) -> str:
     """Returns a clause such as "demo-1 gets 2.4 times the mean"."""
-    return f"{spot.node} gets {words.heat(spot.heat)}"
+    return f"{spot.node} gets {words.format_heat(spot.heat)}"
 
 
-def _helpful(
-    spot: HotSpot, picture: Picture, settings: Mitigation, mitigations: Iterable[MitigationKind]
+def _find_candidates(
+    spot: HotSpot, picture: LoadSnapshot, settings: Mitigation, mitigations: Iterable[MitigationKind]
 ) -> list[_Candidate]:
     """Collects the proposals for the given kinds of mitigation, and returns those worth their cost."""
-    heat = picture.heat(spot.node)
+    heat = picture.expected_heat(spot.node)
     candidates: list[_Candidate] = []
     for mitigation in mitigations:
-        min_relief = 0.0 if mitigation == "move" else LEAST_PART * (heat - settings.cool_at)
-        for proposal in CURES[mitigation](spot, picture, settings):
-            relief = heat - max(picture.hottest_after(spot.node, proposal.shift), settings.cool_at)
-            if relief >= max(min_relief, proposal.cost / MOST_COST):
+        min_relief = 0.0 if mitigation == "move" else MIN_SHARE_OF_EXCESS * (heat - settings.cool_at)
+        for proposal in STRATEGIES[mitigation](spot, picture, settings):
+            relief = heat - max(picture.max_heat_after(spot.node, proposal.shift), settings.cool_at)
+            if relief >= max(min_relief, proposal.cost / MAX_COST_PER_RELIEF):
                 candidates.append(_Candidate(proposal, relief))
     return candidates

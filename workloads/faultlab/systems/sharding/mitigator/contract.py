@@ -65,7 +65,7 @@ class NodeSample(msgspec.Struct, frozen=True, array_like=True):
     """The shards that the node leads, and others that it served requests for."""
 
 
-class LeadElsewhere(NamedTuple):
+class TransferLeadership(NamedTuple):
     """Makes another replica the leader of a shard. This is cheap, because no data is copied."""
 
     shard: ShardId
@@ -116,14 +116,14 @@ class DropRule(NamedTuple):
     rule: KeyRule
 
 
-Action: TypeAlias = LeadElsewhere | MoveShard | SplitShard | MergeShard | SetReaders | SetRule | DropRule
+Action: TypeAlias = TransferLeadership | MoveShard | SplitShard | MergeShard | SetReaders | SetRule | DropRule
 
 
 class HotSpot(NamedTuple):
     """A detected hot spot and its cause."""
 
     kind: HotSpotKind
-    where: str
+    label: str
     """The cause's name for users: `demo-1`, `shard 3` or `key user:7`."""
     heat: float
     """The hot node's load relative to the mean. If nodes have capacities, loads are weighted by them."""
@@ -140,9 +140,9 @@ class Decision(NamedTuple):
 
     spot: HotSpot | None
     """The hot spot to relieve; None if the action reverts a mitigation that is no longer needed."""
-    cure: MitigationKind | None
+    mitigation: MitigationKind | None
     """The kind of mitigation; None for a revert, and if nothing that is allowed would help."""
     action: Action | None
     """The change to the shard map; None if nothing that is allowed would help."""
-    what: str
+    explanation: str
     """One sentence for users: what is hot, what is done about it, and why."""

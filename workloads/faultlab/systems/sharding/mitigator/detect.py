@@ -9,9 +9,9 @@ from typing import NamedTuple
 from ..placement.shard_map import ShardId
 from . import words
 from .contract import HotSpot
-from .picture import Picture
+from .picture import LoadSnapshot
 
-MOST = 0.4
+MIN_CAUSE_SHARE = 0.4
 """The share of a node's load that a key, a series of keys or a shard must carry to count as the cause."""
 
 
@@ -23,28 +23,30 @@ class _KeyLoad(NamedTuple):
     shard: ShardId
 
 
-def hot_spots(picture: Picture, hot_at: float) -> list[HotSpot]:
+def find_hot_spots(snapshot: LoadSnapshot, hot_at: float) -> list[HotSpot]:
     """Returns a hot spot for each node whose measured heat is at least `hot_at`, hottest first."""
-    hot = [node for node, load in picture.seen.items() if picture.is_hot(node, load, hot_at)]
-    return [explain(picture, node) for node in sorted(hot, key=picture.seen_heat, reverse=True)]
+    hot = [node for node, load in snapshot.measured.items() if snapshot.is_hot(node, load, hot_at)]
+    return [diagnose(snapshot, node) for node in sorted(hot, key=snapshot.measured_heat, reverse=True)]
 
 
-def explain(picture: Picture, node: str) -> HotSpot:
+def diagnose(snapshot: LoadSnapshot, node: str) -> HotSpot:
     """Returns the node's hot spot with the most specific cause that explains enough of its load."""
-    heat, shards = picture.seen_heat(node), picture.led_by(node)
-    min_load = MOST * picture.seen[node]
+    heat, shards = snapshot.measured_heat(node), snapshot.get_shards_led_by(node)
+    min_load = MIN_CAUSE_SHARE * snapshot.measured[node]
     key_loads: list[_KeyLoad] = []
     for shard in shards:
         key_loads += [
-            _KeyLoad(key.reads + key.writes, key.key, shard.shard) for key in picture.hot_keys(shard)
+            _KeyLoad(key.reads + key.writes, key.key, shard.shard) for key in snapshot.get_hot_keys(shard)
         ]
     busiest = max(key_loads, key=lambda key_load: key_load.load, default=None)
     if busiest is not None and busiest.load >= min_load:
-        return HotSpot("key", f"key {words.key(busiest.key)}", heat, node, busiest.shard, busiest.key)
-    if picture.map.space.kind == "keys":
+        return HotSpot("key", f"key {words.format_key(busiest.key)}", heat, node, busiest.shard, busiest.key)
+    if snapshot.map.space.kind == "keys":
         for shard in shards:
             if shard.frontier and shard.writes * shard.ahead >= min_load:
-                return HotSpot("frontier", words.shard(shard.shard), heat, node, shard.shard, shard.frontier)
-    if shards and picture.with_leader(shards[0]) >= min_load:
-        return HotSpot("range", words.shard(shards[0].shard), heat, node, shards[0].shard)
+                return HotSpot(
+                    "frontier", words.format_shard(shard.shard), heat, node, shard.shard, shard.frontier
+                )
+    if shards and snapshot.get_leader_load(shards[0]) >= min_load:
+        return HotSpot("range", words.format_shard(shards[0].shard), heat, node, shards[0].shard)
     return HotSpot("node", node, heat, node)

@@ -18,36 +18,36 @@ class Frontier:
 
     def __init__(self) -> None:
         self._highest: bytes | None = None
-        self._rising: bytes = b""
-        self._highest_of: dict[bytes, bytes] = {}
-        self._rising_of: dict[bytes, bytes] = {}
+        self._slice_highest: bytes = b""
+        self._highest_by_series: dict[bytes, bytes] = {}
+        self._slice_highest_by_series: dict[bytes, bytes] = {}
 
-    def goes_beyond(self, place: bytes) -> bytes | None:
+    def record_write(self, token: bytes) -> bytes | None:
         """Records a write, and returns the prefix of the series that it extends.
 
         Returns b"" if the write extends no known series but lies beyond the whole shard's highest key, and
         None if it lies among existing keys.
         """
-        if place > self._rising:
-            self._rising = place
-        series = place.rstrip(DIGITS)
-        if place > self._rising_of.get(series, b"") and (
-            series in self._rising_of or len(self._rising_of) < MAX_SERIES
+        if token > self._slice_highest:
+            self._slice_highest = token
+        series = token.rstrip(DIGITS)
+        if token > self._slice_highest_by_series.get(series, b"") and (
+            series in self._slice_highest_by_series or len(self._slice_highest_by_series) < MAX_SERIES
         ):
-            self._rising_of[series] = place
-        series_highest = self._highest_of.get(series)
-        if series_highest is not None and place > series_highest:
+            self._slice_highest_by_series[series] = token
+        series_highest = self._highest_by_series.get(series)
+        if series_highest is not None and token > series_highest:
             return series
-        return b"" if self._highest is not None and place > self._highest else None
+        return b"" if self._highest is not None and token > self._highest else None
 
-    def turn(self) -> None:
+    def end_slice(self) -> None:
         """Ends the time slice, so that later writes are compared with this slice's keys too."""
-        if not self._rising_of:
+        if not self._slice_highest_by_series:
             return
-        self._highest = max(self._highest or b"", self._rising)
-        for series, token in self._rising_of.items():
+        self._highest = max(self._highest or b"", self._slice_highest)
+        for series, token in self._slice_highest_by_series.items():
             # Popping and inserting again keeps the dict ordered by the latest write.
-            self._highest_of[series] = max(token, self._highest_of.pop(series, b""))
-        for series in list(self._highest_of)[:-MAX_SERIES]:
-            del self._highest_of[series]
-        self._rising_of = {}
+            self._highest_by_series[series] = max(token, self._highest_by_series.pop(series, b""))
+        for series in list(self._highest_by_series)[:-MAX_SERIES]:
+            del self._highest_by_series[series]
+        self._slice_highest_by_series = {}

@@ -18,36 +18,36 @@ from random import Random
 from ..placement.shard_map import ShardId
 from .contract import KeySample, NodeSample, ShardSample
 from .frontier import Frontier
-from .space_saving import SpaceSaving, merged
+from .space_saving import SpaceSaving, merge_counts
 
 WINDOW_S = 3.0
-SHORTEST_SLICE_S = 0.25
+MIN_SLICE_S = 0.25
 SAMPLE_SIZE = 500
 """The number of samples in a slice after which the sampling rate halves."""
-KEYS = 128
+KEY_COUNTERS = 128
 """The number of counters with which Space-Saving tracks the busiest keys."""
-HOT_KEYS = 8
+MAX_HOT_KEYS = 8
 """The maximum number of hot keys reported per shard."""
-HOT_SHARE = 0.01
+MIN_HOT_SHARE = 0.01
 """Keys with a smaller share of the node's load are not reported."""
-LONGEST_KEY = 1024
+MAX_KEY_BYTES = 1024
 """Longer keys are never reported as hot, and only their prefixes locate the load."""
-ENOUGH = 20
+MIN_BALANCE_SAMPLES = 20
 """The minimum number of samples for reporting a balance point."""
-BYTES_LIKE_AN_OPERATION = 16_384
+BYTES_PER_OPERATION_COST = 16_384
 """This many bytes are assumed to cost as much CPU as an operation does without any."""
 
 
 class _Tally:
     """The load on one shard during one time slice."""
 
-    __slots__ = ("ahead", "data_bytes", "places", "reads", "writes")
+    __slots__ = ("ahead", "data_bytes", "reads", "tokens", "writes")
 
     def __init__(self) -> None:
         self.reads = self.writes = self.data_bytes = 0.0
         self.ahead: dict[bytes, tuple[int, bytes]] = {}
         """For each series (frontier.py): the number of writes that extended it, and their highest key."""
-        self.places: list[tuple[bytes, float]] = []
+        self.tokens: list[tuple[bytes, float]] = []
         """The token of each sampled operation, with the number of operations that the sample represents."""
 
 
@@ -60,48 +60,48 @@ class _Slice:
         self.sampled = 0
         self.cpu_s = 0.0
         self.shards: dict[ShardId, _Tally] = {}
-        self.keys: SpaceSaving[tuple[ShardId, bytes, bool]] = SpaceSaving(KEYS)
+        self.keys: SpaceSaving[tuple[ShardId, bytes, bool]] = SpaceSaving(KEY_COUNTERS)
 
 
 class Meter:
     """Measures the load of one node by sampling its operations. Not thread-safe."""
 
-    def __init__(self, node: str, *, now_s: float, chance: Random) -> None:
+    def __init__(self, node: str, *, now_s: float, rng: Random) -> None:
         self._node = node
-        self._random = chance.random
+        self._random = rng.random
         self._slice = _Slice(now_s)
         self._window: deque[_Slice] = deque()
         self._frontiers: dict[ShardId, Frontier] = {}
-        self._each = 1
+        self._interval = 1
         """The sampling interval, in operations."""
-        self._skip = 1
+        self._countdown = 1
         """The number of operations until the next one is sampled."""
         self._cpu_s: float | None = None
         self._latest = NodeSample(node, 0.0, 0.0, ())
 
-    def count(self, shard: ShardId, key: bytes, place: bytes, reads: bool, size: int) -> None:
+    def count(self, shard: ShardId, key: bytes, token: bytes, is_read: bool, size: int) -> None:
         """Counts an operation that this node served.
 
         That is a write or linearizable read of a shard that the node leads, or a read that it served as a
         follower or from its cache. `key` is the key as the client sent it, and `token` is its position in the
         shard map after any key rule is applied. `size` is the size of key and value in bytes.
         """
-        if self.is_due():
-            self.record(shard, key, place, reads, size)
+        if self.should_sample():
+            self.record(shard, key, token, is_read, size)
 
-    def is_due(self) -> bool:
+    def should_sample(self) -> bool:
         """Counts one operation, and returns whether the caller must pass it to `record`.
 
         Use this instead of `count` if the arguments are costly to compute.
         """
-        self._skip -= 1
-        return not self._skip
+        self._countdown -= 1
+        return not self._countdown
 
-    def refuse(self) -> None:
+    def count_refusal(self) -> None:
         """Counts an operation that was refused for lack of capacity."""
         self._slice.refused += 1
 
-    def sample(self, now_s: float, keys: Mapping[ShardId, int], cpu_s: float = 0.0) -> NodeSample:
+    def sample(self, now_s: float, key_counts: Mapping[ShardId, int], cpu_s: float = 0.0) -> NodeSample:
         """Ends the current slice, and returns the node's load over the window.
 
         A second call within `MIN_SLICE_S` returns the same sample. `key_counts` maps each shard that this
@@ -109,7 +109,7 @@ class Meter:
         divided among the shards.
         """
         finished = self._slice
-        if now_s - finished.began_s < SHORTEST_SLICE_S:
+        if now_s - finished.began_s < MIN_SLICE_S:
             return self._latest
         finished.ended_s = now_s
         finished.cpu_s = 0.0 if self._cpu_s is None else max(0.0, cpu_s - self._cpu_s)
@@ -118,83 +118,87 @@ class Meter:
         while self._window[0].ended_s <= now_s - WINDOW_S:
             self._window.popleft()
         operations = sum(tally.reads + tally.writes for tally in finished.shards.values())
-        self._each = max(1, round(operations / SAMPLE_SIZE))
+        self._interval = max(1, round(operations / SAMPLE_SIZE))
         self._slice = _Slice(now_s)
-        self._frontiers = {shard: frontier for shard, frontier in self._frontiers.items() if shard in keys}
+        self._frontiers = {
+            shard: frontier for shard, frontier in self._frontiers.items() if shard in key_counts
+        }
         for frontier in self._frontiers.values():
-            frontier.turn()
-        self._latest = self._sum_up(keys)
+            frontier.end_slice()
+        self._latest = self._summarize_window(key_counts)
         return self._latest
 
-    def record(self, shard: ShardId, key: bytes, place: bytes, reads: bool, size: int) -> None:
+    def record(self, shard: ShardId, key: bytes, token: bytes, is_read: bool, size: int) -> None:
         """Records the details of an operation for which `should_sample` returned True. See `count`."""
         current = self._slice
         tally = current.shards.get(shard)
         if tally is None:
             tally = current.shards[shard] = _Tally()
-        weight = self._each
+        weight = self._interval
         tally.data_bytes += size * weight
-        if len(place) > LONGEST_KEY:
-            place = place[:LONGEST_KEY]
-        tally.places.append((place, weight))
-        if reads:
+        if len(token) > MAX_KEY_BYTES:
+            token = token[:MAX_KEY_BYTES]
+        tally.tokens.append((token, weight))
+        if is_read:
             tally.reads += weight
         else:
             tally.writes += weight
             frontier = self._frontiers.get(shard)
             if frontier is None:
                 frontier = self._frontiers[shard] = Frontier()
-            series = frontier.goes_beyond(place)
+            series = frontier.record_write(token)
             if series is not None:
                 ahead, highest = tally.ahead.get(series, (0, b""))
-                tally.ahead[series] = ahead + weight, max(highest, key[:LONGEST_KEY])
-        if len(key) <= LONGEST_KEY:
-            current.keys.add((shard, key, reads), weight)
+                tally.ahead[series] = ahead + weight, max(highest, key[:MAX_KEY_BYTES])
+        if len(key) <= MAX_KEY_BYTES:
+            current.keys.add((shard, key, is_read), weight)
         current.sampled += 1
         if current.sampled % SAMPLE_SIZE == 0:
-            self._each *= 2
+            self._interval *= 2
         # A random gap of up to twice the mean avoids always sampling the same key of a periodic load.
-        self._skip = 1 if self._each == 1 else 1 + int(self._random() * (2 * self._each - 1))
+        self._countdown = 1 if self._interval == 1 else 1 + int(self._random() * (2 * self._interval - 1))
 
-    def _sum_up(self, keys: Mapping[ShardId, int]) -> NodeSample:
+    def _summarize_window(self, key_counts: Mapping[ShardId, int]) -> NodeSample:
         window = self._window
         seconds = window[-1].ended_s - window[0].began_s
-        tallies: dict[ShardId, list[_Tally]] = {shard: [] for shard in keys}
+        tallies: dict[ShardId, list[_Tally]] = {shard: [] for shard in key_counts}
         for time_slice in window:
             for shard, tally in time_slice.shards.items():
                 tallies.setdefault(shard, []).append(tally)
         all_tallies = list(chain.from_iterable(tallies.values()))
         served = sum(tally.reads + tally.writes for tally in all_tallies)
-        hot = self._hot_keys(seconds, HOT_SHARE * served)
+        hot = self._find_hot_keys(seconds, MIN_HOT_SHARE * served)
         data_bytes = sum(tally.data_bytes for tally in all_tallies)
-        work = served + data_bytes / BYTES_LIKE_AN_OPERATION
+        work = served + data_bytes / BYTES_PER_OPERATION_COST
         cpu = sum(time_slice.cpu_s for time_slice in window) / seconds / work if work else 0.0
         return NodeSample(
             node=self._node,
             served=served / seconds,
             refused=sum(time_slice.refused for time_slice in window) / seconds,
             shards=tuple(
-                _shard_sample(shard, shard_tallies, seconds, cpu, keys.get(shard), hot.get(shard, ()))
+                _summarize_shard(
+                    shard, shard_tallies, seconds, cpu, key_counts.get(shard), hot.get(shard, ())
+                )
                 for shard, shard_tallies in sorted(tallies.items())
             ),
         )
 
-    def _hot_keys(self, seconds: float, least: float) -> dict[ShardId, tuple[KeySample, ...]]:
+    def _find_hot_keys(self, seconds: float, min_count: float) -> dict[ShardId, tuple[KeySample, ...]]:
         """Returns each shard's busiest keys, counting reads or writes only if they exceed `min_count`."""
         rates: dict[ShardId, dict[bytes, list[float]]] = {}  # Each list is [reads, writes] per second.
-        counts = merged([time_slice.keys for time_slice in self._window])
+        counts = merge_counts([time_slice.keys for time_slice in self._window])
         for (shard, key, is_read), count in counts.items():
-            if count > least:
+            if count > min_count:
                 rates.setdefault(shard, {}).setdefault(key, [0.0, 0.0])[0 if is_read else 1] = count / seconds
         hot_keys: dict[ShardId, tuple[KeySample, ...]] = {}
         for shard, key_rates in rates.items():
             samples = [KeySample(key, reads, writes) for key, (reads, writes) in key_rates.items()]
             samples.sort(key=lambda sample: -(sample.reads + sample.writes))
-            hot_keys[shard] = tuple(samples[:HOT_KEYS])
+            hot_keys[shard] = tuple(samples[:MAX_HOT_KEYS])
         return hot_keys
 
 
-def _shard_sample(
+def _summarize_shard(
     shard: ShardId,
     tallies: list[_Tally],
     seconds: float,
@@ -210,23 +214,23 @@ def _shard_sample(
     reads = sum(tally.reads for tally in tallies)
     writes = sum(tally.writes for tally in tallies)
     data_bytes = sum(tally.data_bytes for tally in tallies)
-    ascending_writes, frontier = _most_ahead(tallies)
+    ascending_writes, frontier = _find_fastest_series(tallies)
     return ShardSample(
         shard=shard,
         reads=reads / seconds,
         writes=writes / seconds,
         data_bytes=data_bytes / seconds,
-        cpu=cpu * (reads + writes + data_bytes / BYTES_LIKE_AN_OPERATION),
+        cpu=cpu * (reads + writes + data_bytes / BYTES_PER_OPERATION_COST),
         keys=keys or 0,
         hot=hot,
-        balance=balance(chain.from_iterable(tally.places for tally in tallies)),
+        balance=find_balance_point(chain.from_iterable(tally.tokens for tally in tallies)),
         ahead=ascending_writes / writes if writes else 0.0,
         frontier=frontier,
         led=keys is not None,
     )
 
 
-def _most_ahead(tallies: list[_Tally]) -> tuple[int, bytes | None]:
+def _find_fastest_series(tallies: list[_Tally]) -> tuple[int, bytes | None]:
     """Returns the number of writes that extended the fastest-growing series, and that series' highest key."""
     series: dict[bytes, tuple[int, bytes]] = {}
     for tally in tallies:
@@ -236,14 +240,14 @@ def _most_ahead(tallies: list[_Tally]) -> tuple[int, bytes | None]:
     return max(series.values(), default=(0, None))
 
 
-def balance(places: Iterable[tuple[bytes, float]]) -> bytes | None:
+def find_balance_point(weighted_tokens: Iterable[tuple[bytes, float]]) -> bytes | None:
     """Returns the token that divides the total weight most evenly.
 
     Returns None for fewer than `MIN_BALANCE_SAMPLES` samples, or if one token has more than half of the
     weight.
     """
-    ordered = sorted(places)
-    if len(ordered) < ENOUGH:
+    ordered = sorted(weighted_tokens)
+    if len(ordered) < MIN_BALANCE_SAMPLES:
         return None
     half = sum(weight for _, weight in ordered) / 2
     best, best_distance = None, half

@@ -25,24 +25,24 @@ from dataclasses import dataclass, field
 from faultlab.contract.sharding import Mitigation, MitigationKind
 
 from ..placement.shard_map import ShardMap
-from .choice import choose, regret
-from .contract import Action, Decision, HotSpot, LeadElsewhere, MoveShard, NodeSample, SetReaders
+from .choice import choose_mitigation, explain_no_action
+from .contract import Action, Decision, HotSpot, MoveShard, NodeSample, SetReaders, TransferLeadership
 from .cures import Proposal
-from .detect import explain, hot_spots
-from .normal import Normal
-from .orders import LAPSES_S, OBSERVED_S, Orders
-from .picture import Picture
-from .restraint import Restraint
+from .detect import diagnose, find_hot_spots
+from .normal import Reverter
+from .orders import ACTION_TIMEOUT_S, OBSERVED_ACTION_TIMEOUT_S, PendingActions
+from .picture import LoadSnapshot
+from .restraint import RateLimiter
 
-LASTS_S = 1.0
+MIN_HOT_DURATION_S = 1.0
 """How long a node must be hot before it counts as a hot spot."""
-CLEAR_S = 1.5
+ACTION_DELAY_S = 1.5
 """How long a node must be hot before the first action, so that the samples show the cause."""
 MIN_MEASURABLE_RELIEF = 0.2
 """The smallest expected relief, in multiples of the mean load, that is checked against the samples."""
-HOPELESS_S = 3.0
+NO_ACTION_NOTICE_DELAY_S = 3.0
 """How long no action must be available for a hot node before the mitigator reports that."""
-REPEAT_NOTICE_S = 60.0
+NO_ACTION_NOTICE_INTERVAL_S = 60.0
 """The minimum interval between two such reports about the same node."""
 
 
@@ -91,9 +91,9 @@ class Mitigator:
         self.settings = settings
         self.readers = readers
         """The number of followers of each shard that serve reads even without a mitigation."""
-        self._pending = Orders()
-        self._rate_limiter = Restraint()
-        self._reverter = Normal()
+        self._pending = PendingActions()
+        self._rate_limiter = RateLimiter()
+        self._reverter = Reverter()
         self._hot_since_s: dict[str, float] = {}
         self._hot_nodes: dict[str, _HotNode] = {}
 
@@ -116,49 +116,51 @@ class Mitigator:
         decisions = self._mitigate(now_s, snapshot)  # Step 4
         return decisions or self._revert(now_s, snapshot)  # Step 5
 
-    def _measure(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> Picture:
+    def _measure(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> LoadSnapshot:
         """Returns a snapshot of the load that includes the expected effect of the pending actions."""
-        snapshot = Picture(shard_map, samples)
-        timeout_s = LAPSES_S if self.settings.mode == "act" else OBSERVED_S
-        completed_splits = self._pending.follow(now_s, snapshot, timeout_s)
+        snapshot = LoadSnapshot(shard_map, samples)
+        timeout_s = ACTION_TIMEOUT_S if self.settings.mode == "act" else OBSERVED_ACTION_TIMEOUT_S
+        completed_splits = self._pending.update(now_s, snapshot, timeout_s)
         for shard, new_shard in completed_splits:
-            self._reverter.learn(shard, new_shard)
+            self._reverter.record_split(shard, new_shard)
         return snapshot
 
-    def _detect(self, now_s: float, snapshot: Picture) -> None:
+    def _detect(self, now_s: float, snapshot: LoadSnapshot) -> None:
         """Starts to track the nodes that have been hot for long enough, and drops those that have cooled."""
-        spots = {spot.node: spot for spot in hot_spots(snapshot, self.settings.hot_at)}
+        spots = {spot.node: spot for spot in find_hot_spots(snapshot, self.settings.hot_at)}
         self._hot_since_s = {node: self._hot_since_s.get(node, now_s) for node in spots}
         for node, spot in spots.items():
             since_s = self._hot_since_s[node]
-            if node not in self._hot_nodes and now_s - since_s >= LASTS_S:
+            if node not in self._hot_nodes and now_s - since_s >= MIN_HOT_DURATION_S:
                 self._hot_nodes[node] = _HotNode(
                     first_spot=spot, spot=spot, hot_since_s=since_s, heat_before=spot.heat
                 )
         # `cool_at` is below `hot_at`, so that a node near the threshold does not flap.
         for node, hot in list(self._hot_nodes.items()):
-            if node in snapshot.seen and snapshot.is_hot(node, snapshot.seen[node], self.settings.cool_at):
-                hot.spot = explain(snapshot, node)
+            if node in snapshot.measured and snapshot.is_hot(
+                node, snapshot.measured[node], self.settings.cool_at
+            ):
+                hot.spot = diagnose(snapshot, node)
             else:
                 del self._hot_nodes[node]
 
     def _check_effects(self, now_s: float) -> None:
         """Records whether each hot node's actions helped, once the samples show all of them."""
         for node, hot in self._hot_nodes.items():
-            if self._pending.has(hot.actions):
+            if self._pending.is_any_pending(hot.actions):
                 continue
             # An action that was never carried out says nothing about whether its mitigation helps.
-            timed_out = any(action in self._pending.lapsed for action in hot.actions)
+            timed_out = any(action in self._pending.timed_out for action in hot.actions)
             if hot.expected_relief >= MIN_MEASURABLE_RELIEF and not timed_out:
                 actual_relief = hot.heat_before - hot.spot.heat
                 helped = actual_relief > hot.expected_relief / 3
-                self._rate_limiter.learn(node, hot.mitigations, helped, now_s)
+                self._rate_limiter.record_outcome(node, hot.mitigations, helped, now_s)
             hot.heat_before = hot.spot.heat
             hot.expected_relief = 0.0
             hot.mitigations = set()
             hot.actions = []
 
-    def _mitigate(self, now_s: float, snapshot: Picture) -> list[Decision]:
+    def _mitigate(self, now_s: float, snapshot: LoadSnapshot) -> list[Decision]:
         """Returns the decisions for the hot nodes, hottest first, up to the first one with an action."""
         decisions: list[Decision] = []
         for hot in self._hottest_first():
@@ -170,13 +172,13 @@ class Mitigator:
                 break
         return decisions
 
-    def _mitigate_node(self, now_s: float, snapshot: Picture, hot: _HotNode) -> Decision | None:
+    def _mitigate_node(self, now_s: float, snapshot: LoadSnapshot, hot: _HotNode) -> Decision | None:
         """Chooses a mitigation for one hot node, and records it as pending.
 
         Returns a decision without an action if nothing helps, and None if it is better to wait.
         """
         node, settings = hot.spot.node, self.settings
-        if now_s - hot.hot_since_s < CLEAR_S:
+        if now_s - hot.hot_since_s < ACTION_DELAY_S:
             return None
         if hot.must_await_effect and hot.actions:
             return None
@@ -184,56 +186,59 @@ class Mitigator:
             return None  # The pending actions should be enough.
 
         def is_allowed(proposal: Proposal) -> bool:
-            if self._rate_limiter.is_barred(node, proposal.cure, now_s):
+            if self._rate_limiter.is_backing_off(node, proposal.mitigation, now_s):
                 return False
-            return self._rate_limiter.may(proposal.action, now_s, settings.moves_per_minute)
+            return self._rate_limiter.is_allowed(proposal.action, now_s, settings.moves_per_minute)
 
-        choice = choose(hot.spot, snapshot, settings, is_allowed)
+        choice = choose_mitigation(hot.spot, snapshot, settings, is_allowed)
         if choice is None:
             return self._report_no_action(now_s, snapshot, hot)
         proposal = choice.proposal
-        self._record_action(now_s, snapshot, proposal.action, dict(proposal.shift), proposal.shows_after_s)
+        self._record_action(now_s, snapshot, proposal.action, dict(proposal.shift), proposal.effect_delay_s)
         hot.no_action_since_s = None
         hot.expected_relief += choice.relief
-        hot.mitigations.add(proposal.cure)
+        hot.mitigations.add(proposal.mitigation)
         hot.actions.append(proposal.action)
-        hot.must_await_effect = proposal.cure not in ("move", "split")
-        return Decision(hot.spot, proposal.cure, proposal.action, choice.what)
+        hot.must_await_effect = proposal.mitigation not in ("move", "split")
+        return Decision(hot.spot, proposal.mitigation, proposal.action, choice.explanation)
 
-    def _report_no_action(self, now_s: float, snapshot: Picture, hot: _HotNode) -> Decision | None:
+    def _report_no_action(self, now_s: float, snapshot: LoadSnapshot, hot: _HotNode) -> Decision | None:
         """Returns a decision that explains why nothing helps the node; None if no such report is due."""
         settings = self.settings
         if hot.no_action_since_s is None:
             hot.no_action_since_s = now_s
-        if now_s - hot.no_action_since_s < HOPELESS_S:
+        if now_s - hot.no_action_since_s < NO_ACTION_NOTICE_DELAY_S:
             return None
         if hot.spot.heat < settings.hot_at or hot.actions:
             return None  # The node is only warm by now, or earlier actions may still help.
-        if hot.no_action_reported_s is not None and now_s - hot.no_action_reported_s < REPEAT_NOTICE_S:
+        if (
+            hot.no_action_reported_s is not None
+            and now_s - hot.no_action_reported_s < NO_ACTION_NOTICE_INTERVAL_S
+        ):
             return None
         if not self._rate_limiter.has_moves_left(now_s, settings.moves_per_minute):
             return None  # A move may become possible when the budget allows it again.
         hot.no_action_reported_s = now_s
-        return Decision(hot.spot, None, None, regret(hot.spot, snapshot, settings))
+        return Decision(hot.spot, None, None, explain_no_action(hot.spot, snapshot, settings))
 
-    def _revert(self, now_s: float, snapshot: Picture) -> list[Decision]:
+    def _revert(self, now_s: float, snapshot: LoadSnapshot) -> list[Decision]:
         """Returns at most one decision that undoes an old mitigation which is no longer needed."""
         # The reverter measures how long each mitigation has been idle, so it runs even while a node is hot.
-        reverts = self._reverter.evaluate(now_s, snapshot, self.settings.cool_at, self.readers)
+        reverts = self._reverter.find_reverts(now_s, snapshot, self.settings.cool_at, self.readers)
         if self._hot_nodes:
             return []
         for revert in reverts:
-            if self._rate_limiter.takes_back(revert.action, now_s):
+            if self._rate_limiter.is_reversal(revert.action, now_s):
                 continue
-            if self._rate_limiter.may(revert.action, now_s, self.settings.moves_per_minute):
+            if self._rate_limiter.is_allowed(revert.action, now_s, self.settings.moves_per_minute):
                 self._record_action(now_s, snapshot, revert.action, revert.shift)
-                return [Decision(None, None, revert.action, revert.what)]
+                return [Decision(None, None, revert.action, revert.explanation)]
         return []
 
     def _record_action(
         self,
         now_s: float,
-        snapshot: Picture,
+        snapshot: LoadSnapshot,
         action: Action,
         shift: dict[str, float],
         effect_delay_s: float = 0.0,
@@ -241,13 +246,13 @@ class Mitigator:
         """Counts an action against the rate limits, and expects `shift`, its change of each node's load."""
         # The rate limiter needs the previous leader or number of readers to recognise a later reversal.
         previous: str | int | None = None
-        if isinstance(action, LeadElsewhere | MoveShard):
+        if isinstance(action, TransferLeadership | MoveShard):
             previous = snapshot.leaders.get(action.shard)
         elif isinstance(action, SetReaders):
             previous = snapshot.map.shards[action.shard].readers
-        self._rate_limiter.did(action, now_s, previous)
-        self._pending.give(action, shift, now_s, effect_delay_s)
-        snapshot.expect(shift)
+        self._rate_limiter.record_action(action, now_s, previous)
+        self._pending.add(action, shift, now_s, effect_delay_s)
+        snapshot.expect_shift(shift)
 
     def _hottest_first(self) -> list[_HotNode]:
         return sorted(self._hot_nodes.values(), key=lambda hot: -hot.spot.heat)

@@ -13,27 +13,27 @@ from ..placement.shard_map import Move, ShardId, ShardMap
 from .contract import (
     Action,
     DropRule,
-    LeadElsewhere,
     MergeShard,
     MoveShard,
     SetReaders,
     SetRule,
     SplitShard,
+    TransferLeadership,
 )
 from .meter import WINDOW_S
-from .picture import Picture
+from .picture import LoadSnapshot
 
-LAPSES_S = 5.0
+ACTION_TIMEOUT_S = 5.0
 """An action that the map does not show after this long was refused, or another change came first."""
-OBSERVED_S = 60.0
+OBSERVED_ACTION_TIMEOUT_S = 60.0
 """In the mode "observe", an action counts as applied for this long, and may then be proposed again."""
 SETTLED_S = WINDOW_S + 1.0
 """The time after which the samples fully reflect a change."""
 
-_KINDS = {MoveShard: "move", SplitShard: "split", MergeShard: "merge"}
+_MOVE_KINDS = {MoveShard: "move", SplitShard: "split", MergeShard: "merge"}
 
 
-class Order(msgspec.Struct):
+class PendingAction(msgspec.Struct):
     """A change of the shard map that is yet to happen, or too recent for the samples to show."""
 
     action: Action | None
@@ -52,53 +52,55 @@ class Order(msgspec.Struct):
     """The shards that the action affects, which no other action may touch meanwhile."""
 
 
-class Orders:
+class PendingActions:
     """Tracks actions from the decision until the samples show their full effect."""
 
     def __init__(self) -> None:
-        self._orders: list[Order] = []
-        self.lapsed: list[Action] = []
+        self._pending: list[PendingAction] = []
+        self.timed_out: list[Action] = []
         """The actions that the latest `update` dropped because they were never carried out."""
 
-    def give(self, action: Action, shift: dict[str, float], now_s: float, shows_after_s: float = 0.0) -> None:
+    def add(self, action: Action, shift: dict[str, float], now_s: float, effect_delay_s: float = 0.0) -> None:
         """Starts to track an action of the mitigator. `shift` is the expected change of each node's load."""
-        self._orders.append(Order(action, shift, now_s, shows_after_s, shards=_touched(action)))
+        self._pending.append(
+            PendingAction(action, shift, now_s, effect_delay_s, shards=_get_affected_shards(action))
+        )
 
-    def follow(
-        self, now_s: float, picture: Picture, lapses_s: float = LAPSES_S
+    def update(
+        self, now_s: float, snapshot: LoadSnapshot, timeout_s: float = ACTION_TIMEOUT_S
     ) -> list[tuple[ShardId, ShardId]]:
         """Updates the pending actions from the shard map, and adds their expected effect to the snapshot.
 
         Returns the splits that have just completed, as pairs of the original shard and the new shard.
         """
-        self._adopt(now_s, picture)
-        splits = self._mark_done(now_s, picture.map)
-        self._drop_past(now_s, lapses_s)
-        for pending in self._orders:
-            unseen_share = _still_ahead(pending, now_s)
+        self._adopt_moves(now_s, snapshot)
+        splits = self._mark_done(now_s, snapshot.map)
+        self._drop_finished(now_s, timeout_s)
+        for pending in self._pending:
+            unseen_share = _compute_unseen_share(pending, now_s)
             if isinstance(pending.action, SetRule) and pending.done_s is None:
-                picture.know(pending.action.rule)
-            picture.expect(
+                snapshot.add_rule(pending.action.rule)
+            snapshot.expect_shift(
                 {node: load * unseen_share for node, load in pending.shift.items()}, pending.shards
             )
         return splits
 
-    def has(self, actions: Collection[Action]) -> bool:
+    def is_any_pending(self, actions: Collection[Action]) -> bool:
         """Returns whether any of `actions` does not fully show in the samples yet."""
-        return any(pending.action in actions for pending in self._orders)
+        return any(pending.action in actions for pending in self._pending)
 
-    def _adopt(self, now_s: float, picture: Picture) -> None:
+    def _adopt_moves(self, now_s: float, snapshot: LoadSnapshot) -> None:
         """Links each new move in the map to its pending action, or tracks it as somebody else's move."""
-        tracked_ids = {pending.move.id for pending in self._orders if pending.move}
-        for move in picture.map.moves:
+        tracked_ids = {pending.move.id for pending in self._pending if pending.move}
+        for move in snapshot.map.moves:
             if move.id in tracked_ids:
                 continue
-            for pending in self._orders:
-                if pending.move is None and pending.done_s is None and _is_of(move, pending.action):
+            for pending in self._pending:
+                if pending.move is None and pending.done_s is None and _is_move_for(move, pending.action):
                     break
             else:
-                pending = Order(None, dict(_expected(move, picture)), now_s)
-                self._orders.append(pending)
+                pending = PendingAction(None, dict(_estimate_shift(move, snapshot)), now_s)
+                self._pending.append(pending)
             pending.move = move
             pending.shards |= {move.source, move.target}
 
@@ -106,35 +108,35 @@ class Orders:
         """Marks the actions that the map now shows as complete, and returns the splits among them."""
         under_way = {move.id for move in shard_map.moves}
         splits: list[tuple[ShardId, ShardId]] = []
-        for pending in self._orders:
+        for pending in self._pending:
             if pending.done_s is not None or (pending.move and pending.move.id in under_way):
                 continue
-            if pending.move or (pending.action and carried_out(pending.action, shard_map)):
+            if pending.move or (pending.action and is_carried_out(pending.action, shard_map)):
                 pending.done_s = now_s
                 if isinstance(pending.action, SplitShard) and (
-                    new_shard := _starting_at(pending.action.at, shard_map)
+                    new_shard := _find_shard_starting_at(pending.action.at, shard_map)
                 ):
                     pending.shards.add(new_shard)
                     if new_shard != pending.action.shard:
                         splits.append((pending.action.shard, new_shard))
         return splits
 
-    def _drop_past(self, now_s: float, lapses_s: float) -> None:
+    def _drop_finished(self, now_s: float, timeout_s: float) -> None:
         """Forgets the actions that the samples show in full, and those that have timed out."""
-        finished = [pending for pending in self._orders if _is_past(pending, now_s, lapses_s)]
-        self.lapsed = [pending.action for pending in finished if pending.action and pending.done_s is None]
-        self._orders = [pending for pending in self._orders if pending not in finished]
+        finished = [pending for pending in self._pending if _is_finished(pending, now_s, timeout_s)]
+        self.timed_out = [pending.action for pending in finished if pending.action and pending.done_s is None]
+        self._pending = [pending for pending in self._pending if pending not in finished]
 
 
-def carried_out(action: Action, shard_map: ShardMap) -> bool:
+def is_carried_out(action: Action, shard_map: ShardMap) -> bool:
     """Returns whether the map shows the effect of the action."""
     match action:
-        case LeadElsewhere(shard, to):
+        case TransferLeadership(shard, to):
             return shard not in shard_map.shards or shard_map.shards[shard].nodes[0] == to
         case MoveShard(shard, nodes):
             return shard not in shard_map.shards or {*shard_map.shards[shard].nodes} == {*nodes}
         case SplitShard(shard, at, _):
-            return _starting_at(at, shard_map) not in (None, shard)
+            return _find_shard_starting_at(at, shard_map) not in (None, shard)
         case MergeShard(shard, _):
             return shard not in shard_map.shards
         case SetReaders(shard, readers):
@@ -145,7 +147,7 @@ def carried_out(action: Action, shard_map: ShardMap) -> bool:
             return rule not in shard_map.rules
 
 
-def _touched(action: Action) -> set[ShardId]:
+def _get_affected_shards(action: Action) -> set[ShardId]:
     match action:
         case SetRule() | DropRule():
             return set()
@@ -155,37 +157,37 @@ def _touched(action: Action) -> set[ShardId]:
             return {action.shard}
 
 
-def _starting_at(place: bytes, shard_map: ShardMap) -> ShardId | None:
-    return next((region.shard for region in shard_map.regions if region.start == place), None)
+def _find_shard_starting_at(token: bytes, shard_map: ShardMap) -> ShardId | None:
+    return next((region.shard for region in shard_map.regions if region.start == token), None)
 
 
-def _is_of(move: Move, action: Action | None) -> bool:
+def _is_move_for(move: Move, action: Action | None) -> bool:
     """Returns whether a move in the map is the one that carries out `action`."""
     match action:
         case MoveShard(shard, _) | SplitShard(shard, _, _) | MergeShard(shard, _):
-            return shard == move.source and _KINDS[type(action)] == move.kind
+            return shard == move.source and _MOVE_KINDS[type(action)] == move.kind
         case _:
             return False
 
 
-def _expected(move: Move, picture: Picture) -> Iterator[tuple[str, float]]:
+def _estimate_shift(move: Move, snapshot: LoadSnapshot) -> Iterator[tuple[str, float]]:
     """Yields (node, change of load) for a move, which shifts a shard's whole load, or half for a split."""
-    shard, leader = picture.shards.get(move.source), picture.leaders.get(move.source)
-    new_leader = picture.leaders.get(move.target) if move.kind == "merge" else move.nodes[0]
+    shard, leader = snapshot.shards.get(move.source), snapshot.leaders.get(move.source)
+    new_leader = snapshot.leaders.get(move.target) if move.kind == "merge" else move.nodes[0]
     if shard is not None and leader is not None and new_leader is not None and new_leader != leader:
-        load = picture.with_leader(shard) * (0.5 if move.kind == "split" else 1.0)
+        load = snapshot.get_leader_load(shard) * (0.5 if move.kind == "split" else 1.0)
         yield from ((leader, -load), (new_leader, load))
 
 
-def _still_ahead(order: Order, now_s: float) -> float:
+def _compute_unseen_share(pending: PendingAction, now_s: float) -> float:
     """Returns the share of an action's load shift that the samples do not show yet, from 1 down to 0."""
-    if order.done_s is None:
+    if pending.done_s is None:
         return 1.0
-    return min(1.0, max(0.0, 1.0 - (now_s - order.done_s - order.shows_after_s) / WINDOW_S))
+    return min(1.0, max(0.0, 1.0 - (now_s - pending.done_s - pending.shows_after_s) / WINDOW_S))
 
 
-def _is_past(order: Order, now_s: float, lapses_s: float) -> bool:
+def _is_finished(pending: PendingAction, now_s: float, timeout_s: float) -> bool:
     """Returns whether the samples show the action in full, or it has timed out without starting."""
-    if order.done_s is not None:
-        return now_s >= order.done_s + order.shows_after_s + SETTLED_S
-    return order.move is None and now_s >= order.given_s + lapses_s
+    if pending.done_s is not None:
+        return now_s >= pending.done_s + pending.shows_after_s + SETTLED_S
+    return pending.move is None and now_s >= pending.given_s + timeout_s

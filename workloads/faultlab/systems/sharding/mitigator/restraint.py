@@ -17,15 +17,15 @@ from ..placement.shard_map import KeyRule, Scattered, ShardId, SubSharded
 from .contract import (
     Action,
     DropRule,
-    LeadElsewhere,
     MergeShard,
     MoveShard,
     SetReaders,
     SetRule,
     SplitShard,
+    TransferLeadership,
 )
 
-REVERSAL_S = 300.0
+REVERSAL_WINDOW_S = 300.0
 COOLDOWN_S = 15.0
 """How long a moved shard stays in place."""
 BACK_OFF_S = 60.0
@@ -41,84 +41,86 @@ class _BackOff(NamedTuple):
     """How many times in a row the mitigation did not help."""
 
 
-class Restraint:
+class RateLimiter:
     """Remembers past actions in order to rate-limit new ones."""
 
     def __init__(self) -> None:
-        self._moves: deque[float] = deque()
+        self._move_times_s: deque[float] = deque()
         self._moved_s: dict[ShardId, float] = {}
-        self._taken_back_by: dict[Hashable, float] = {}
+        self._action_times_by_inverse: dict[Hashable, float] = {}
         """The time of each action, keyed by the action that would undo it."""
-        self._reversed_s = -REVERSAL_S
-        self._barred: dict[tuple[str, MitigationKind], _BackOff] = {}
+        self._last_reversal_s = -REVERSAL_WINDOW_S
+        self._back_offs: dict[tuple[str, MitigationKind], _BackOff] = {}
         """The back-offs by node and kind of mitigation."""
 
     def has_moves_left(self, now_s: float, moves_per_minute: int) -> bool:
         """Returns whether fewer than `moves_per_minute` moves were made in the last minute."""
-        while self._moves and self._moves[0] <= now_s - 60:
-            self._moves.popleft()
-        return len(self._moves) < moves_per_minute
+        while self._move_times_s and self._move_times_s[0] <= now_s - 60:
+            self._move_times_s.popleft()
+        return len(self._move_times_s) < moves_per_minute
 
-    def may(self, action: Action, now_s: float, moves_per_minute: int) -> bool:
+    def is_allowed(self, action: Action, now_s: float, moves_per_minute: int) -> bool:
         """Returns whether the budget, the shard's cool-down and the limit on reversals all allow
         the action."""
-        if _places(action) and not self.has_moves_left(now_s, moves_per_minute):
+        if _counts_as_move(action) and not self.has_moves_left(now_s, moves_per_minute):
             return False
-        if isinstance(action, LeadElsewhere | MoveShard):
+        if isinstance(action, TransferLeadership | MoveShard):
             moved_s = self._moved_s.get(action.shard)
             if moved_s is not None and now_s - moved_s < COOLDOWN_S:
                 return False
-        return not self.takes_back(action, now_s) or now_s - self._reversed_s >= REVERSAL_S
+        return not self.is_reversal(action, now_s) or now_s - self._last_reversal_s >= REVERSAL_WINDOW_S
 
-    def takes_back(self, action: Action, now_s: float) -> bool:
+    def is_reversal(self, action: Action, now_s: float) -> bool:
         """Returns whether the action would undo an action from the last `REVERSAL_WINDOW_S`."""
-        done_s = self._taken_back_by.get(_name(action))
-        return done_s is not None and now_s - done_s < REVERSAL_S
+        done_s = self._action_times_by_inverse.get(_identify(action))
+        return done_s is not None and now_s - done_s < REVERSAL_WINDOW_S
 
-    def did(self, action: Action, now_s: float, before: str | int | None) -> None:
+    def record_action(self, action: Action, now_s: float, previous: str | int | None) -> None:
         """Records an action that the mitigator has chosen.
 
         `previous` is what the action replaces: the shard's leader, or its number of read replicas.
         """
-        if self.takes_back(action, now_s):
-            self._reversed_s = now_s
-        if _places(action):
-            self._moves.append(now_s)
-        if isinstance(action, LeadElsewhere | MoveShard):
+        if self.is_reversal(action, now_s):
+            self._last_reversal_s = now_s
+        if _counts_as_move(action):
+            self._move_times_s.append(now_s)
+        if isinstance(action, TransferLeadership | MoveShard):
             self._moved_s = {
                 shard: moved_s for shard, moved_s in self._moved_s.items() if now_s - moved_s < COOLDOWN_S
             }
             self._moved_s[action.shard] = now_s
-        self._taken_back_by = {
+        self._action_times_by_inverse = {
             identity: done_s
-            for identity, done_s in self._taken_back_by.items()
-            if now_s - done_s < REVERSAL_S
+            for identity, done_s in self._action_times_by_inverse.items()
+            if now_s - done_s < REVERSAL_WINDOW_S
         }
-        self._taken_back_by[_opposite(action, before)] = now_s
+        self._action_times_by_inverse[_identify_inverse(action, previous)] = now_s
 
-    def is_barred(self, node: str, cure: MitigationKind, now_s: float) -> bool:
+    def is_backing_off(self, node: str, mitigation: MitigationKind, now_s: float) -> bool:
         """Returns whether the mitigation is suspended on the node because it recently did not help there."""
-        back_off = self._barred.get((node, cure))
+        back_off = self._back_offs.get((node, mitigation))
         return back_off is not None and now_s < back_off.until_s
 
-    def learn(self, node: str, cures: Iterable[MitigationKind], helped: bool, now_s: float) -> None:
+    def record_outcome(
+        self, node: str, mitigations: Iterable[MitigationKind], helped: bool, now_s: float
+    ) -> None:
         """Clears the back-off of each mitigation on the node if they helped; otherwise starts or
         doubles it."""
-        for mitigation in cures:
-            failures = self._barred.pop((node, mitigation), _BackOff(0.0, 0)).failures
+        for mitigation in mitigations:
+            failures = self._back_offs.pop((node, mitigation), _BackOff(0.0, 0)).failures
             if not helped:
                 until_s = now_s + BACK_OFF_S * 2 ** min(failures, MAX_BACK_OFFS)
-                self._barred[node, mitigation] = _BackOff(until_s, failures + 1)
+                self._back_offs[node, mitigation] = _BackOff(until_s, failures + 1)
 
 
-def _places(action: Action) -> bool:
-    return isinstance(action, LeadElsewhere | MoveShard | SplitShard | MergeShard)
+def _counts_as_move(action: Action) -> bool:
+    return isinstance(action, TransferLeadership | MoveShard | SplitShard | MergeShard)
 
 
-def _name(action: Action) -> Hashable:
+def _identify(action: Action) -> Hashable:
     """Returns a value that is equal for actions with the same effect."""
     match action:
-        case LeadElsewhere(shard, to) | MoveShard(shard, (to, *_)):
+        case TransferLeadership(shard, to) | MoveShard(shard, (to, *_)):
             return "lead", shard, to
         case SplitShard(shard, _, _):
             return "split", shard
@@ -127,30 +129,30 @@ def _name(action: Action) -> Hashable:
         case SetReaders(shard, readers):
             return "readers", shard, readers
         case SetRule(rule) | DropRule(rule):
-            return type(rule), _key(rule), _ends(action)
+            return type(rule), _get_rule_key(rule), _ends_rule(action)
     raise AssertionError(f"no name for {action}")
 
 
-def _opposite(action: Action, before: str | int | None) -> Hashable:
+def _identify_inverse(action: Action, previous: str | int | None) -> Hashable:
     """Returns what `_identify` would return for the action that undoes `action`."""
     match action:
-        case LeadElsewhere(shard, _) | MoveShard(shard, _):
-            return "lead", shard, before
+        case TransferLeadership(shard, _) | MoveShard(shard, _):
+            return "lead", shard, previous
         case SplitShard(shard, _, _):
             return "merge", shard
         case MergeShard(_, into):
             return "split", into
         case SetReaders(shard, _):
-            return "readers", shard, before
+            return "readers", shard, previous
         case SetRule(rule) | DropRule(rule):
-            return type(rule), _key(rule), not _ends(action)
+            return type(rule), _get_rule_key(rule), not _ends_rule(action)
     raise AssertionError(f"no action undoes {action}")
 
 
-def _key(rule: KeyRule) -> bytes:
+def _get_rule_key(rule: KeyRule) -> bytes:
     return rule.prefix if isinstance(rule, Scattered) else rule.key
 
 
-def _ends(action: SetRule | DropRule) -> bool:
+def _ends_rule(action: SetRule | DropRule) -> bool:
     """Returns whether the action switches a key rule off."""
     return isinstance(action, DropRule) or (isinstance(action.rule, SubSharded) and not action.rule.written)

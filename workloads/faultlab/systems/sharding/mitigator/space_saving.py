@@ -21,7 +21,7 @@ class SpaceSaving(Generic[Item]):
         self._counts: dict[Item, float] = {}
         self._lightest: list[tuple[float, int, Item]] = []
         """A heap of lazily updated counts, each a lower bound of the item's current count."""
-        self._seen = 0
+        self._insertions = 0
         """The number of insertions so far, which breaks ties in the heap."""
 
     def add(self, item: Item, weight: float = 1) -> None:
@@ -31,15 +31,15 @@ class SpaceSaving(Generic[Item]):
         if count is not None:
             counts[item] = count + weight
             return
-        self._seen += 1
+        self._insertions += 1
         if len(counts) < self._counters:
             counts[item] = weight
-            heappush(self._lightest, (weight, self._seen, item))
+            heappush(self._lightest, (weight, self._insertions, item))
             return
         min_count = self.floor
         del counts[self._lightest[0][2]]
         counts[item] = min_count + weight
-        heapreplace(self._lightest, (min_count + weight, self._seen, item))
+        heapreplace(self._lightest, (min_count + weight, self._insertions, item))
 
     @property
     def floor(self) -> float:
@@ -58,11 +58,11 @@ class SpaceSaving(Generic[Item]):
         return dict(self._counts)
 
 
-def merged(pieces: Sequence[SpaceSaving[Item]]) -> dict[Item, float]:
+def merge_counts(segments: Sequence[SpaceSaving[Item]]) -> dict[Item, float]:
     """Returns the counts over all segments of a stream, each at most N / `counters` too high."""
-    floors = [segment.floor for segment in pieces]
+    floors = [segment.floor for segment in segments]
     total: dict[Item, float] = {}
-    for segment, floor in zip(pieces, floors, strict=True):
+    for segment, floor in zip(segments, floors, strict=True):
         for element, count in segment.counts().items():
             total[element] = total.get(element, 0.0) + count - floor
     base = sum(floors)

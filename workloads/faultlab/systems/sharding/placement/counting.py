@@ -10,9 +10,9 @@ from .shard_map import ShardId, ShardMap
 from .space import SLOTS
 
 
-def count(shard_map: ShardMap, keys: Sequence[bytes]) -> Counter[ShardId]:
+def count_keys_per_shard(shard_map: ShardMap, keys: Sequence[bytes]) -> Counter[ShardId]:
     """Returns the number of `keys` in each shard. Avoids a Python call per key, except for hash tags."""
-    find, counts = shard_map.finder(), Counter[ShardId]()
+    find, counts = shard_map.make_shard_finder(), Counter[ShardId]()
     if shard_map.space.kind == "keys":
         starts = [region.start for region in shard_map.regions]
         for region_end, number in Counter(map(bisect_right, repeat(starts), keys)).items():
@@ -25,7 +25,7 @@ def count(shard_map: ShardMap, keys: Sequence[bytes]) -> Counter[ShardId]:
     if b"{" in b"".join(keys):  # One search over all keys, because usually none has a hash tag.
         tagged = [key for key in keys if b"{" in key]
         untagged = [key for key in keys if b"{" not in key]
-    owners = shard_map.slot_owners()
+    owners = shard_map.list_slot_owners()
     for crc, number in Counter(map(crc_hqx, untagged, repeat(0))).items():
         counts[owners[crc % SLOTS]] += number
     counts.update(map(find, tagged))

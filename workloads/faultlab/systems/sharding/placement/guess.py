@@ -12,27 +12,31 @@ _DEPTH = 16
 """The number of bytes considered after the common prefix of both ends."""
 
 
-def cuts(start: bytes, end: bytes | None, parts: int, alphabet: bytes = LETTERS) -> tuple[bytes, ...]:
+def guess_split_points(
+    start: bytes, end: bytes | None, parts: int, alphabet: bytes = LETTERS
+) -> tuple[bytes, ...]:
     """Returns sorted keys that split the range from `start` to `end` into `parts` similar pieces.
 
     An `end` of None is unbounded. Returns fewer keys if the range is too narrow.
     """
-    points = _cuts(start, end, parts, alphabet)
-    return points if len(points) == parts - 1 else max(points, _cuts(start, end, parts, _BYTES), key=len)
+    points = _interpolate(start, end, parts, alphabet)
+    return (
+        points if len(points) == parts - 1 else max(points, _interpolate(start, end, parts, _BYTES), key=len)
+    )
 
 
-def beginning(one: bytes, other: bytes) -> bytes:
+def common_prefix(first: bytes, second: bytes) -> bytes:
     """Returns the common prefix of two keys."""
-    equal_pairs = takewhile(lambda pair: pair[0] == pair[1], zip(one, other, strict=False))
-    return one[: sum(1 for _ in equal_pairs)]
+    equal_pairs = takewhile(lambda pair: pair[0] == pair[1], zip(first, second, strict=False))
+    return first[: sum(1 for _ in equal_pairs)]
 
 
-def _cuts(start: bytes, end: bytes | None, parts: int, alphabet: bytes) -> tuple[bytes, ...]:
+def _interpolate(start: bytes, end: bytes | None, parts: int, alphabet: bytes) -> tuple[bytes, ...]:
     """Returns evenly spaced keys, treating a key as a fraction whose digits are letters of the alphabet."""
-    common = b"" if end is None else beginning(start, end)
+    common = b"" if end is None else common_prefix(start, end)
     base = len(alphabet)
-    low = _number(start[len(common) :], alphabet)
-    high = base**_DEPTH if end is None else _number(end[len(common) :], alphabet)
+    low = _key_to_number(start[len(common) :], alphabet)
+    high = base**_DEPTH if end is None else _key_to_number(end[len(common) :], alphabet)
     # Round to keep the keys short, but by no more than an eighth of a piece.
     granularity = 1
     while granularity * base * 8 * parts <= high - low:
@@ -40,13 +44,13 @@ def _cuts(start: bytes, end: bytes | None, parts: int, alphabet: bytes) -> tuple
     points: list[bytes] = []
     for part in range(1, parts):
         number = low + (high - low) * part // parts
-        key = common + _key(number - number % granularity, alphabet)
+        key = common + _number_to_key(number - number % granularity, alphabet)
         if key > (points[-1] if points else start) and (end is None or key < end):
             points.append(key)
     return tuple(points)
 
 
-def _number(key: bytes, alphabet: bytes) -> int:
+def _key_to_number(key: bytes, alphabet: bytes) -> int:
     """Converts a key's first `_DEPTH` bytes into a number, with the alphabet as its digits.
 
     A byte that is not in the alphabet counts as the next higher letter, and ends the key.
@@ -60,7 +64,7 @@ def _number(key: bytes, alphabet: bytes) -> int:
     return number * int(base**digits_left)
 
 
-def _key(number: int, alphabet: bytes) -> bytes:
+def _number_to_key(number: int, alphabet: bytes) -> bytes:
     digits = bytearray()
     for _ in range(_DEPTH):
         number, digit = divmod(number, len(alphabet))

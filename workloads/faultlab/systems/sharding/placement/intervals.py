@@ -16,9 +16,9 @@ class Interval(NamedTuple):
     start: bytes = b""
     end: bytes | None = None
 
-    def holds(self, place: bytes) -> bool:
+    def contains(self, token: bytes) -> bool:
         """Returns whether the token lies in this interval."""
-        return self.start <= place and (self.end is None or place < self.end)
+        return self.start <= token and (self.end is None or token < self.end)
 
 
 Intervals: TypeAlias = tuple[Interval, ...]
@@ -27,16 +27,16 @@ NOTHING: Intervals = ()
 EVERYTHING: Intervals = (Interval(),)
 
 
-def holds(intervals: Intervals, place: bytes) -> bool:
+def contains(intervals: Intervals, token: bytes) -> bool:
     """Returns whether the token lies in one of the intervals."""
-    index = bisect_right(intervals, place, key=_start) - 1
-    return index >= 0 and intervals[index].holds(place)
+    index = bisect_right(intervals, token, key=_start) - 1
+    return index >= 0 and intervals[index].contains(token)
 
 
-def union(*many: Iterable[Interval]) -> Intervals:
+def union(*interval_sets: Iterable[Interval]) -> Intervals:
     """Returns the tokens in any of the intervals, in normal form."""
     merged: list[Interval] = []
-    for start, end in sorted(chain.from_iterable(many), key=_start):
+    for start, end in sorted(chain.from_iterable(interval_sets), key=_start):
         if end is not None and start >= end:
             continue
         if merged and (merged[-1].end is None or start <= merged[-1].end):
@@ -47,32 +47,32 @@ def union(*many: Iterable[Interval]) -> Intervals:
     return tuple(merged)
 
 
-def intersection(one: Intervals, other: Intervals) -> Intervals:
+def intersection(first: Intervals, second: Intervals) -> Intervals:
     """Returns the tokens that are in both sets."""
     common: list[Interval] = []
     first_index = second_index = 0
-    while first_index < len(one) and second_index < len(other):
-        start = max(one[first_index].start, other[second_index].start)
-        if _ends_first(one[first_index], other[second_index]):
-            end, first_index = one[first_index].end, first_index + 1
+    while first_index < len(first) and second_index < len(second):
+        start = max(first[first_index].start, second[second_index].start)
+        if _ends_first(first[first_index], second[second_index]):
+            end, first_index = first[first_index].end, first_index + 1
         else:
-            end, second_index = other[second_index].end, second_index + 1
+            end, second_index = second[second_index].end, second_index + 1
         if end is None or start < end:
             common.append(Interval(start, end))
     return tuple(common)
 
 
-def difference(one: Intervals, other: Intervals) -> Intervals:
+def difference(first: Intervals, second: Intervals) -> Intervals:
     """Returns the tokens in `first` but not in `second`."""
     # Intersect with the complement of `second`, which consists of the gaps between its intervals.
-    starts = [b"", *(piece.end for piece in other if piece.end is not None)]
-    ends = [*(piece.start for piece in other), None][: len(starts)]
+    starts = [b"", *(piece.end for piece in second if piece.end is not None)]
+    ends = [*(piece.start for piece in second), None][: len(starts)]
     gaps = (Interval(start, end) for start, end in zip(starts, ends, strict=True))
-    return intersection(one, tuple(gap for gap in gaps if gap.end != b""))
+    return intersection(first, tuple(gap for gap in gaps if gap.end != b""))
 
 
-def _ends_first(one: Interval, other: Interval) -> bool:
-    return one.end is not None and (other.end is None or one.end < other.end)
+def _ends_first(first: Interval, second: Interval) -> bool:
+    return first.end is not None and (second.end is None or first.end < second.end)
 
 
 def _start(interval: Interval) -> bytes:

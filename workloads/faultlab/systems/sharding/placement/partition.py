@@ -13,10 +13,10 @@ from functools import lru_cache
 from faultlab.contract.sharding import NodeSettings, Partitioning
 
 from .assign import assign
-from .guess import DIGITS, LETTERS, beginning, cuts
-from .ring import RING_BITS, ring
+from .guess import DIGITS, LETTERS, common_prefix, guess_split_points
+from .ring import RING_BITS, build_ring
 from .shard_map import MAX_GROUPS, Node, Region, Shard, ShardId, ShardMap
-from .space import PLACES, SLOTS, Space
+from .space import SLOT_TOKENS, SLOTS, TokenSpace
 
 MAX_VIRTUAL_NODES = 1000
 """The limit per shard: more would not even out the shares, which consist of whole slots."""
@@ -28,7 +28,7 @@ class PlacementError(ValueError):
     """A store cannot be divided like this; the message says what to write instead."""
 
 
-def first_map(
+def make_initial_map(
     partitioning: Partitioning,
     shards: int,
     replicas: int,
@@ -54,8 +54,8 @@ def first_map(
     placement = assign(range(1, shards + 1), node_records, replicas)
     return ShardMap(
         version=1,
-        space=space_of(partitioning),
-        regions=first_regions(partitioning, shards, sample),
+        space=make_token_space(partitioning),
+        regions=make_initial_regions(partitioning, shards, sample),
         shards={shard: Shard(group=shard, nodes=members) for shard, members in placement.items()},
         nodes=node_records,
         last_shard=shards,
@@ -63,12 +63,16 @@ def first_map(
     )
 
 
-def space_of(partitioning: Partitioning) -> Space:
+def make_token_space(partitioning: Partitioning) -> TokenSpace:
     """Returns the mapping from keys to tokens that this partitioning uses."""
-    return Space("keys") if partitioning.type == "range" else Space("slots", partitioning.hash_function)
+    return (
+        TokenSpace("keys")
+        if partitioning.type == "range"
+        else TokenSpace("slots", partitioning.hash_function)
+    )
 
 
-def first_regions(
+def make_initial_regions(
     partitioning: Partitioning, shards: int, sample: Iterable[bytes] = ()
 ) -> tuple[Region, ...]:
     """Returns the initial regions for any number of shards."""
@@ -78,37 +82,37 @@ def first_regions(
         )
     match partitioning.type:
         case "range":
-            points = _split_points(partitioning.split_points, shards, sample)
+            points = _choose_split_points(partitioning.split_points, shards, sample)
             return tuple(Region(start, shard) for shard, start in enumerate((b"", *points), 1))
         case "hash":
-            return _regions([slot * shards // SLOTS + 1 for slot in range(SLOTS)])
+            return _make_regions([slot * shards // SLOTS + 1 for slot in range(SLOTS)])
         case "consistentHash":
-            return _by_ring(shards, partitioning.virtual_nodes)
+            return _make_ring_regions(shards, partitioning.virtual_nodes)
         case "directory":
             slots_per_range = max(1, SLOTS // (RANGES_PER_SHARD * shards))
-            return _regions([slot // slots_per_range % shards + 1 for slot in range(SLOTS)])
+            return _make_regions([slot // slots_per_range % shards + 1 for slot in range(SLOTS)])
 
 
-def _regions(owners: Sequence[ShardId]) -> tuple[Region, ...]:
+def _make_regions(owners: Sequence[ShardId]) -> tuple[Region, ...]:
     """Builds regions from the owner of each slot."""
     first_slots = [slot for slot in range(SLOTS) if slot == 0 or owners[slot] != owners[slot - 1]]
-    return tuple(Region(PLACES[slot] if slot else b"", owners[slot]) for slot in first_slots)
+    return tuple(Region(SLOT_TOKENS[slot] if slot else b"", owners[slot]) for slot in first_slots)
 
 
 @lru_cache(maxsize=16)
-def _by_ring(shards: int, virtual_nodes: int) -> tuple[Region, ...]:
+def _make_ring_regions(shards: int, virtual_nodes: int) -> tuple[Region, ...]:
     """Returns regions in which each slot belongs to the shard with the next virtual node on the ring."""
     if not 1 <= virtual_nodes <= MAX_VIRTUAL_NODES:
         raise PlacementError(
             f"virtualNodes: {virtual_nodes}: each shard needs from 1 to {MAX_VIRTUAL_NODES} points on the "
             "ring; write 64, or leave it out"
         )
-    points = ring((str(shard) for shard in range(1, shards + 1)), virtual_nodes)
+    points = build_ring((str(shard) for shard in range(1, shards + 1)), virtual_nodes)
     width = 2**RING_BITS // SLOTS
-    return _regions([int(points.owner(slot * width)) for slot in range(SLOTS)])
+    return _make_regions([int(points.find_owner(slot * width)) for slot in range(SLOTS)])
 
 
-def _split_points(given: Sequence[str], shards: int, sample: Iterable[bytes]) -> list[bytes]:
+def _choose_split_points(given: Sequence[str], shards: int, sample: Iterable[bytes]) -> list[bytes]:
     """Validates the given split points, and adds more until there are enough for `shards` shards."""
     points = [point.encode() for point in given]
     in_order = sorted({*points} - {b""})
@@ -123,7 +127,7 @@ def _split_points(given: Sequence[str], shards: int, sample: Iterable[bytes]) ->
             f"splitPoints: {len(points)} of them make {len(points) + 1} shards, not {shards}; write "
             f"`shards: {len(points) + 1}`, or fewer points"
         )
-    all_points = _fill_up(points or quantiles(sorted({*sample}), shards), shards)
+    all_points = _subdivide(points or find_quantiles(sorted({*sample}), shards), shards)
     if len(all_points) < shards - 1:
         raise PlacementError(
             f"splitPoints: there is no room for {shards} shards between points that are so near each other; "
@@ -132,13 +136,13 @@ def _split_points(given: Sequence[str], shards: int, sample: Iterable[bytes]) ->
     return all_points
 
 
-def _fill_up(points: Sequence[bytes], shards: int) -> list[bytes]:
+def _subdivide(points: Sequence[bytes], shards: int) -> list[bytes]:
     """Returns `points` with guessed points in between, so that the ranges get similar numbers of shards.
 
     Assumes that the given points divide the keys evenly, and that a prefix common to all points is common to
     all keys.
     """
-    common = beginning(points[0], points[-1]) if len(points) > 1 else b""
+    common = common_prefix(points[0], points[-1]) if len(points) > 1 else b""
     if points and points[0] == common:
         common = b""
     ends = [*(point[len(common) :] for point in points), None]
@@ -147,17 +151,17 @@ def _fill_up(points: Sequence[bytes], shards: int) -> list[bytes]:
     start = b""
     for number, end in enumerate(ends):
         parts = shards // len(ends) + (number < shards % len(ends))
-        all_points += cuts(start, end, parts, alphabet)
+        all_points += guess_split_points(start, end, parts, alphabet)
         if end is not None:
             all_points.append(end)
             start = end
     return [common + point for point in all_points]
 
 
-def quantiles(keys: Sequence[bytes], parts: int) -> list[bytes]:
+def find_quantiles(keys: Sequence[bytes], parts: int) -> list[bytes]:
     """Returns the shortest split points that divide sorted, distinct keys into `parts` equal pieces.
 
     Returns fewer points if there are too few keys.
     """
     indexes = sorted({len(keys) * part // parts for part in range(1, parts)} - {0})
-    return [keys[index][: len(beginning(keys[index - 1], keys[index])) + 1] for index in indexes]
+    return [keys[index][: len(common_prefix(keys[index - 1], keys[index])) + 1] for index in indexes]

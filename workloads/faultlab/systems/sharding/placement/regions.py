@@ -11,33 +11,33 @@ from .shard_map import Region, ShardId
 Regions: TypeAlias = tuple[Region, ...]
 
 
-class PassPlaces(NamedTuple):
+class RangeTransfer(NamedTuple):
     """The transfer of some token ranges from one shard to another."""
 
     source: ShardId
     target: ShardId
-    places: Intervals
+    ranges: Intervals
 
 
-def passed(regions: Sequence[Region], places: Intervals, to: ShardId) -> Regions:
+def reassign_ranges(regions: Sequence[Region], ranges: Intervals, to: ShardId) -> Regions:
     """Returns the regions after `ranges` have been given to the shard `to`."""
     owner = {region.start: region.shard for region in regions}
-    begins, ends = {piece.start for piece in places}, {piece.end for piece in places if piece.end is not None}
+    begins, ends = {piece.start for piece in ranges}, {piece.end for piece in ranges if piece.end is not None}
     pieces: list[Region] = []
     old_owner, inside = 0, False
     for start in sorted({*owner, *begins, *ends}):
         old_owner = owner.get(start, old_owner)
         inside = start in begins or (inside and start not in ends)
         pieces.append(Region(start, to if inside else old_owner))
-    return joined(pieces)
+    return merge_adjacent(pieces)
 
 
-def joined(regions: Sequence[Region]) -> Regions:
+def merge_adjacent(regions: Sequence[Region]) -> Regions:
     """Merges adjacent regions of the same shard."""
     return (*regions[:1], *(after for before, after in pairwise(regions) if after.shard != before.shard))
 
 
-def passages(old: Sequence[Region], new: Sequence[Region]) -> tuple[PassPlaces, ...]:
+def find_transfers(old: Sequence[Region], new: Sequence[Region]) -> tuple[RangeTransfer, ...]:
     """Returns the ranges whose owner differs between `old` and `new`, grouped by source and target."""
     transfers: defaultdict[tuple[ShardId, ShardId], list[Interval]] = defaultdict(list)
     old_owners = {region.start: region.shard for region in old}
@@ -48,4 +48,6 @@ def passages(old: Sequence[Region], new: Sequence[Region]) -> tuple[PassPlaces, 
         old_owner, new_owner = old_owners.get(start, old_owner), new_owners.get(start, new_owner)
         if old_owner != new_owner:
             transfers[old_owner, new_owner].append(Interval(start, end))
-    return tuple(PassPlaces(source, target, union(pieces)) for (source, target), pieces in transfers.items())
+    return tuple(
+        RangeTransfer(source, target, union(pieces)) for (source, target), pieces in transfers.items()
+    )

@@ -12,11 +12,11 @@ from struct import unpack_from
 from typing import NamedTuple
 
 RING_BITS = 64
-_POINTS_OF_A_HASH = 8
+_POINTS_PER_HASH = 8
 """The ring points taken from one 512-bit hash."""
 
 
-def position(name: bytes) -> int:
+def hash_to_position(name: bytes) -> int:
     """Returns the ring position of a point or key with this name."""
     return int.from_bytes(hashlib.blake2b(name, digest_size=RING_BITS // 8).digest())
 
@@ -28,18 +28,18 @@ class Ring(NamedTuple):
     members: list[str]
     """Has one more element than `positions`: the first point's member is repeated, so that the ring wraps."""
 
-    def owner(self, at: int) -> str:
+    def find_owner(self, at: int) -> str:
         """Returns the member of the first point at or after the position `at`."""
         return self.members[bisect_left(self.positions, at)]
 
 
-def ring(members: Iterable[str], virtual_nodes: int) -> Ring:
+def build_ring(members: Iterable[str], virtual_nodes: int) -> Ring:
     """Builds a ring with `virtual_nodes` points per member, which depend only on its name."""
     owners: dict[int, str] = {}
     for member in members:
         hashes = (
             hashlib.blake2b(f"{member} #{first_point}".encode()).digest()
-            for first_point in range(0, virtual_nodes, _POINTS_OF_A_HASH)
+            for first_point in range(0, virtual_nodes, _POINTS_PER_HASH)
         )
         owners |= dict.fromkeys(unpack_from(f">{virtual_nodes}Q", b"".join(hashes)), member)
     positions = sorted(owners)

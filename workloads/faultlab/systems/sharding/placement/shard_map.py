@@ -16,7 +16,7 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation
 
 from .intervals import Interval, Intervals, union
-from .space import HASHES, PLACES, SLOTS, Space, hashed_part
+from .space import HASHES, SLOT_TOKENS, SLOTS, TokenSpace, extract_hash_tag
 
 MAX_GROUPS = 64
 """The limit on a store's shards, including those that are being created."""
@@ -139,7 +139,7 @@ class ShardMap(msgspec.Struct, frozen=True):
     """One version of the shard map. It is immutable; directory/changes.py creates the next version."""
 
     version: int
-    space: Space
+    space: TokenSpace
     regions: tuple[Region, ...]
     """The regions in ascending order. The first starts at b""."""
     shards: dict[ShardId, Shard]
@@ -170,7 +170,7 @@ class ShardMap(msgspec.Struct, frozen=True):
         """`replacements`, empty if there never was one."""
         return {} if self.replacements is msgspec.UNSET else self.replacements
 
-    def places_of(self, shard: ShardId) -> Intervals:
+    def ranges_of(self, shard: ShardId) -> Intervals:
         """Returns the token ranges that a shard owns."""
         ends = [*(region.start for region in self.regions[1:]), None]
         return union(
@@ -187,25 +187,25 @@ class ShardMap(msgspec.Struct, frozen=True):
         groups |= {move.target_group: move.nodes for move in self.moves}
         return {group: nodes for group, nodes in groups.items() if node in nodes}
 
-    def finder(self) -> Callable[[bytes], ShardId]:
+    def make_shard_finder(self) -> Callable[[bytes], ShardId]:
         """Returns a function from a key to its shard.
 
         Build it once per version, since every request uses it.
         """
         if self.space.kind == "slots":
-            return partial(_by_slot, HASHES[self.space.hash], self.slot_owners())
+            return partial(_find_shard_by_slot, HASHES[self.space.hash], self.list_slot_owners())
         starts = [region.start for region in self.regions]
         owners = [region.shard for region in self.regions]
         return lambda key: owners[bisect_right(starts, key) - 1]
 
-    def slot_owners(self) -> list[ShardId]:
+    def list_slot_owners(self) -> list[ShardId]:
         """Returns the shard of each slot, indexed by slot number."""
         owners: list[ShardId] = []
-        borders = [bisect_left(PLACES, region.start) for region in self.regions]
+        borders = [bisect_left(SLOT_TOKENS, region.start) for region in self.regions]
         for region, start, end in zip(self.regions, borders, [*borders[1:], SLOTS], strict=True):
             owners += [region.shard] * (end - start)
         return owners
 
 
-def _by_slot(slot_of: Callable[[bytes], int], owners: list[ShardId], key: bytes) -> ShardId:
-    return owners[slot_of(hashed_part(key) if b"{" in key else key)]
+def _find_shard_by_slot(slot_of: Callable[[bytes], int], owners: list[ShardId], key: bytes) -> ShardId:
+    return owners[slot_of(extract_hash_tag(key) if b"{" in key else key)]

@@ -39,11 +39,11 @@ HASHES: Mapping[HashName, Callable[[bytes], int]] = MappingProxyType(
 )
 """The functions that hash bytes to a slot number, by name."""
 
-PLACES = tuple(slot.to_bytes(2) for slot in range(SLOTS))
+SLOT_TOKENS = tuple(slot.to_bytes(2) for slot in range(SLOTS))
 """The token of each slot."""
 
 
-class Space(msgspec.Struct, frozen=True, array_like=True):
+class TokenSpace(msgspec.Struct, frozen=True, array_like=True):
     """The mapping from keys to tokens. It never changes while a store has data."""
 
     kind: Literal["keys", "slots"] = "slots"
@@ -52,14 +52,14 @@ class Space(msgspec.Struct, frozen=True, array_like=True):
 
     def slot(self, key: bytes) -> int:
         """Returns the key's slot number. Meaningful only if `kind` is `slots`."""
-        return HASHES[self.hash](hashed_part(key))
+        return HASHES[self.hash](extract_hash_tag(key))
 
-    def place(self, key: bytes) -> bytes:
+    def token_of(self, key: bytes) -> bytes:
         """Returns the key's token."""
-        return key if self.kind == "keys" else PLACES[self.slot(key)]
+        return key if self.kind == "keys" else SLOT_TOKENS[self.slot(key)]
 
 
-def hashed_part(key: bytes) -> bytes:
+def extract_hash_tag(key: bytes) -> bytes:
     """Returns the contents of the key's first braces, or the whole key if it has none or they are empty.
 
     As in Redis Cluster, this lets clients keep related keys in one slot.
@@ -71,7 +71,7 @@ def hashed_part(key: bytes) -> bytes:
     return key if end <= start + 1 else key[start + 1 : end]
 
 
-def behind_all(prefix: bytes) -> bytes | None:
+def prefix_end(prefix: bytes) -> bytes | None:
     """Returns the smallest key after all keys that begin with `prefix`; None if there is no such key."""
     stem = prefix.rstrip(b"\xff")
     return stem[:-1] + bytes((stem[-1] + 1,)) if stem else None

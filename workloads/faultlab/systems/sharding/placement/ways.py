@@ -19,9 +19,9 @@ from collections.abc import Callable, Sequence
 from math import ceil
 from typing import TypeAlias
 
-from .ring import position, ring
+from .ring import build_ring, hash_to_position
 
-Way: TypeAlias = Callable[[Sequence[bytes], Sequence[str]], list[str]]
+Scheme: TypeAlias = Callable[[Sequence[bytes], Sequence[str]], list[str]]
 
 VIRTUAL_NODES = 100
 LOAD_BOUND = 1.1
@@ -30,13 +30,13 @@ LOAD_BOUND = 1.1
 
 def modulo(keys: Sequence[bytes], nodes: Sequence[str]) -> list[str]:
     """Places keys by hash modulo the number of nodes."""
-    return [nodes[position(key) % len(nodes)] for key in keys]
+    return [nodes[hash_to_position(key) % len(nodes)] for key in keys]
 
 
 def hash_ring(keys: Sequence[bytes], nodes: Sequence[str], virtual_nodes: int = VIRTUAL_NODES) -> list[str]:
     """Places each key on the node with the next point on the ring."""
-    points = ring(nodes, virtual_nodes)
-    return [points.owner(position(key)) for key in keys]
+    points = build_ring(nodes, virtual_nodes)
+    return [points.find_owner(hash_to_position(key)) for key in keys]
 
 
 def bounded_ring(
@@ -46,11 +46,11 @@ def bounded_ring(
     bound: float = LOAD_BOUND,
 ) -> list[str]:
     """Places each key on the next node on the ring that has room, so the order of the keys matters."""
-    points = ring(nodes, virtual_nodes)
+    points = build_ring(nodes, virtual_nodes)
     room = dict.fromkeys(nodes, ceil(max(1.0, bound) * len(keys) / len(nodes)))
     placed: list[str] = []
     for key in keys:
-        index = bisect_left(points.positions, position(key))
+        index = bisect_left(points.positions, hash_to_position(key))
         while not room[node := points.members[index]]:
             index = (index + 1) % len(points.positions)
         room[node] -= 1
@@ -60,7 +60,7 @@ def bounded_ring(
 
 def jump(keys: Sequence[bytes], nodes: Sequence[str]) -> list[str]:
     """Places keys by jump consistent hash."""
-    return [nodes[jump_bucket(position(key), len(nodes))] for key in keys]
+    return [nodes[jump_bucket(hash_to_position(key), len(nodes))] for key in keys]
 
 
 def jump_bucket(key: int, buckets: int) -> int:
@@ -76,10 +76,10 @@ def jump_bucket(key: int, buckets: int) -> int:
 def rendezvous(keys: Sequence[bytes], nodes: Sequence[str]) -> list[str]:
     """Places each key on the node whose name, together with the key, has the highest hash."""
     prefixes = {node: node.encode() + b" " for node in nodes}
-    return [max(prefixes, key=lambda node: position(prefixes[node] + key)) for key in keys]
+    return [max(prefixes, key=lambda node: hash_to_position(prefixes[node] + key)) for key in keys]
 
 
-WAYS: dict[str, Way] = {
+SCHEMES: dict[str, Scheme] = {
     "modulo": modulo,
     "ring": hash_ring,
     "bounded ring": bounded_ring,
@@ -88,7 +88,7 @@ WAYS: dict[str, Way] = {
 }
 
 
-def moved(before: Sequence[str], after: Sequence[str]) -> float:
+def share_moved(before: Sequence[str], after: Sequence[str]) -> float:
     """Returns the share of keys whose node differs between two placements."""
     return sum(old != new for old, new in zip(before, after, strict=True)) / len(before)
 

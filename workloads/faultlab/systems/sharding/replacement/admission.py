@@ -8,7 +8,7 @@ from ..directory.changes import next_version
 from ..placement.shard_map import Replacement, ShardId, ShardMap
 
 
-def admission_problem(
+def check_admission(
     current: ShardMap, node: str, absent: Collection[str], leaders: Mapping[ShardId, str]
 ) -> str | None:
     """Returns why the other nodes cannot restore all of this node's shards, or None if they can.

@@ -8,27 +8,29 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from faultlab.runtime.files import FileSystem
-from faultlab.systems.raft.core.configuration import id_at, name_of
-from faultlab.systems.raft.storage.directories import age_of, list_if_there
+from faultlab.systems.raft.core.configuration import make_node_id, name_of
+from faultlab.systems.raft.storage.directories import list_if_exists, parse_join_index
 
 _REPLACEMENT = "replacement-"
 
 
-def current_directory(files: FileSystem, data_dir: Path, node: str) -> str:
+def find_current_directory(files: FileSystem, data_dir: Path, node: str) -> str:
     """Returns the name of the directory with the node's latest data."""
-    own = [name for name in list_if_there(files, data_dir) if name_of(name) == node]
-    return max((node, *own), key=age_of)
+    own = [name for name in list_if_exists(files, data_dir) if name_of(name) == node]
+    return max((node, *own), key=parse_join_index)
 
 
 def begin_replacement(files: FileSystem, data_dir: Path, node: str) -> None:
     """Creates a new directory, so that the node next starts as an empty replacement. Raises OSError."""
-    files.make_directories(data_dir / id_at(node, age_of(current_directory(files, data_dir, node)) + 1))
+    files.make_directories(
+        data_dir / make_node_id(node, parse_join_index(find_current_directory(files, data_dir, node)) + 1)
+    )
     files.sync_directory(data_dir)
 
 
-def disk_uuid(directory: str, random_part: str) -> str:
+def make_disk_uuid(directory: str, random_part: str) -> str:
     """Returns the uuid for a new log in `directory`. It shows peers whether the disk is a replacement."""
-    return _REPLACEMENT + random_part if age_of(directory) else random_part
+    return _REPLACEMENT + random_part if parse_join_index(directory) else random_part
 
 
 def is_replacement(uuid: str) -> bool:

@@ -11,19 +11,19 @@ from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.sharding.events import EventEmitter
 
 from ..directory.controller import Controller
-from ..directory.loads import STALE_S, Loads
-from ..directory.maps import Maps
+from ..directory.loads import STALE_S, LoadSamples
+from ..directory.maps import MapCache
 from ..groups.ledger import Founding
 from ..groups.links import CONTROL
-from ..groups.member import GroupMember, Shared
+from ..groups.member import GroupMember, SharedResources
 from ..placement.shard_map import DIRECTORY, GroupId, ShardMap
-from ..versions import version_problem
-from .admission import admission_problem, admit
+from ..versions import check_versions
+from .admission import admit, check_admission
 from .disks import is_replacement
-from .repair import repair
+from .repair import repair_membership
 
 
-class _Request(msgspec.Struct, tag="request"):
+class _AdmissionRequest(msgspec.Struct, tag="request"):
     """A replacement's request to be admitted."""
 
     disk: str
@@ -42,18 +42,18 @@ class _KnownDisks(msgspec.Struct, tag="disks"):
     disks: dict[str, str]
 
 
-_decode = msgspec.msgpack.Decoder(_Request | _Postponed | _KnownDisks).decode
+_decode = msgspec.msgpack.Decoder(_AdmissionRequest | _Postponed | _KnownDisks).decode
 
 
 @dataclass
-class Rejoin:
+class RejoinManager:
     """Runs the replacement protocol on one node. Has no state that must survive a restart."""
 
-    shared: Shared
+    shared: SharedResources
     groups: Mapping[GroupId, GroupMember]
-    maps: Maps
+    maps: MapCache
     controller: Controller
-    loads: Loads
+    loads: LoadSamples
     emitter: EventEmitter
     version_of: Callable[[str], int | None]
     _postponed: str | None = None
@@ -61,20 +61,23 @@ class Rejoin:
     """When each waiting replacement last requested admission."""
 
     @property
-    def admitted(self) -> bool:
+    def is_admitted(self) -> bool:
         """Whether the map accepts this disk as the node's. Only then may the node join groups."""
         current, disk = self.maps.current, self.shared.log.uuid
         replacement = None if current is None else current.replaced.get(self.shared.node)
         return not is_replacement(disk) if replacement is None else replacement.disk == disk
 
     @property
-    def superseded(self) -> bool:
+    def is_superseded(self) -> bool:
         """Whether another disk has replaced this one."""
-        if self.admitted:
+        if self.is_admitted:
             return False
-        return not is_replacement(self.shared.log.uuid) or 0 < self._admitted_by() <= self.maps.version
+        return (
+            not is_replacement(self.shared.log.uuid)
+            or 0 < self._find_admission_version() <= self.maps.version
+        )
 
-    def founding(self, current: ShardMap, group: GroupId, nodes: tuple[str, ...]) -> Founding:
+    def make_founding(self, current: ShardMap, group: GroupId, nodes: tuple[str, ...]) -> Founding:
         """Returns how this admitted node joins a group: as a replacement in older groups, else as
         a founder."""
         replacement = current.replaced.get(self.shared.node)
@@ -84,11 +87,11 @@ class Rejoin:
 
     def waiting_for(self) -> str | None:
         """Returns why this node is not a full member yet, or None if it is."""
-        if not self.admitted:
+        if not self.is_admitted:
             nodes = ", ".join(self.maps.members_of(DIRECTORY))
             reason = self._postponed or f"no answer from the directory, which needs a majority of {nodes}"
             return f"it has lost its disk and waits to be admitted again: {reason}"
-        learning = sum(not member.votes for member in self.groups.values())
+        learning = sum(not member.is_voter for member in self.groups.values())
         if learning:
             return f"it has lost its disk and is catching up in {learning} of {len(self.groups)} Raft groups"
         return None
@@ -96,20 +99,20 @@ class Rejoin:
     def advance(self) -> None:
         """Advances the rejoin procedure; call it a few times a second."""
         current = self.maps.current
-        if not self.admitted and not self._admitted_by():
+        if not self.is_admitted and not self._find_admission_version():
             for name in self.maps.members_of(DIRECTORY):
-                self._send(name, _Request(self.shared.log.uuid, self.maps.version))
+                self._send(name, _AdmissionRequest(self.shared.log.uuid, self.maps.version))
         if current is None or not current.replaced:
             return
         for group, member in self.groups.items():
-            if member.leads:
+            if member.is_leader:
                 nodes = self.maps.members_of(group)
-                repair(
+                repair_membership(
                     member,
                     {name: replacement for name, replacement in current.replaced.items() if name in nodes},
                 )
 
-    def remember(self, peer: str, uuid: str) -> None:
+    def remember_disk(self, peer: str, uuid: str) -> None:
         """Stores the uuid of a peer's disk, unless one is known already."""
         if peer != self.shared.node and peer not in self.shared.log.known_peers:
             self.shared.log.add_peer(peer, uuid)
@@ -118,34 +121,34 @@ class Rejoin:
         """Sends the known disks to a peer that has just connected."""
         self._send(peer, _KnownDisks(self.shared.log.known_peers))
 
-    def received(self, peer: str, data: bytes) -> None:
+    def on_message(self, peer: str, data: bytes) -> None:
         """Handles a control message from `peer`; raises ProtocolError if it is malformed."""
         try:
             message = _decode(data)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
             raise ProtocolError(f"malformed control message: {error}") from error
         match message:
-            case _Request():
-                self._consider(peer, message)
-            case _Postponed(reason) if reason != self._postponed and not self.admitted:
+            case _AdmissionRequest():
+                self._handle_request(peer, message)
+            case _Postponed(reason) if reason != self._postponed and not self.is_admitted:
                 self._postponed = reason
                 self.emitter.emit("ReplacementBlocked", f"has lost its disk and cannot rejoin yet: {reason}")
             case _KnownDisks(disks):
                 for name, uuid in disks.items():
-                    self.remember(name, uuid)
+                    self.remember_disk(name, uuid)
 
-    def _admitted_by(self) -> int:
+    def _find_admission_version(self) -> int:
         """Returns a map version that, as the log proves, had admitted this disk; 0 if there is none.
 
         After a restart the node may see older maps first.
         """
         log = self.shared.log
-        return max((log.version, *(founding.version for founding in log.groups.values())))
+        return max((log.min_map_version, *(founding.version for founding in log.groups.values())))
 
-    def _consider(self, node: str, request: _Request) -> None:
+    def _handle_request(self, node: str, request: _AdmissionRequest) -> None:
         """Admits or postpones a node's new disk, if this node leads the directory."""
         current, directory = self.maps.current, self.groups.get(DIRECTORY)
-        if current is None or directory is None or not directory.leads:
+        if current is None or directory is None or not directory.is_leader:
             return
         previous = current.replaced.get(node)
         # A delayed request from a disk that has since been lost too must not retire its successor.
@@ -153,10 +156,10 @@ class Rejoin:
             return
         now_s = self._requested_s[node] = self.shared.timer.time()
         absent = {name for name, at_s in self._requested_s.items() if now_s - at_s < STALE_S}
-        absent.update(*map(self.maps.unreachable, current.groups_of(node)))
-        problem = admission_problem(current, node, absent, self.loads.leaders(now_s))
+        absent.update(*map(self.maps.list_unreachable, current.groups_of(node)))
+        problem = check_admission(current, node, absent, self.loads.get_leaders(now_s))
         if problem is None and not current.replaced:
-            problem = version_problem(current.nodes, self.version_of)
+            problem = check_versions(current.nodes, self.version_of)
         if problem is not None:
             self._send(node, _Postponed(problem))
             return

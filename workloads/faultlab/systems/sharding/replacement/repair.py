@@ -4,17 +4,17 @@ chapter 4)."""
 from collections.abc import Mapping
 from contextlib import suppress
 
-from faultlab.systems.raft.core.configuration import Configuration, NodeId, id_at, name_of
+from faultlab.systems.raft.core.configuration import Configuration, NodeId, make_node_id, name_of
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.core.raft import Raft
 from faultlab.systems.raft.errors import Busy
-from faultlab.systems.raft.storage.directories import age_of
+from faultlab.systems.raft.storage.directories import parse_join_index
 
 from ..groups.member import GroupMember
 from ..placement.shard_map import Replacement
 
 
-def repair(leader: GroupMember, replaced: Mapping[str, Replacement]) -> None:
+def repair_membership(leader: GroupMember, replaced: Mapping[str, Replacement]) -> None:
     """Proposes the group's next membership change, if one is due.
 
     `replaced` contains the replacements of the group's nodes.
@@ -27,31 +27,33 @@ def repair(leader: GroupMember, replaced: Mapping[str, Replacement]) -> None:
     }
     if not versions or core.configuration.joint or core.configuration_index > core.commit:
         return
-    target = _next_configuration(core, leader.node.member_id, versions)
+    target = _plan_configuration(core, leader.node.member_id, versions)
     if target is not None:
         with suppress(Busy):  # during a leadership transfer; the next leader continues
             core.propose_configuration(target)
             leader.node.wake()
 
 
-def _next_configuration(core: Raft, leader: NodeId, wanted: Mapping[str, int]) -> Configuration | None:
+def _plan_configuration(core: Raft, leader: NodeId, versions: Mapping[str, int]) -> Configuration | None:
     """Returns the configuration that removes lost ids, adds their replacements or promotes them; else None.
 
     `versions` gives the N of each replaced node's new id, `name#N`.
     """
     current = core.configuration
     # Remove only older ids, because this leader's map may lag behind its group's log.
-    lost = {member for member in current.members if age_of(member) < wanted.get(name_of(member), 0)}
+    lost = {
+        member for member in current.members if parse_join_index(member) < versions.get(name_of(member), 0)
+    }
     if lost:
         voters = tuple(voter for voter in current.voters if voter not in lost)
-        if len({leader, *core.following}.intersection(voters)) < majority(len(voters)):
+        if len({leader, *core.active_followers}.intersection(voters)) < majority(len(voters)):
             return None
         return Configuration(
             voters, (), tuple(learner for learner in current.learners if learner not in lost)
         )
-    missing = sorted(wanted.keys() - set(map(name_of, current.members)))
+    missing = sorted(versions.keys() - set(map(name_of, current.members)))
     if missing:
-        added = (id_at(name, wanted[name]) for name in missing)
+        added = (make_node_id(name, versions[name]) for name in missing)
         return Configuration(current.voters, (), (*current.learners, *added))
     caught_up = core.learners_caught_up
     if caught_up:

@@ -13,25 +13,25 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.kv.data.instruction import MAX_REPLY_BYTES, REPLY_TOO_LONG, Op
 
-from ..availability import unavailable_error
-from ..directory.maps import Maps
+from ..availability import make_unavailable_error
+from ..directory.maps import MapCache
 from ..placement.shard_map import GroupId
 from ..store.shard_store import ELSEWHERE
-from .failures import Failure, read_failed, write_failed
+from .failures import Failure, format_read_failure, format_write_failure
 from .router import TIMEOUT_S, Router
-from .rule_book import KNOWING
+from .rule_book import RULE_APPLIED
 
 _encode = msgspec.msgpack.Encoder().encode
 
-Word = tuple[bytes, ...]
+KeyArgs = tuple[bytes, ...]
 """The arguments of a command for one key: the key, and its value if the command has one."""
 
 
-def _values(words: Sequence[Word], answers: Sequence[tuple[Sequence[int], Result]]) -> Result:
+def _merge_values(key_args: Sequence[KeyArgs], replies: Sequence[tuple[Sequence[int], Result]]) -> Result:
     """Returns the values from all shards in the order of the request's keys."""
-    values: list[Result] = [None] * len(words)
+    values: list[Result] = [None] * len(key_args)
     size = 0
-    for positions, reply in answers:
+    for positions, reply in replies:
         assert isinstance(reply, list)
         for position, value in zip(positions, reply, strict=True):
             values[position] = value
@@ -39,32 +39,32 @@ def _values(words: Sequence[Word], answers: Sequence[tuple[Sequence[int], Result
     return values if size <= MAX_REPLY_BYTES else REPLY_TOO_LONG
 
 
-def _sum(_words: Sequence[Word], answers: Sequence[tuple[Sequence[int], Result]]) -> Result:
-    return sum(reply for _, reply in answers if isinstance(reply, int))
+def _merge_counts(_key_args: Sequence[KeyArgs], replies: Sequence[tuple[Sequence[int], Result]]) -> Result:
+    return sum(reply for _, reply in replies if isinstance(reply, int))
 
 
-def _ok(_words: Sequence[Word], _answers: Sequence[tuple[Sequence[int], Result]]) -> Result:
+def _merge_ok(_key_args: Sequence[KeyArgs], _replies: Sequence[tuple[Sequence[int], Result]]) -> Result:
     return "+OK"
 
 
-PUT_TOGETHER: Mapping[int, Callable[[Sequence[Word], Sequence[tuple[Sequence[int], Result]]], Result]] = {
-    Op.MGET: _values,
-    Op.EXISTS: _sum,
-    Op.DEL: _sum,
-    Op.MSET: _ok,
+MERGE_REPLIES: Mapping[int, Callable[[Sequence[KeyArgs], Sequence[tuple[Sequence[int], Result]]], Result]] = {
+    Op.MGET: _merge_values,
+    Op.EXISTS: _merge_counts,
+    Op.DEL: _merge_counts,
+    Op.MSET: _merge_ok,
 }
 """The function that merges the shards' replies, by op. Each reply comes with the positions of its keys."""
 
 
-class Shards(NamedTuple):
+class RoutingContext(NamedTuple):
     """The router, map and clock needed to reach the shards."""
 
     router: Router
-    maps: Maps
+    maps: MapCache
     time_s: Callable[[], float]
 
 
-def shard_name(maps: Maps, group: GroupId | None) -> str:
+def describe_group(maps: MapCache, group: GroupId | None) -> str:
     """Returns a name for the group's shard, for use in error replies."""
     current = maps.current
     shards = {} if current is None else current.shards
@@ -72,33 +72,33 @@ def shard_name(maps: Maps, group: GroupId | None) -> str:
     return next(names, f"group {group}" if group else "one that is moving")
 
 
-class _Part:
+class _ShardSlot:
     """The slot that receives one shard's reply."""
 
-    __slots__ = ("_at", "_group", "_job")
+    __slots__ = ("_group", "_positions", "_request")
 
-    def __init__(self, job: "ByKeys", group: GroupId | None, at: list[int]) -> None:
-        self._job = job
+    def __init__(self, request: "MultiKeyRequest", group: GroupId | None, position: list[int]) -> None:
+        self._request = request
         self._group = group
-        self._at = at
+        self._positions = position
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Handles one shard's reply."""
-        self._job.answered(self._group, self._at, result, member, term)
+        self._request.on_reply(self._group, self._positions, result, member, term)
 
 
-class ByKeys:
+class MultiKeyRequest:
     """One multi-key request in progress."""
 
     def __init__(
         self,
-        shards: Shards,
+        shards: RoutingContext,
         kind: Kind,
         op: int,
-        words: Sequence[Word],
+        key_args: Sequence[KeyArgs],
         slot: Slot,
         *,
-        knowing: bool = False,
+        rule_applied: bool = False,
     ) -> None:
         """Prepares the request, which `start` sends.
 
@@ -106,13 +106,13 @@ class ByKeys:
         says that the keys are stored names which a key rule has produced, so that no rule is applied to them
         again.
         """
-        self._head = KNOWING if knowing else b""
+        self._prefix = RULE_APPLIED if rule_applied else b""
         self._shards = shards
         self._kind = kind
         self._op = op
-        self._words = words
+        self._key_args = key_args
         self._slot = slot
-        self._answers: list[tuple[Sequence[int], Result]] = []
+        self._replies: list[tuple[Sequence[int], Result]] = []
         self._failures: list[Failure] = []
         self._waiting = 0
 
@@ -120,9 +120,9 @@ class ByKeys:
         """Sends a command to each shard that has some of the keys."""
         by_group: dict[GroupId | None, list[int]] = {}
         with_rule: list[int] = []
-        book = self._shards.router.book
-        for position, args in enumerate(self._words):
-            if book and not self._head and book.has(args[0]):
+        book = self._shards.router.rule_book
+        for position, args in enumerate(self._key_args):
+            if book and not self._prefix and book.has_rule(args[0]):
                 with_rule.append(position)
             else:
                 by_group.setdefault(self._shards.maps.group_of(args[0]), []).append(position)
@@ -131,13 +131,15 @@ class ByKeys:
         if with_rule:
             self._send_each(with_rule)
         for group, positions in by_group.items():
-            slot = _Part(self, group, positions)
+            slot = _ShardSlot(self, group, positions)
             if group is None:
-                slot.resolve(unavailable_error(self._shards.maps, None), None, None)
+                slot.resolve(make_unavailable_error(self._shards.maps, None), None, None)
             else:
-                self._shards.router.send_part(group, self._kind, self._command(positions), slot, deadline_s)
+                self._shards.router.send_multi_key(
+                    group, self._kind, self._encode_command(positions), slot, deadline_s
+                )
 
-    def answered(
+    def on_reply(
         self,
         group: GroupId | None,
         positions: list[int],
@@ -150,31 +152,33 @@ class ByKeys:
             if result.startswith(ELSEWHERE):
                 self._send_each(positions)
                 return
-            self._failures.append(Failure(shard_name(self._shards.maps, group), result))
+            self._failures.append(Failure(describe_group(self._shards.maps, group), result))
         else:
-            self._answers.append((positions, result))
+            self._replies.append((positions, result))
         self._waiting -= 1
         if not self._waiting:
-            is_single_shard = len(self._answers) == 1
+            is_single_shard = len(self._replies) == 1
             self._slot.resolve(
-                self._whole(), member if is_single_shard else None, term if is_single_shard else None
+                self._merge(), member if is_single_shard else None, term if is_single_shard else None
             )
 
     def _send_each(self, positions: list[int]) -> None:
         """Routes the keys one by one, because some have moved or have hot-key rules."""
         self._waiting += len(positions) - 1
         for position in positions:
-            slot = _Part(self, None, [position])
-            self._shards.router.submit(self._kind, self._command([position]), self._words[position][0], slot)
+            slot = _ShardSlot(self, None, [position])
+            self._shards.router.submit(
+                self._kind, self._encode_command([position]), self._key_args[position][0], slot
+            )
 
-    def _command(self, positions: list[int]) -> bytes:
-        args = chain.from_iterable(self._words[position] for position in positions)
-        return self._head + _encode((self._op, *args))
+    def _encode_command(self, positions: list[int]) -> bytes:
+        args = chain.from_iterable(self._key_args[position] for position in positions)
+        return self._prefix + _encode((self._op, *args))
 
-    def _whole(self) -> Result:
+    def _merge(self) -> Result:
         """Returns the merged reply, or an error that names the shards which failed."""
         if not self._failures:
-            return PUT_TOGETHER[self._op](self._words, self._answers)
-        shard_count = len(self._answers) + len(self._failures)
-        describe_failure = read_failed if self._kind is Kind.READ else write_failed
+            return MERGE_REPLIES[self._op](self._key_args, self._replies)
+        shard_count = len(self._replies) + len(self._failures)
+        describe_failure = format_read_failure if self._kind is Kind.READ else format_write_failure
         return describe_failure(self._failures, shard_count)

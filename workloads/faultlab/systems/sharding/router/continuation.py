@@ -5,7 +5,7 @@ from collections.abc import Callable
 from faultlab.runtime.resp.encoder import Result
 
 
-class Then:
+class CallbackSlot:
     """A reply slot that passes its result to a callback."""
 
     __slots__ = ("_call",)

@@ -21,7 +21,7 @@ from ..store.steps import Step
 
 COVERED = 0xC1
 """The first byte of a covered read. No command's encoding begins with it."""
-MAX_PART_BYTES = 1024 * 1024
+MAX_PAGE_BYTES = 1024 * 1024
 """The limit on keys and values in one shard's reply to a range read. The rest is requested next."""
 TOO_LARGE = error_line("ERR the sum exceeds 64 bits")
 
@@ -41,23 +41,23 @@ class CoveredRead(msgspec.Struct, array_like=True, frozen=True):
 _decode = msgspec.msgpack.Decoder(CoveredRead).decode
 
 
-def cover(region: Interval, places: Intervals, command: bytes) -> bytes:
+def encode_covered_read(region: Interval, ranges: Intervals, command: bytes) -> bytes:
     """Encodes a read that gets ELSEWHERE unless the shard owns exactly `ranges` within `region`."""
-    return bytes((COVERED,)) + _encode((region, places, command))
+    return bytes((COVERED,)) + _encode((region, ranges, command))
 
 
-def uncover(data: bytes) -> CoveredRead:
+def decode_covered_read(data: bytes) -> CoveredRead:
     """Decodes a covered read; raises ValueError for anything else, which peers may send."""
     try:
         read = _decode(memoryview(data)[1:])
     except (msgspec.MsgspecError, RecursionError) as error:
         raise ValueError(f"invalid range read: {error}") from error
-    if not _reads(read.command):
+    if not _is_valid_read(read.command):
         raise ValueError("only reads are covered")
     return read
 
 
-def _reads(command: bytes) -> bool:
+def _is_valid_read(command: bytes) -> bool:
     """Returns whether the command is a key-value read, or a well-formed RANGE or COUNT step."""
     if len(command) < 2 or command[1] not in (Step.RANGE, Step.COUNT) or command[0] >= 0xA0:
         return is_read(command)
@@ -93,17 +93,17 @@ class CoveredSlot:
             if owned != read.places:
                 self._slot.resolve(f"{ELSEWHERE}0", None, None)
                 return
-            result = _bounded(read.command, result)
+            result = _limit_result(read.command, result)
         self._slot.resolve(result, member, term)
 
 
-def _bounded(command: bytes, result: Result) -> Result:
+def _limit_result(command: bytes, result: Result) -> Result:
     """Limits a reply's size. A range becomes `[has more, keys]`, and a sum beyond 64 bits an error."""
     if command[1] == Step.RANGE and isinstance(result, list):
         _, _, _, limit, values = msgspec.msgpack.decode(command)
         step = 2 if values else 1
         kept = size = 0
-        while kept < len(result) and size < MAX_PART_BYTES:
+        while kept < len(result) and size < MAX_PAGE_BYTES:
             size += sum(len(field) for field in result[kept : kept + step] if isinstance(field, bytes))
             kept += step
         return [int(kept < len(result) or len(result) >= limit * step), result[:kept]]

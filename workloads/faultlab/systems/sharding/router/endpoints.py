@@ -14,10 +14,10 @@ from faultlab.runtime.resp.handler import CommandSpec, Kind, Slot
 from faultlab.systems.sharding.commands import COMMANDS, confine, prepare
 from faultlab.systems.sharding.router.cross_shard import CrossShardCommand
 from faultlab.systems.sharding.router.keys import first_key
-from faultlab.systems.sharding.router.scans.listing import SUM_UP
+from faultlab.systems.sharding.router.scans.listing import MERGE_LISTINGS
 from faultlab.systems.sharding.router.scatter_gather import ScatterGather
 
-Sections = dict[str, dict[str, object]]
+InfoSections = dict[str, dict[str, object]]
 
 _decode = msgspec.msgpack.Decoder(list).decode
 
@@ -31,11 +31,11 @@ class ClientEndpoint:
     }
     """The router retries each request by itself during a move or an election, so writes can change order."""
 
-    def __init__(self, scatter_gather: ScatterGather, info: Callable[[], Sections]) -> None:
+    def __init__(self, scatter_gather: ScatterGather, info: Callable[[], InfoSections]) -> None:
         """`info()` returns this node's sections of the INFO reply."""
         self._scatter_gather = scatter_gather
         self._topology = scatter_gather.topology
-        self._submit_alone = scatter_gather.router.submit
+        self._submit_to_one_shard = scatter_gather.router.submit
         self._info = info
 
     def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
@@ -59,11 +59,11 @@ class ClientEndpoint:
         if type(command) is CrossShardCommand:
             self._scatter_gather.submit(kind, command, slot)
         else:
-            self._submit_alone(kind, command, first_key(command), slot)
+            self._submit_to_one_shard(kind, command, first_key(command), slot)
 
-    def info(self) -> Sections:
+    def info(self) -> InfoSections:
         """Returns this system's sections of INFO."""
-        return {**self._info(), "Cluster": {"cluster_enabled": int(self._topology.speaks_slots)}}
+        return {**self._info(), "Cluster": {"cluster_enabled": int(self._topology.uses_redis_slots)}}
 
 
 class RedirectingEndpoint(ClientEndpoint):
@@ -81,12 +81,12 @@ class RedirectingEndpoint(ClientEndpoint):
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
         """Serves a request here, or redirects the client."""
-        if not self._topology.speaks_slots:
+        if not self._topology.uses_redis_slots:
             key = None
         elif type(command) is CrossShardCommand:
             args = _decode(command)
             op = args[0]
-            if op in SUM_UP:
+            if op in MERGE_LISTINGS:
                 self._scatter_gather.node_keys.submit(args, slot)
                 return
             if op in (b"READONLY", b"READWRITE"):
@@ -95,7 +95,7 @@ class RedirectingEndpoint(ClientEndpoint):
         else:
             key = first_key(command)
         reads = kind is Kind.READ and self._replica_reads
-        redirect = None if key is None else self._topology.elsewhere(key, reads=reads)
+        redirect = None if key is None else self._topology.find_redirect(key, replica_read=reads)
         if redirect is None:
             super().submit(kind, command, slot)
         else:

@@ -8,13 +8,13 @@ from faultlab.systems.raft.kv.command_validation import is_read
 
 from ..placement.shard_map import GroupId
 from ..store.steps import FIRST_STEP, Step
-from .covering import COVERED, uncover
-from .rule_book import plain
+from .covering import COVERED, decode_covered_read
+from .rule_book import strip_rule_prefix
 
 _HEAD = struct.Struct("<BH")
-_OWN = 4
+_INTERNAL_FLAG = 4
 """Added to the kind of a request that comes from the store itself, not from a client."""
-_ANYWHERE = 8
+_FOLLOWER_READ_FLAG = 8
 """Added to the kind of a read that a follower may serve too."""
 _STEPS = frozenset(map(int, Step))
 
@@ -23,15 +23,17 @@ class Envelope(NamedTuple):
     """A decoded forwarded request."""
 
     kind: Kind
-    own: bool
+    is_internal: bool
     """Whether the request comes from the store itself, for a move or for the map."""
     group: GroupId
     command: bytes
 
 
-def wrap(kind: Kind, own: bool, group: GroupId, command: bytes, anywhere: bool = False) -> bytes:
+def wrap(kind: Kind, is_internal: bool, group: GroupId, command: bytes, follower_read: bool = False) -> bytes:
     """Encodes a request for forwarding."""
-    return _HEAD.pack(kind + _OWN * own + _ANYWHERE * anywhere, group) + command
+    return (
+        _HEAD.pack(kind + _INTERNAL_FLAG * is_internal + _FOLLOWER_READ_FLAG * follower_read, group) + command
+    )
 
 
 def unwrap(data: bytes) -> Envelope:
@@ -39,26 +41,26 @@ def unwrap(data: bytes) -> Envelope:
     if len(data) <= _HEAD.size + 1:
         raise ValueError(f"{len(data)} bytes are not a request")
     kind, group = _HEAD.unpack_from(data)
-    return Envelope(Kind(kind % _OWN), bool(kind & _OWN), group, data[_HEAD.size :])
+    return Envelope(Kind(kind % _INTERNAL_FLAG), bool(kind & _INTERNAL_FLAG), group, data[_HEAD.size :])
 
 
-def is_for_readers(data: bytes) -> bool:
+def allows_follower_read(data: bytes) -> bool:
     """Returns whether a follower may serve the wrapped request too."""
-    return bool(data[0] & _ANYWHERE)
+    return bool(data[0] & _FOLLOWER_READ_FLAG)
 
 
-def kind_of(data: bytes) -> Kind:
+def validate_request(data: bytes) -> Kind:
     """Returns the kind of a wrapped request; raises ValueError if no node of this version would send it.
 
     Every member of the group applies what is proposed, so requests from peers are validated first.
     """
     kind, is_internal, _, command = unwrap(data)
     if command[0] == COVERED:
-        command = plain(command)
+        command = strip_rule_prefix(command)
         if len(command) < 2:
             raise ValueError("a request without a command")
     if command[0] == COVERED:
-        uncover(command)
+        decode_covered_read(command)
         if kind is not Kind.READ:
             raise ValueError("a range read that is not marked as a read")
         return kind

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from faultlab.runtime.resp.encoder import error_line
 
-MAX_NAMED = 4
+MAX_NAMED_SHARDS = 4
 
 
 class Failure(NamedTuple):
@@ -21,29 +21,33 @@ class Failure(NamedTuple):
     error: str
 
 
-def read_failed(failures: Sequence[Failure], asked: int) -> str:
+def format_read_failure(failures: Sequence[Failure], shard_count: int) -> str:
     """Returns the error reply for a read that was sent to `shard_count` shards."""
     return error_line(
-        f"{_code(failures[0])} {_who(failures, asked)}; a partial result would mislead, try again"
+        f"{_get_error_code(failures[0])} {_list_failures(failures, shard_count)}; a partial result would mislead, try again"
     )
 
 
-def write_failed(failures: Sequence[Failure], asked: int) -> str:
+def format_write_failure(failures: Sequence[Failure], shard_count: int) -> str:
     """Returns the error reply for a write that was sent to `shard_count` shards."""
-    if asked == 1:
+    if shard_count == 1:
         return failures[0].error
-    uncertain = [failure for failure in failures if _code(failure) == "UNKNOWN"]
-    if uncertain or len(failures) < asked:
+    uncertain = [failure for failure in failures if _get_error_code(failure) == "UNKNOWN"]
+    if uncertain or len(failures) < shard_count:
         outcome = "may have done it, the others have" if uncertain else "have not done it, the others have"
-        return error_line(f"UNKNOWN it happened in part: {_who(failures, asked)}, and {outcome}")
-    return error_line(f"{_code(failures[0])} {_who(failures, asked)}; nothing happened, try again")
+        return error_line(
+            f"UNKNOWN it happened in part: {_list_failures(failures, shard_count)}, and {outcome}"
+        )
+    return error_line(
+        f"{_get_error_code(failures[0])} {_list_failures(failures, shard_count)}; nothing happened, try again"
+    )
 
 
-def _who(failures: Sequence[Failure], asked: int) -> str:
-    named = "; ".join(f"{shard}: {error[1:]}" for shard, error in failures[:MAX_NAMED])
-    more = f"; and {len(failures) - MAX_NAMED} more" if len(failures) > MAX_NAMED else ""
-    return f"{len(failures)} of {asked} shards did not answer ({named}{more})"
+def _list_failures(failures: Sequence[Failure], shard_count: int) -> str:
+    named = "; ".join(f"{shard}: {error[1:]}" for shard, error in failures[:MAX_NAMED_SHARDS])
+    more = f"; and {len(failures) - MAX_NAMED_SHARDS} more" if len(failures) > MAX_NAMED_SHARDS else ""
+    return f"{len(failures)} of {shard_count} shards did not answer ({named}{more})"
 
 
-def _code(failure: Failure) -> str:
+def _get_error_code(failure: Failure) -> str:
     return failure.error[1:].split(" ", 1)[0]

@@ -6,7 +6,7 @@ from faultlab.systems.raft.kv.data.instruction import Op
 
 _BIN_8, _BIN_16 = 0xC4, 0xC5
 _FIXED_ARRAY_END, _ARRAY_16 = 0xA0, 0xDC
-_ON_SEVERAL = {Op.MGET: 1, Op.EXISTS: 1, Op.DEL: 1, Op.MSET: 2}
+_KEY_STRIDES = {Op.MGET: 1, Op.EXISTS: 1, Op.DEL: 1, Op.MSET: 2}
 """Multi-key commands, with the stride between their keys."""
 
 _decode = msgspec.msgpack.Decoder(list).decode
@@ -33,5 +33,5 @@ def all_keys(command: bytes) -> list[bytes]:
         op = command[3]
     else:
         op = command[5]
-    stride = _ON_SEVERAL.get(op)  # type: ignore[call-overload]
+    stride = _KEY_STRIDES.get(op)  # type: ignore[call-overload]
     return [first_key(command)] if stride is None else _decode(command)[1::stride]

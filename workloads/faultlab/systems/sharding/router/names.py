@@ -10,46 +10,46 @@ from itertools import count
 
 from ..placement.guess import LETTERS
 from ..placement.shard_map import Scattered, SubSharded
-from ..placement.space import SLOTS, Space
+from ..placement.space import SLOTS, TokenSpace
 
 MARK = b"\xff\xfdpart:"
 """Precedes the client's key in every such name. No client should use it."""
-_LONGEST_LEAD = 12
+_MAX_PREFIX_BYTES = 12
 
 
 @lru_cache(maxsize=256)
-def lead(space: Space, index: int, parts: int) -> bytes:
+def make_prefix(space: TokenSpace, index: int, prefix_count: int) -> bytes:
     """Returns prefix number `index` of `prefix_count`, which are spread evenly over the token space.
 
     With slots the prefix is a hash tag that lands in the right range of slots. Otherwise it is a letter.
     """
     if space.kind == "keys":
-        return LETTERS[index * len(LETTERS) // parts :][:1] + MARK
-    first, end = index * SLOTS // parts, (index + 1) * SLOTS // parts
+        return LETTERS[index * len(LETTERS) // prefix_count :][:1] + MARK
+    first, end = index * SLOTS // prefix_count, (index + 1) * SLOTS // prefix_count
     tags = (b"{%d}" % number for number in count())
     return next(tag for tag in tags if first <= space.slot(tag) < end) + MARK
 
 
 @lru_cache(maxsize=64)
-def counters(space: Space, rule: SubSharded) -> tuple[bytes, ...]:
+def list_sub_shard_names(space: TokenSpace, rule: SubSharded) -> tuple[bytes, ...]:
     """Returns the stored names of a counter's sub-shards.
 
     The first is the key itself, which keeps counting.
     """
-    return rule.key, *(lead(space, index, rule.parts) + rule.key for index in range(1, rule.parts))
+    return rule.key, *(make_prefix(space, index, rule.parts) + rule.key for index in range(1, rule.parts))
 
 
-def scattered(space: Space, rule: Scattered, key: bytes) -> bytes:
+def make_scattered_name(space: TokenSpace, rule: Scattered, key: bytes) -> bytes:
     """Returns the name under which a scattered key is stored."""
-    return lead(space, zlib.crc32(key) % rule.parts, rule.parts) + key
+    return make_prefix(space, zlib.crc32(key) % rule.parts, rule.parts) + key
 
 
-def is_made(name: bytes) -> bool:
+def is_derived_name(name: bytes) -> bool:
     """Returns whether a key rule produced this name."""
-    return name.find(MARK, 0, _LONGEST_LEAD + len(MARK)) >= 0
+    return name.find(MARK, 0, _MAX_PREFIX_BYTES + len(MARK)) >= 0
 
 
-def original(name: bytes) -> bytes:
+def to_client_key(name: bytes) -> bytes:
     """Returns the client's key for a stored name. A name that no rule produced is returned unchanged."""
-    offset = name.find(MARK, 0, _LONGEST_LEAD + len(MARK))
+    offset = name.find(MARK, 0, _MAX_PREFIX_BYTES + len(MARK))
     return name if offset < 0 else name[offset + len(MARK) :]

@@ -12,15 +12,15 @@ from ..placement.shard_map import Cached, KeyRule, Scattered, SubSharded
 from .covering import COVERED
 from .keys import all_keys, first_key
 
-KNOWING = b"\xc1\xc3"
+RULE_APPLIED = b"\xc1\xc3"
 """A command prefix which says that the sender has applied the rule for the key."""
-IF_KNOWN = b"\xc1\xc2"
+IF_RULE_KNOWN = b"\xc1\xc2"
 """A prefix for a counter read that only a node which also knows the rule may serve."""
 
 
-def plain(command: bytes) -> bytes:
+def strip_rule_prefix(command: bytes) -> bytes:
     """Returns the command without its RULE_APPLIED or IF_RULE_KNOWN prefix."""
-    return command[len(KNOWING) :] if command.startswith((KNOWING, IF_KNOWN)) else command
+    return command[len(RULE_APPLIED) :] if command.startswith((RULE_APPLIED, IF_RULE_KNOWN)) else command
 
 
 class RuleBook:
@@ -42,7 +42,7 @@ class RuleBook:
     def __bool__(self) -> bool:
         return bool(self.cached or self.counters or self.scattered)
 
-    def moved(self, key: bytes) -> SubSharded | Scattered | None:
+    def find_relocating_rule(self, key: bytes) -> SubSharded | Scattered | None:
         """Returns the rule that stores the key under other names, or None."""
         counter = self.counters.get(key)
         if counter is not None or not self.scattered:
@@ -51,20 +51,23 @@ class RuleBook:
             (rule for rule in self.scattered if key >= rule.first and key.startswith(rule.prefix)), None
         )
 
-    def has(self, key: bytes) -> bool:
+    def has_rule(self, key: bytes) -> bool:
         """Returns whether any rule applies to the key."""
-        return key in self.cached or self.moved(key) is not None
+        return key in self.cached or self.find_relocating_rule(key) is not None
 
-    def forbids(self, command: bytes) -> bool:
+    def conflicts_with(self, command: bytes) -> bool:
         """Returns whether this node and the sender disagree on a rule that the command depends on.
 
         An increment of a sub-sharded counter does not depend on the rule, because the key itself keeps
         counting.
         """
         if command[0] == COVERED:
-            return command.startswith(IF_KNOWN) and first_key(plain(command)) not in self.counters
+            return (
+                command.startswith(IF_RULE_KNOWN)
+                and first_key(strip_rule_prefix(command)) not in self.counters
+            )
         if not self.counters and not self.scattered:
             return False
         is_increment = command[1] == Op.INCR and command[0] < 0xA0
-        rules = map(self.moved, all_keys(command))
+        rules = map(self.find_relocating_rule, all_keys(command))
         return any(rule is not None and not (is_increment and isinstance(rule, SubSharded)) for rule in rules)

@@ -9,17 +9,17 @@ from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.kv.data.instruction import Op
-from faultlab.systems.sharding.directory.maps import Maps
+from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval
-from faultlab.systems.sharding.placement.space import PLACES, SLOTS, Space
+from faultlab.systems.sharding.placement.space import SLOT_TOKENS, SLOTS, TokenSpace
 from faultlab.systems.sharding.router import cluster
-from faultlab.systems.sharding.router.by_keys import ByKeys, Shards, Word
+from faultlab.systems.sharding.router.by_keys import KeyArgs, MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.cross_shard import CrossShardCommand
 from faultlab.systems.sharding.router.router import Router
 from faultlab.systems.sharding.router.scans import listing
-from faultlab.systems.sharding.router.scans.node_keys import NodeKeys
+from faultlab.systems.sharding.router.scans.node_keys import NodeKeyLister
 from faultlab.systems.sharding.router.scans.range_commands import RangeCommands
-from faultlab.systems.sharding.router.scans.shard_scan import Answers, OwnedRanges, ShardScan
+from faultlab.systems.sharding.router.scans.shard_scan import OwnedRanges, ShardReplies, ShardScan
 from faultlab.systems.sharding.router.topology import Topology
 
 _decode = msgspec.msgpack.Decoder(list).decode
@@ -34,26 +34,26 @@ COUNT_IN_SLOT: Final = b"COUNTKEYSINSLOT"
 class ScatterGather:
     """Splits cross-shard commands into requests per shard and combines the replies."""
 
-    def __init__(self, node: str, router: Router, maps: Maps, timer: Timer) -> None:
+    def __init__(self, node: str, router: Router, maps: MapCache, timer: Timer) -> None:
         self.topology = Topology(node, router, maps)
-        self.node_keys = NodeKeys(self.topology, router, maps, timer)
+        self.node_keys = NodeKeyLister(self.topology, router, maps, timer)
         self.router = router
         self._maps = maps
         self._timer = timer
-        self._shards = Shards(router, maps, timer.time)
+        self._shards = RoutingContext(router, maps, timer.time)
         self._owned_ranges = OwnedRanges(maps)
-        self._range_commands = RangeCommands(self.survey, self._shards)
+        self._range_commands = RangeCommands(self.query_shards, self._shards)
 
     def submit(self, kind: Kind, command: CrossShardCommand, slot: Slot) -> None:
         """Executes a cross-shard command that commands.py has prepared."""
         args = _decode(command)
         op = args[0]
-        if op in listing.SUM_UP:
+        if op in listing.MERGE_LISTINGS:
             self._list(args, slot)
         elif type(op) is int:
-            ByKeys(self._shards, kind, op, words_of(args), slot).start()
+            MultiKeyRequest(self._shards, kind, op, split_key_args(args), slot).start()
         elif op == b"CLUSTER":
-            self._answer_cluster(args[1:], slot)
+            self._execute_cluster(args[1:], slot)
         elif op in CONNECTION_MODES:
             slot.resolve("+OK", None, None)
         else:
@@ -61,47 +61,63 @@ class ScatterGather:
 
     def _list(self, args: list[Any], slot: Slot) -> None:
         """Executes DBSIZE, KEYS or SCAN over all shards."""
-        book, shards = self.router.book, 0 if self._maps.current is None else len(self._maps.current.shards)
-        merge = listing.SUM_UP[args[0]]
+        book, shards = (
+            self.router.rule_book,
+            0 if self._maps.current is None else len(self._maps.current.shards),
+        )
+        merge = listing.MERGE_LISTINGS[args[0]]
         if not book.counters and not book.scattered:
-            self._survey(EVERYTHING[0], listing.ask_shard(args, shards), slot, merge)
+            self._query_and_merge(EVERYTHING[0], listing.encode_for_shard(args, shards), slot, merge)
         elif args[0] == Op.DBSIZE:
             self._range_commands.submit([b"COUNT", b"", None, 0, False, False, None], slot)
         else:
-            command = listing.ask_shard(listing.without_names(args), shards)
-            self._survey(EVERYTHING[0], command, slot, lambda replies: listing.renamed(args, merge(replies)))
+            command = listing.encode_for_shard(listing.remove_filters(args), shards)
+            self._query_and_merge(
+                EVERYTHING[0],
+                command,
+                slot,
+                lambda replies: listing.restore_client_keys(args, merge(replies)),
+            )
 
-    def _answer_cluster(self, args: list[Any], slot: Slot) -> None:
-        if args[0] != COUNT_IN_SLOT or not self.topology.speaks_slots:
-            slot.resolve(cluster.answer(self.topology, args), None, None)
+    def _execute_cluster(self, args: list[Any], slot: Slot) -> None:
+        if args[0] != COUNT_IN_SLOT or not self.topology.uses_redis_slots:
+            slot.resolve(cluster.execute(self.topology, args), None, None)
             return
         slot_number: int = args[1]
 
-        def count_in_slot(answers: Answers) -> Result:
+        def count_in_slot(replies: ShardReplies) -> Result:
             count = 0
-            for keys in answers.values():
+            for keys in replies.values():
                 if isinstance(keys, list):
-                    count += sum(isinstance(key, bytes) and Space().slot(key) == slot_number for key in keys)
+                    count += sum(
+                        isinstance(key, bytes) and TokenSpace().slot(key) == slot_number for key in keys
+                    )
             return count
 
-        end = PLACES[slot_number + 1] if slot_number + 1 < SLOTS else None
-        self._survey(Interval(PLACES[slot_number], end), _encode((Op.KEYS, b"*", None)), slot, count_in_slot)
+        end = SLOT_TOKENS[slot_number + 1] if slot_number + 1 < SLOTS else None
+        self._query_and_merge(
+            Interval(SLOT_TOKENS[slot_number], end), _encode((Op.KEYS, b"*", None)), slot, count_in_slot
+        )
 
-    def survey(self, region: Interval, command: bytes, then: Callable[[Answers | str], None]) -> None:
+    def query_shards(
+        self, region: Interval, command: bytes, on_replies: Callable[[ShardReplies | str], None]
+    ) -> None:
         """Queries every shard that overlaps the region, and calls back with their replies or an
         error reply."""
-        ShardScan(self.router, self._maps, self._timer, self._owned_ranges, region, command, then).go_on()
+        ShardScan(
+            self.router, self._maps, self._timer, self._owned_ranges, region, command, on_replies
+        ).advance()
 
-    def _survey(
-        self, region: Interval, command: bytes, slot: Slot, answer: Callable[[Answers], Result]
+    def _query_and_merge(
+        self, region: Interval, command: bytes, slot: Slot, merge: Callable[[ShardReplies], Result]
     ) -> None:
-        def on_replies(answers: Answers | str) -> None:
-            slot.resolve(answers if isinstance(answers, str) else answer(answers), None, None)
+        def on_replies(replies: ShardReplies | str) -> None:
+            slot.resolve(replies if isinstance(replies, str) else merge(replies), None, None)
 
-        self.survey(region, command, on_replies)
+        self.query_shards(region, command, on_replies)
 
 
-def words_of(args: list[Any]) -> list[Word]:
+def split_key_args(args: list[Any]) -> list[KeyArgs]:
     """Returns a command's keys, or for MSET its (key, value) pairs with only the last value of each key."""
     if args[0] == Op.MSET:
         return list(dict(zip(args[1::2], args[2::2], strict=True)).items())

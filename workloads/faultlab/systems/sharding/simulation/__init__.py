@@ -3,7 +3,7 @@
 from faultlab.sim.simulation import Simulation
 from faultlab.systems.sharding.store.rules import RULES
 
-from .case import ShardsCase, case_of, run_seed
+from .case import ShardsCase, draw_case, run_seed
 from .marks import MARKS
 
-SIMULATION = Simulation("shards", run_seed, case_of, ShardsCase, MARKS, RULES)
+SIMULATION = Simulation("shards", run_seed, draw_case, ShardsCase, MARKS, RULES)

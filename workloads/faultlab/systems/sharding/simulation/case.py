@@ -5,7 +5,7 @@ from faultlab.sim.case import Case
 from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
-from faultlab.systems.sharding.store.rules import rule_named
+from faultlab.systems.sharding.store.rules import parse_rule
 
 from .options import Options, draw_options
 from .plan import draw_plan
@@ -36,14 +36,14 @@ class ShardsCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
         }
 
 
-def case_of(seed: int, rule: str | None = None) -> ShardsCase:
+def draw_case(seed: int, rule: str | None = None) -> ShardsCase:
     """Returns the case with the options and fault plan that a seed generates."""
     streams = Streams(seed)
     options = draw_options(streams.options)
     plan = draw_plan(streams.stream("plan"), options)
-    return ShardsCase(seed=seed, options=options, plan=plan, rule=rule_named(rule))
+    return ShardsCase(seed=seed, options=options, plan=plan, rule=parse_rule(rule))
 
 
 def run_seed(seed: int, rule: str | None = None) -> SimulationOutcome:
     """Draws the seed's case and runs it, with `rule` switched off if one is given."""
-    return case_of(seed, rule).run()
+    return draw_case(seed, rule).run()

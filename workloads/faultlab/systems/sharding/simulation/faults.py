@@ -17,31 +17,31 @@ from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.node import ShardNode
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Move, ShardMap
 
-from .plan import AIMED
-from .world import ShardsWorld
+from .plan import TARGETED_FAULT_WEIGHTS
+from .world import ShardsSimulation
 
-_ORDER_TRIES = 5
-_ORDER_REST_NS = 10 * MS
-_SLOWEST = 2.0
+_MAX_ORDER_RETRIES = 5
+_ORDER_RETRY_NS = 10 * MS
+_SLOW_DELAY_TIMEOUTS = 2.0
 """The frame delay of a slowed node, in election timeouts."""
 
 
 class ShardsFaults(Faults):
     """Injects a plan's faults into a sharded store."""
 
-    _world: ShardsWorld
+    _world: ShardsSimulation
 
-    def __init__(self, world: ShardsWorld, plan: Iterable[Action], keys: tuple[str, ...]) -> None:
+    def __init__(self, sim: ShardsSimulation, plan: Iterable[Action], keys: tuple[str, ...]) -> None:
         """`keys` are the keys that clients use, at which shards may be split."""
-        super().__init__(world, plan)
+        super().__init__(sim, plan)
         self._keys = keys
         self._wiped: set[str] = set()
         self._armed: dict[int, Action] = {}
-        world.observer.on_step = self._stepped
+        sim.observer.on_step = self._on_move_step
 
     def order(self, action: Action, _name: str) -> Undo | None:
         """Sends an admin command to the directory's leader."""
-        return self._order(partial(self._wanted, action), _ORDER_TRIES)
+        return self._submit_change(partial(self._resolve_order, action), _MAX_ORDER_RETRIES)
 
     def arm(self, action: Action, _name: str) -> Undo | None:
         """Arms a fault that fires at a step of a move."""
@@ -63,26 +63,28 @@ class ShardsFaults(Faults):
             sim.wipe(name)
         return undo
 
-    def _order(self, how: Callable[[ShardMap], ShardMap], tries: int) -> Undo | None:
+    def _submit_change(self, change_map: Callable[[ShardMap], ShardMap], retries: int) -> Undo | None:
         """Has the directory's leader apply `change_map` to the shard map, if there is a leader."""
         leader = self._world.leader()
         if leader is None or self.over:
             return None
-        leader.enter(self._change, leader.node, how, tries)
+        leader.enter(self._apply_change, leader.node, change_map, retries)
         return nothing
 
-    def _change(self, node: ShardNode, how: Callable[[ShardMap], ShardMap], tries: int) -> None:
+    def _apply_change(
+        self, node: ShardNode, change_map: Callable[[ShardMap], ShardMap], retries: int
+    ) -> None:
         current = node.maps.current
         if current is None:
             return
         try:
-            new = how(current)
-        except changes.NotNow:
+            new = change_map(current)
+        except changes.ChangeRefused:
             return
-        if not node.controller.change(new, lambda _: None) and tries:
-            self._world.loop.after(_ORDER_REST_NS, self._order, how, tries - 1)
+        if not node.controller.change(new, lambda _: None) and retries:
+            self._world.loop.after(_ORDER_RETRY_NS, self._submit_change, change_map, retries - 1)
 
-    def _wanted(self, action: Action, current: ShardMap) -> ShardMap:
+    def _resolve_order(self, action: Action, current: ShardMap) -> ShardMap:
         """Returns the shard map after the operation that the action's seed picks; raises ChangeRefused."""
         rng, shards = Random(action.pick), sorted(current.shards)
         shard = rng.choice(shards)
@@ -92,34 +94,34 @@ class ShardsFaults(Faults):
                 order = MoveOrder(do="move", shard=shard, to=tuple(nodes))
             case "split":
                 at = rng.choice(self._keys)
-                order = MoveOrder(do="split", shard=current.finder()(at.encode()), at=at)
+                order = MoveOrder(do="split", shard=current.make_shard_finder()(at.encode()), at=at)
             case "merge":
                 order = MoveOrder(do="merge", shard=shard, into=rng.choice(shards))
             case _:
                 order = MoveOrder(do="cancel", move=rng.choice([move.id for move in current.moves] or [0]))
-        return changes.ordered(current, order)
+        return changes.apply_order(current, order)
 
-    def _stepped(self, when: str, move: Move, node: str) -> None:
+    def _on_move_step(self, when: str, move: Move, node: str) -> None:
         """Schedules the armed faults that wait for this step of a move, to fire after the current event."""
         for action in list(self._armed.values()):
             if action.detail == when:
                 del self._armed[action.id]
-                self._world.loop.after(action.pick, self._strike, action, move, node)
+                self._world.loop.after(action.pick, self._fire, action, move, node)
 
-    def _strike(self, action: Action, move: Move, node: str) -> None:
+    def _fire(self, action: Action, move: Move, node: str) -> None:
         """Injects an armed fault, by default on the leader of the group that the action targets."""
         if self.over:
             return
         if action.kind == "cancelAt":
-            self._order(lambda current: changes.cancel(current, move.id), _ORDER_TRIES)
+            self._submit_change(lambda current: changes.cancel(current, move.id), _MAX_ORDER_RETRIES)
             return
         if action.kind == "lateAt":
-            self._come_late(move)
+            self._deliver_late_batch(move)
             return
         groups = {"source": move.source_group, "target": move.target_group, "directory": DIRECTORY}
         leader = self._world.leader_of(groups[action.target])
         name = node if leader is None else leader.machine.name
-        undo = _STRIKES[action.kind](self, action, name)
+        undo = _ARMED_INJECTORS[action.kind](self, action, name)
         if undo is None:
             return
         self._world.recorder.record("action", name, number=action.id, text=f"strikes: {action.describe()}")
@@ -127,11 +129,14 @@ class ShardsFaults(Faults):
         self.active[action.id] = undo
         self._world.loop.after(int(action.amount * MS), self._undo, action.id)
 
-    def _come_late(self, move: Move) -> None:
+    def _deliver_late_batch(self, move: Move) -> None:
         """Delivers a move's first batch again, as if from a former leader or a failed attempt."""
-        leader, batch = self._world.leader_of(move.target_group), self._world.observer.parts.get(move.id)
+        leader, batch = (
+            self._world.leader_of(move.target_group),
+            self._world.observer.first_batches.get(move.id),
+        )
         if leader is not None and batch is not None:
-            leader.enter(leader.node.ask, move.target_group, Kind.WRITE, batch, _ignore_reply)
+            leader.enter(leader.node.send_internal, move.target_group, Kind.WRITE, batch, _ignore_reply)
 
     def _cut_off(self, _action: Action, name: str) -> Undo | None:
         network, others = self._world.network, [other for other in self._world.machines if other != name]
@@ -142,7 +147,7 @@ class ShardsFaults(Faults):
     def _slow_down(self, action: Action, name: str) -> Undo | None:
         """Delays a node's messages for long enough that a new leader is elected before they arrive."""
         options = self._world.options
-        slower = _SLOWEST * options.election_ms * MS / options.network.delay_ns
+        slower = _SLOW_DELAY_TIMEOUTS * options.election_ms * MS / options.network.delay_ns
         return self.slow(msgspec.structs.replace(action, amount=slower), name)
 
     def _power_off(self, action: Action, name: str) -> Undo | None:
@@ -152,7 +157,7 @@ class ShardsFaults(Faults):
         **Faults.kinds,
         "order": order,
         "wipe": wipe,
-        **dict.fromkeys(AIMED, arm),
+        **dict.fromkeys(TARGETED_FAULT_WEIGHTS, arm),
     }
 
 
@@ -160,7 +165,7 @@ def _ignore_reply(_: Result) -> None:
     """Discards the reply to a late batch."""
 
 
-_STRIKES: Mapping[str, Callable[[ShardsFaults, Action, str], Undo | None]] = {
+_ARMED_INJECTORS: Mapping[str, Callable[[ShardsFaults, Action, str], Undo | None]] = {
     "crashAt": Faults.crash,
     "powerAt": ShardsFaults._power_off,
     "pauseAt": Faults.pause,

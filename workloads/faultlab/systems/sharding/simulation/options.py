@@ -9,7 +9,7 @@ from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.loop import MS
 from faultlab.systems.raft.simulation.options import ClientOptions
 
-_FAULTS = {
+_MEAN_FAULT_COUNTS = {
     "crash": 2,
     "power": 1.5,
     "powerAll": 0.3,
@@ -111,7 +111,7 @@ def draw_options(rng: Random) -> Options:
         ),
         orders=rng.choice((3, 6, 10)),
         aimed=rng.choice((0, 6, 12)),
-        faults={kind: mean * intensity for kind, mean in _FAULTS.items() if rng.random() < 0.6},
+        faults={kind: mean * intensity for kind, mean in _MEAN_FAULT_COUNTS.items() if rng.random() < 0.6},
         move_chunk_bytes=48 if rng.random() < 0.2 else 512 * 1024,
         wipes=rng.choice((0, 0, 4)),
     )

@@ -18,7 +18,15 @@ STEPS = ("begin", "take", "copy", "close", "finish", "gave", "flip", "end")
 """The steps of a move: those of store/steps.py, publishing the new map, and ending the old group."""
 ROLES = ("source", "target", "directory")
 """The groups whose leader a fault can target."""
-AIMED = {"crashAt": 4, "powerAt": 2, "pauseAt": 1, "cutAt": 2, "slowAt": 1, "lateAt": 2, "cancelAt": 1}
+TARGETED_FAULT_WEIGHTS = {
+    "crashAt": 4,
+    "powerAt": 2,
+    "pauseAt": 1,
+    "cutAt": 2,
+    "slowAt": 1,
+    "lateAt": 2,
+    "cancelAt": 1,
+}
 """The relative frequency of each kind of targeted fault."""
 ORDERS = ("move", "move", "split", "split", "merge", "merge", "cancel")
 
@@ -27,15 +35,15 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
     """Draws a run's actions from the seed's random stream `plan`, and returns them in order of time."""
     drafts: list[Action] = []
     for kind, mean in options.faults.items():
-        drafts += [_fault(rng, kind, options) for _ in _so_many(rng, mean)]
-    drafts += [_order(rng, options) for _ in _so_many(rng, options.orders)]
-    drafts += [_aimed(rng, options) for _ in _so_many(rng, options.aimed)]
-    drafts += [_fault(rng, "wipe", options) for _ in _so_many(rng, options.wipes)]
+        drafts += [_draw_fault(rng, kind, options) for _ in _poisson_range(rng, mean)]
+    drafts += [_draw_shard_operation(rng, options) for _ in _poisson_range(rng, options.orders)]
+    drafts += [_draw_targeted_fault(rng, options) for _ in _poisson_range(rng, options.aimed)]
+    drafts += [_draw_fault(rng, "wipe", options) for _ in _poisson_range(rng, options.wipes)]
     drafts.sort(key=lambda action: action.at_ns)
     return tuple(msgspec.structs.replace(action, id=position) for position, action in enumerate(drafts))
 
 
-def _so_many(rng: Random, mean: float) -> range:
+def _poisson_range(rng: Random, mean: float) -> range:
     """Returns a range whose length is drawn from a Poisson distribution with this mean."""
     count, elapsed = 0, rng.expovariate(1)
     while elapsed < mean:
@@ -44,7 +52,7 @@ def _so_many(rng: Random, mean: float) -> range:
     return range(count)
 
 
-def _fault(rng: Random, kind: str, options: Options) -> Action:
+def _draw_fault(rng: Random, kind: str, options: Options) -> Action:
     names = options.names
     changes: dict[str, Any] = {}
     if kind == "cut":
@@ -64,12 +72,12 @@ def _fault(rng: Random, kind: str, options: Options) -> Action:
         kind=kind,
         target=rng.choice(("leader", *names)),
         pick=rng.randrange(len(names)),
-        lasts_ns=_spell_ns(rng, options),
+        lasts_ns=_draw_duration_ns(rng, options),
     )
     return msgspec.structs.replace(action, **changes)
 
 
-def _order(rng: Random, options: Options) -> Action:
+def _draw_shard_operation(rng: Random, options: Options) -> Action:
     """Draws a shard operation. `pick` seeds the choice of shards, which depends on the map at that time."""
     return Action(
         id=0,
@@ -80,10 +88,13 @@ def _order(rng: Random, options: Options) -> Action:
     )
 
 
-def _aimed(rng: Random, options: Options) -> Action:
+def _draw_targeted_fault(rng: Random, options: Options) -> Action:
     """Draws a fault that waits for a step of a move, and then lasts for `amount` milliseconds."""
     # "end" gets extra weight, because a group ends long after its move, and few runs get that far.
-    step, kind = rng.choice((*STEPS, "end", "end")), rng.choices(list(AIMED), list(AIMED.values()))[0]
+    step, kind = (
+        rng.choice((*STEPS, "end", "end")),
+        rng.choices(list(TARGETED_FAULT_WEIGHTS), list(TARGETED_FAULT_WEIGHTS.values()))[0],
+    )
     return Action(
         id=0,
         at_ns=int(options.chaos_ns * rng.uniform(0, 0.8)),
@@ -92,10 +103,10 @@ def _aimed(rng: Random, options: Options) -> Action:
         detail="before close" if kind == "lateAt" else f"{rng.choice(('before', 'after'))} {step}",
         target=rng.choice(ROLES),
         pick=rng.choice((0, 0, rng.randrange(10 * MS))),
-        amount=_spell_ns(rng, options) / MS,
+        amount=_draw_duration_ns(rng, options) / MS,
     )
 
 
-def _spell_ns(rng: Random, options: Options) -> int:
+def _draw_duration_ns(rng: Random, options: Options) -> int:
     """Returns a duration of about an election timeout, or one so long that a node misses whole moves."""
     return int(options.election_ms * MS * rng.choice((0.2, 1, 4, 15)) * rng.uniform(0.7, 1.4))

@@ -16,15 +16,15 @@ from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.runner import collect_garbage_afterwards, run_phases
 from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
-from faultlab.systems.raft.simulation.clients import ClientPool, Request
+from faultlab.systems.raft.simulation.clients import ClientPool, ClientRequest
 from faultlab.systems.raft.simulation.run import check_linearizability
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY
 
 from .faults import ShardsFaults
 from .options import Options
-from .world import ShardsWorld
+from .world import ShardsSimulation
 
-_FAMILIES = {"r": ("GET", ()), "c": ("GET", ()), "l": ("LRANGE", (b"0", b"-1"))}
+_READS_BY_KEY_PREFIX = {"r": ("GET", ()), "c": ("GET", ()), "l": ("LRANGE", (b"0", b"-1"))}
 _POLL_NS = 50 * MS
 
 
@@ -33,28 +33,30 @@ class StoreClientPool(ClientPool):
 
     unread: dict[str, None]
 
-    def next_request(self, client: int) -> Request | None:
+    def next_request(self, client: int) -> ClientRequest | None:
         """Returns a read of a key that is still unread, or else a normal request."""
         if not self.unread:
             return super().next_request(client)
         key = next(iter(self.unread))
         self.unread[key] = self.unread.pop(key)  # Rotate, so that the next client reads another key.
-        name, extra_args = _FAMILIES[key[0]]
-        return Request(name, (key.encode(), *extra_args), "get", key)
+        name, extra_args = _READS_BY_KEY_PREFIX[key[0]]
+        return ClientRequest(name, (key.encode(), *extra_args), "get", key)
 
     def record(
-        self, process: int, kind: EventType, request: Request, value: Any, error: str | None = None
+        self, process: int, kind: EventType, request: ClientRequest, value: Any, error: str | None = None
     ) -> None:
         """Records the operation, and marks a key as read after a successful read."""
         super().record(process, kind, request, value, error)
         if kind == "ok" and request.f == "get":
             self.unread.pop(request.key, None)
 
-    def check_answer(self, client: int, request: Request, result: Result) -> None:
+    def check_reply(self, client: int, request: ClientRequest, result: Result) -> None:
         """Checks a reply, including that no list has a value twice. These clients use no sessions."""
         if request.name == "LRANGE" and isinstance(result, list) and len({*map(str, result)}) < len(result):
-            self._watcher.violated("", f"exactly once: the list {request.key} has a value twice: {result}")
-        super().check_answer(client, request, result)
+            self._listener.report_violation(
+                "", f"exactly once: the list {request.key} has a value twice: {result}"
+            )
+        super().check_reply(client, request, result)
 
 
 def simulate(
@@ -69,9 +71,9 @@ def _run(
     seed: int, options: Options, plan: Sequence[Action], rule: str | None, trace: Trace | None
 ) -> SimulationOutcome:
     streams = Streams(seed)
-    sim = ShardsWorld(streams, options, rule, trace)
+    sim = ShardsSimulation(streams, options, rule, trace)
     key_numbers = range(options.clients.keys)
-    keys = tuple(f"{prefix}{number}" for prefix, number in product(_FAMILIES, key_numbers))
+    keys = tuple(f"{prefix}{number}" for prefix, number in product(_READS_BY_KEY_PREFIX, key_numbers))
     pool = StoreClientPool(
         sim.loop,
         streams.clients,
@@ -95,61 +97,61 @@ def _run(
         sim,
         start=start,
         chaos_ns=options.chaos_ns,
-        after_chaos=(lambda: _calm(sim, faults, pool, keys), lambda: check_linearizability(sim, pool)),
+        after_chaos=(lambda: _recover(sim, faults, pool, keys), lambda: check_linearizability(sim, pool)),
         violation=lambda: sim.violation,
         operations=lambda: pool.operations,
     )
 
 
-def _calm(world: ShardsWorld, faults: ShardsFaults, pool: StoreClientPool, keys: Sequence[str]) -> None:
+def _recover(sim: ShardsSimulation, faults: ShardsFaults, pool: StoreClientPool, keys: Sequence[str]) -> None:
     """Heals all faults, waits for the store to settle, and has clients read every key.
 
     Reports a liveness violation if that takes longer than `recovery_ns`.
     """
     faults.end_all()
-    world.network.heal()
-    for name, machine in world.machines.items():
+    sim.network.heal()
+    for name, machine in sim.machines.items():
         machine.held.clear()
         machine.repair()
-        world.start(name)
-    world.recorder.record("phase", text="recovery")
-    pool.hurry(pool.left)
-    end_ns = world.loop.now + world.options.recovery_ns
+        sim.start(name)
+    sim.recorder.record("phase", text="recovery")
+    pool.burst(pool.remaining)
+    end_ns = sim.loop.now + sim.options.recovery_ns
     unfinished: str | None = ""
-    while unfinished is not None and world.loop.now < end_ns and world.violation is None:
-        world.loop.run(world.loop.now + _POLL_NS)
-        unfinished = unsettled(world)
+    while unfinished is not None and sim.loop.now < end_ns and sim.violation is None:
+        sim.loop.run(sim.loop.now + _POLL_NS)
+        unfinished = describe_unfinished_work(sim)
     pool.unread = dict.fromkeys(keys)
-    pool.hurry(len(keys))
-    while unfinished is None and pool.unread and world.loop.now < end_ns and world.violation is None:
-        world.loop.run(world.loop.now + _POLL_NS)
-    if world.violation is None and (unfinished is not None or pool.unread):
+    pool.burst(len(keys))
+    while unfinished is None and pool.unread and sim.loop.now < end_ns and sim.violation is None:
+        sim.loop.run(sim.loop.now + _POLL_NS)
+    if sim.violation is None and (unfinished is not None or pool.unread):
         unfinished = unfinished or f"no client could read {', '.join(pool.unread)}"
-        world.violated(
-            "", f"liveness: {world.options.recovery_ns / 1e9:.0f} s after the last fault {unfinished}"
+        sim.report_violation(
+            "", f"liveness: {sim.options.recovery_ns / 1e9:.0f} s after the last fault {unfinished}"
         )
 
 
-def unsettled(world: ShardsWorld) -> str | None:
+def describe_unfinished_work(sim: ShardsSimulation) -> str | None:
     """Describes the work that is still unfinished, or returns None."""
-    current = world.observer.map
+    current = sim.observer.map
     if current is None:
         return "there is no map"
     if current.moves:
         in_progress = ", ".join(f"{move.kind} {move.id}" for move in current.moves)
         return f"the map has {in_progress} under way"
-    for process in world.processes():
+    for process in sim.processes():
         name, node = process.machine.name, process.node
         if node.maps.version != current.version:
             return f"{name} has version {node.maps.version} of the map, and there is {current.version}"
         if (waiting := node.rejoin.waiting_for()) is not None:
             return f"{name} is not ready: {waiting}"
-        expected = {*current.groups_of(name), *([DIRECTORY] if name in world.config.directory else [])}
+        expected = {*current.groups_of(name), *([DIRECTORY] if name in sim.config.directory else [])}
         if expected != {*node.groups}:
             return f"{name} has the groups {sorted(node.groups)}, and should have {sorted(expected)}"
     for shard, placement in current.shards.items():
-        if world.observer.group(placement.group).owned != current.places_of(shard):
+        if sim.observer.get_group(placement.group).owned != current.ranges_of(shard):
             return f"group {placement.group} does not own what the map gives shard {shard}"
-        if world.leader_of(placement.group) is None:
+        if sim.leader_of(placement.group) is None:
             return f"group {placement.group} has no leader"
     return None

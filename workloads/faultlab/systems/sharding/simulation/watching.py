@@ -10,7 +10,7 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.sim.trace import Recorder
 from faultlab.systems.raft.core.messages import Entry
 from faultlab.systems.raft.kv.store import KeyValueStore
-from faultlab.systems.raft.simulation.checks.instrumentation import WatchedStorage
+from faultlab.systems.raft.simulation.checks.instrumentation import InstrumentedStorage
 from faultlab.systems.raft.storage.store import Recovered
 from faultlab.systems.sharding.events import EventEmitter
 from faultlab.systems.sharding.groups.group_storage import GroupStorage
@@ -29,22 +29,22 @@ class SimNode(ShardNode):
         self,
         config: ShardsConfig,
         name: str,
-        under: NodeHost,
+        host: NodeHost,
         emitter: EventEmitter,
         on_broken: Callable[[BaseException], None],
         observer: Observer,
     ) -> None:
         self._observer = observer
-        super().__init__(config, name, under, emitter, on_broken)
+        super().__init__(config, name, host, emitter, on_broken)
 
     def _run_group(self, group: GroupId) -> None:
         super()._run_group(group)
         node = self.groups[group].node
-        self._observer.runs_as(self._name, group, node.member_id, self._under.log.uuid)
-        node.store = cast("KeyValueStore", WatchedStore(node.store, self._name, group, self._observer))
+        self._observer.check_member_id(self._name, group, node.member_id, self._host.log.uuid)
+        node.store = cast("KeyValueStore", InstrumentedStore(node.store, self._name, group, self._observer))
 
 
-class WatchedStore:
+class InstrumentedStore:
     """Wraps a member's state machine, and reports each applied entry to the observer."""
 
     def __init__(self, store: KeyValueStore, node: str, group: GroupId, observer: Observer) -> None:
@@ -56,45 +56,47 @@ class WatchedStore:
     def apply(self, entry: Entry) -> Result:
         """Applies an entry and reports it to the observer."""
         result = self._store.apply(entry)
-        self._observer.applied(self._node, self._group, self._store, entry, result)
+        self._observer.on_applied(self._node, self._group, self._store, entry, result)
         return result
 
 
-class WatchedLog:
+class InstrumentedLog:
     """Wraps a node's shared log, and reports the creation, opening and end of groups to the observer."""
 
     def __init__(self, log: SharedLog, node: str, observer: Observer) -> None:
         self._log, self._node, self._observer = log, node, observer
-        observer.back(node, list(log.groups))
+        observer.on_started(node, list(log.groups))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._log, name)
 
-    def found(self, group: GroupId, founding: Founding) -> None:
+    def create_group(self, group: GroupId, founding: Founding) -> None:
         """Creates a group and reports it to the observer."""
-        self._observer.founded(self._node, group)
-        self._log.found(group, founding)
+        self._observer.on_group_created(self._node, group)
+        self._log.create_group(group, founding)
 
     def open(self, group: GroupId) -> tuple[GroupStorage, Recovered]:
         """Opens a group's storage with instrumentation."""
         storage, recovered = self._log.open(group)
-        self._observer.opened(self._node, group, recovered)
-        return cast("GroupStorage", _GroupStorage(storage, self._node, group, self._observer)), recovered
+        self._observer.on_group_opened(self._node, group, recovered)
+        return cast(
+            "GroupStorage", _InstrumentedGroupStorage(storage, self._node, group, self._observer)
+        ), recovered
 
     def end(self, group: GroupId, version: int) -> None:
         """Ends a group on this node and reports it to the observer."""
-        self._observer.left(self._node, group)
+        self._observer.on_group_left(self._node, group)
         self._log.end(group, version)
 
 
-class _GroupStorage(WatchedStorage):
+class _InstrumentedGroupStorage(InstrumentedStorage):
     def __init__(self, storage: GroupStorage, node: str, group: GroupId, observer: Observer) -> None:
-        super().__init__(storage, partial(observer.synced, node, group))
-        self._written = partial(observer.written, node, group)
+        super().__init__(storage, partial(observer.on_synced, node, group))
+        self._on_written = partial(observer.on_written, node, group)
 
     def add_entries(self, entries: list[Entry]) -> None:
         super().add_entries(entries)
-        self._written(entries)
+        self._on_written(entries)
 
 
 class TraceEmitter(EventEmitter):

@@ -15,7 +15,7 @@ from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
 from faultlab.sim.world import World
 from faultlab.systems.raft.core.config import CoreConfig
-from faultlab.systems.raft.storage.directories import SNAPSHOTS, list_if_there
+from faultlab.systems.raft.storage.directories import SNAPSHOTS, list_if_exists
 from faultlab.systems.raft.storage.errors import StorageError
 from faultlab.systems.sharding.groups.shared_log import SharedLog, SharedLogSettings, open_shared_log
 from faultlab.systems.sharding.node import TICKS_PER_HEARTBEAT, NodeHost, ShardNode
@@ -27,15 +27,15 @@ from faultlab.systems.sharding.store.mover import Pace
 from .marks import MARKS
 from .observer import Observer
 from .options import Options
-from .watching import SimNode, TraceEmitter, WatchedLog
+from .watching import InstrumentedLog, SimNode, TraceEmitter
 
 CLUSTER = "simulated"
 DATA_DIR = Path("/data")
-_REST_NS = 100 * MS
+_RESTART_DELAY_NS = 100 * MS
 """The delay before a node that exited by itself is restarted."""
 
 
-class ShardsWorld(World[ShardNode]):
+class ShardsSimulation(World[ShardNode]):
     """A simulated sharded store: its machines, network and invariant checks."""
 
     def __init__(self, streams: Streams, options: Options, rule: str | None, trace: Trace | None) -> None:
@@ -52,7 +52,7 @@ class ShardsWorld(World[ShardNode]):
         )
         self.options = options
         self.violation: str | None = None
-        self.observer = Observer(self.violated, self.marks, self.recorder)
+        self.observer = Observer(self.report_violation, self.marks, self.recorder)
         self.config = ShardsConfig(
             cluster=CLUSTER,
             settings=StoreSettings(tuple(NodeSettings(PeerAddress(name, name)) for name in options.names)),
@@ -65,7 +65,7 @@ class ShardsWorld(World[ShardNode]):
             data_dir=str(DATA_DIR),
             break_rule=rule,
         )
-        self.on_ended = lambda name: self.loop.after(_REST_NS, self._start_again, name)
+        self.on_ended = lambda name: self.loop.after(_RESTART_DELAY_NS, self._restart, name)
 
     def start(self, name: str) -> bool:
         """Starts a process on the machine unless it has one; returns whether one is running."""
@@ -75,8 +75,8 @@ class ShardsWorld(World[ShardNode]):
         process: Process[ShardNode] = Process(machine, name, 0)
         rng = self.streams.stream(f"member/{name}/{process.life}")
         settings = SharedLogSettings(options.segment_bytes, options.node_snapshot_bytes)
-        directory = disks.current_directory(machine.files, DATA_DIR, name)
-        if list_if_there(machine.files, DATA_DIR / directory / SNAPSHOTS):
+        directory = disks.find_current_directory(machine.files, DATA_DIR, name)
+        if list_if_exists(machine.files, DATA_DIR / directory / SNAPSHOTS):
             self.marks.reach("node's snapshot read back")
         emitter = TraceEmitter(name, machine.clock, f"{name}/{process.life}", self.recorder)
         try:
@@ -88,24 +88,26 @@ class ShardsWorld(World[ShardNode]):
                 process,
                 process.disk,
                 settings,
-                lambda: disks.disk_uuid(directory, f"{rng.getrandbits(128):032x}"),
+                lambda: disks.make_disk_uuid(directory, f"{rng.getrandbits(128):032x}"),
             )
             host = NodeHost(
-                cast("SharedLog", WatchedLog(log, name, self.observer)),
+                cast("SharedLog", InstrumentedLog(log, name, self.observer)),
                 process,
                 machine.clock,
                 process.disk,
                 process.peers,
                 rng,
-                core_settings=self._core_settings,
-                group_settings=self._group_settings,
+                core_settings=self._adjust_core_settings,
+                group_settings=self._adjust_group_settings,
                 pace=Pace(
                     options.copy_bytes_per_s,
                     part_keys=options.part_keys,
                     few_changes=options.few_changes,
                     chunk_bytes=options.move_chunk_bytes,
                 ),
-                on_superseded=lambda: self.violated(name, f"durability: the only disk of {name} was retired"),
+                on_superseded=lambda: self.report_violation(
+                    name, f"durability: the only disk of {name} was retired"
+                ),
             )
             process.uuid, process.known, process.watch = log.uuid, dict(log.known_peers), emitter
             process.node = SimNode(
@@ -118,7 +120,7 @@ class ShardsWorld(World[ShardNode]):
             if isinstance(error, OSError) or isinstance(error.__cause__, OSError):
                 self.recorder.record("disk", name, text=str(error))
             else:
-                self.violated(name, f"durability: {name} cannot read its stored data: {error}")
+                self.report_violation(name, f"durability: {name} cannot read its stored data: {error}")
             return False
         self.begin(process)
         self.recorder.record("started", name, name, number=process.life, text=f"{len(log.groups)} groups")
@@ -142,17 +144,17 @@ class ShardsWorld(World[ShardNode]):
         leaders = [
             (member.node.core.term, process)
             for process in self.processes()
-            if (member := process.node.groups.get(group)) is not None and member.leads
+            if (member := process.node.groups.get(group)) is not None and member.is_leader
         ]
         return max(leaders, key=lambda pair: pair[0], default=(0, None))[1]
 
-    def violated(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, what: str) -> None:
         """Records an invariant violation and stops the run."""
         self.recorder.record("violation", member, text=what)
         self.violation = self.violation or what
         self.loop.stopped = True
 
-    def client_saw(self, what: str) -> None:
+    def on_client_mark(self, what: str) -> None:
         """Ignores client marks; observer.py records the relevant ones."""
 
     def admits(self, changed: Process[Any]) -> bool:
@@ -165,16 +167,16 @@ class ShardsWorld(World[ShardNode]):
         machine.files.wipe()
         machine.repair()
         disks.begin_replacement(machine.files, DATA_DIR, name)
-        self.observer.wiped(name)
+        self.observer.on_wiped(name)
 
-    def _start_again(self, name: str) -> None:
+    def _restart(self, name: str) -> None:
         if not self.machines[name].held and not self.start(name):
             self.on_ended(name)
 
-    def _core_settings(self, config: CoreConfig) -> CoreConfig:
+    def _adjust_core_settings(self, config: CoreConfig) -> CoreConfig:
         return msgspec.structs.replace(config, snapshot_chunk_bytes=self.options.chunk_bytes)
 
-    def _group_settings(self, config: RaftConfig) -> RaftConfig:
+    def _adjust_group_settings(self, config: RaftConfig) -> RaftConfig:
         return msgspec.structs.replace(config, snapshot_log_bytes=self.options.group_snapshot_bytes)
 
 

@@ -34,7 +34,7 @@ class ChunkBuffer:
         """Drops an unfinished step."""
         self._chunks = []
 
-    def added_to(self, data: Data) -> Data:
+    def add_to_snapshot(self, data: Data) -> Data:
         """Returns the data for a snapshot: `data`, plus the pending chunks if there are any."""
         if not self._chunks:
             return data

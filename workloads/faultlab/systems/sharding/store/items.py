@@ -9,12 +9,12 @@ from faultlab.systems.raft.kv.data.lists import size_of
 from .steps import Item
 
 
-def item_of(data: Keyspace, key: bytes) -> Item:
+def export_item(data: Keyspace, key: bytes) -> Item:
     """Returns the key with its current value and deadline, in the form in which it is sent."""
-    return key, _plain(data.get(key)), data.expires.get(key, 0)
+    return key, _to_plain(data.get(key)), data.expires.get(key, 0)
 
 
-def bytes_of(item: Item) -> int:
+def estimate_bytes(item: Item) -> int:
     """Returns the approximate size of an item in bytes."""
     key, plain, _ = item
     if plain is None or isinstance(plain, bytes):
@@ -22,18 +22,18 @@ def bytes_of(item: Item) -> int:
     return len(key) + sum(map(len, plain[1] if _is_collection(plain) else plain))
 
 
-def put_item(data: Keyspace, item: Item) -> None:
+def import_item(data: Keyspace, item: Item) -> None:
     """Sets the key's value and deadline from an item, or removes the key if the item has no value."""
     key, plain, deadline_ms = item
     if plain is None:
         data.remove(key)
         return
-    data.put(key, _value(plain, data.generation))
+    data.put(key, _from_plain(plain, data.generation))
     if deadline_ms:
         data.expire_at(key, deadline_ms)
 
 
-def _plain(value: Value | None) -> Any:
+def _to_plain(value: Value | None) -> Any:
     """Converts a stored value into types that MessagePack can encode."""
     if value is None or isinstance(value, bytes):
         return value
@@ -42,7 +42,7 @@ def _plain(value: Value | None) -> Any:
     return [value.kind, value.items]
 
 
-def _value(plain: Any, generation: int) -> Value:
+def _from_plain(plain: Any, generation: int) -> Value:
     if isinstance(plain, bytes):
         return plain
     if _is_collection(plain):

@@ -19,8 +19,8 @@ from faultlab.runtime.resp.encoder import Result
 from ..placement.intervals import Intervals
 from ..placement.shard_map import GroupId
 from . import steps
-from .items import bytes_of
-from .ownership import Giving, key_filter
+from .items import estimate_bytes
+from .ownership import OutgoingMove, make_key_filter
 from .rules import Rule
 from .shard_store import ShardStore
 from .steps import Item
@@ -42,7 +42,7 @@ BLOCKED_RETRY_S = 1.0
 _TERM_SHIFT = 32
 """A batch number has the leader's term in its high bits, so that a later leader's batches rank higher."""
 
-Reply: TypeAlias = Callable[[Result], None]
+OnReply: TypeAlias = Callable[[Result], None]
 
 
 class Pace(msgspec.Struct, frozen=True):
@@ -59,15 +59,15 @@ class Pace(msgspec.Struct, frozen=True):
     """A larger batch is sent in chunks of this size."""
 
 
-class Channels(NamedTuple):
+class MoverChannels(NamedTuple):
     """The functions through which a mover sends commands.
 
     Each send calls its callback once, with an error reply if the command failed or its outcome is unknown.
     """
 
-    here: Callable[[bytes, Reply], None]
+    submit_local: Callable[[bytes, OnReply], None]
     """Submits a write to the mover's own group."""
-    there: Callable[[GroupId, bytes, Reply], None]
+    send_to_group: Callable[[GroupId, bytes, OnReply], None]
     """Sends a command to another group."""
     chunk_problem: Callable[[GroupId], str | None] = lambda _group: None
     """Returns the reason why a group cannot be sent chunks, or None if it can."""
@@ -75,7 +75,7 @@ class Channels(NamedTuple):
     """Reports why a move cannot continue, once for each reason."""
 
 
-class _Part(msgspec.Struct):
+class _Batch(msgspec.Struct):
     """An encoded `copy` or `finish` step that is being sent to the target."""
 
     number: int
@@ -103,7 +103,7 @@ class _Progress(msgspec.Struct):
     round_ends_at: int = 0
     """The index of the source's log at which the current round of changes began."""
     large_changes: int = 0
-    part: _Part | None = None
+    part: _Batch | None = None
     """The batch that is being sent, if any."""
 
 
@@ -114,10 +114,10 @@ class Mover:
         self,
         group: GroupId,
         store: ShardStore,
-        channels: Channels,
+        channels: MoverChannels,
         time: Callable[[], float],
         pace: Pace,
-        on_stop: Callable[[Intervals, GroupId | None], None],
+        on_cutover: Callable[[Intervals, GroupId | None], None],
         break_rule: Rule | None = None,
     ) -> None:
         """Takes the group's store and the node's callbacks. `time()` returns monotonic seconds.
@@ -131,73 +131,73 @@ class Mover:
         self._channels = channels
         self._time = time
         self._pace = pace
-        self._on_stop = on_stop
+        self._on_cutover = on_cutover
         self._rule = break_rule
         self._progress: _Progress | None = None
-        self._asked: object | None = None
+        self._pending_request: object | None = None
         """A token that identifies the outstanding request; None if there is none."""
-        self._rest_until_s = 0.0
-        self._number = 0
+        self._wait_until_s = 0.0
+        self._batch_number = 0
 
     @property
-    def left(self) -> int | None:
+    def keys_left(self) -> int | None:
         """The number of keys still to be copied; None if nothing is being copied."""
         progress = self._progress
         return None if progress is None or progress.keys is None else len(progress.keys)
 
     def stop(self) -> None:
         """Forgets the move's progress, because this member is no longer the leader."""
-        self._progress = self._asked = None
+        self._progress = self._pending_request = None
 
     def advance(self, term: int) -> None:
         """Takes the next step if one is due. The leader of `term` calls this periodically."""
-        self._number = max(self._number, term << _TERM_SHIFT)
-        self._go_on()
+        self._batch_number = max(self._batch_number, term << _TERM_SHIFT)
+        self._continue()
 
-    def _go_on(self) -> None:
+    def _continue(self) -> None:
         """Takes the next step of the outgoing move, unless a request is outstanding or the pace
         forbids it."""
         giving = self._store.ownership.giving
         if giving is None:
             self._progress = None
-        elif self._asked is None and self._time() >= self._rest_until_s:
+        elif self._pending_request is None and self._time() >= self._wait_until_s:
             if self._progress is None or self._progress.move != giving.move:
                 self._progress = _Progress(giving.move)
             self._step(giving, self._progress)
 
-    def _step(self, giving: Giving, progress: _Progress) -> None:
+    def _step(self, giving: OutgoingMove, progress: _Progress) -> None:
         """Announces the move to the target, sends the next batch, or closes the ranges for the cutover."""
         if not progress.begun:
-            self._ask_target(giving, steps.take(giving.move, giving.places, self._group))
+            self._send_to_target(giving, steps.encode_take(giving.move, giving.places, self._group))
             return
         if progress.keys is None:
-            progress.keys = self._store.keys_in(giving.places, progress.copied)
+            progress.keys = self._store.list_keys_in(giving.places, progress.copied)
         if progress.part is None:
             progress.part = (
-                self._next_keys(giving, progress.keys)
+                self._make_key_batch(giving, progress.keys)
                 if progress.keys
-                else self._next_changes(giving, progress)
+                else self._make_change_batch(giving, progress)
             )
         if progress.part is None:
-            self._on_stop(giving.places, None)
-            self._ask_here(steps.close(giving.move))
+            self._on_cutover(giving.places, None)
+            self._submit_local(steps.encode_close(giving.move))
         else:
             self._send(giving, progress, progress.part)
 
-    def _next_keys(self, giving: Giving, keys: list[bytes]) -> _Part:
+    def _make_key_batch(self, giving: OutgoingMove, keys: list[bytes]) -> _Batch:
         """Removes the next keys from `keys`, and returns them as a batch with their current values."""
         items: list[Item] = []
         size = 0
         while keys and size < self._pace.part_bytes and len(items) < self._pace.part_keys:
-            item = self._store.item(keys.pop())
+            item = self._store.export_key(keys.pop())
             items.append(item)
-            size += bytes_of(item)
+            size += estimate_bytes(item)
         number = self._next_number()
-        return _Part(number, steps.copy(giving.move, number, items[-1][0], items), paced_bytes=size)
+        return _Batch(number, steps.encode_copy(giving.move, number, items[-1][0], items), paced_bytes=size)
 
-    def _next_changes(self, giving: Giving, progress: _Progress) -> _Part | None:
+    def _make_change_batch(self, giving: OutgoingMove, progress: _Progress) -> _Batch | None:
         """Returns the next batch of changed keys, or None if it is time to close the ranges."""
-        items, up_to, complete = self._changes(giving, progress.since)
+        items, up_to, complete = self._collect_changes(giving, progress.since)
         is_outpaced = progress.rounds >= MAX_ROUNDS or progress.large_changes >= MAX_LARGE_CHANGES
         cutover_due = is_outpaced or (complete and len(items) <= self._pace.few_changes)
         # The deliberate bug finishBeforeClose sends the final batch while the source still accepts writes.
@@ -207,82 +207,84 @@ class Mover:
         number = self._next_number()
         if complete and closed:
             map_version = self._store.ownership.map_version
-            return _Part(number, steps.finish(giving.move, number, items, map_version), final=True)
+            return _Batch(number, steps.encode_finish(giving.move, number, items, map_version), final=True)
         progress.since = up_to
         if up_to >= progress.round_ends_at:
             progress.rounds += 1
             progress.round_ends_at = self._store.applied_index
-        command = steps.copy(giving.move, number, None, items)
+        command = steps.encode_copy(giving.move, number, None, items)
         progress.large_changes += len(command) > self._pace.chunk_bytes
-        return _Part(number, command)
+        return _Batch(number, command)
 
-    def _send(self, giving: Giving, progress: _Progress, part: _Part) -> None:
+    def _send(self, giving: OutgoingMove, progress: _Progress, batch: _Batch) -> None:
         """Sends the batch, or its next chunk."""
-        command, size = part.command, self._pace.chunk_bytes
+        command, size = batch.command, self._pace.chunk_bytes
         count = -(-len(command) // size)
         problem = self._channels.chunk_problem(giving.to) if count > 1 else None
         if problem is not None:
             if len(command) > MAX_UNCHUNKED_BYTES:
-                self._blocked(giving, part, problem)
+                self._handle_blocked(giving, batch, problem)
                 return
             count = 1
         if not giving.closed:
-            self._rest_until_s = self._time() + part.paced_bytes / count / self._pace.bytes_per_second
+            self._wait_until_s = self._time() + batch.paced_bytes / count / self._pace.bytes_per_second
         if count > 1:
-            position = part.chunks_sent
-            command = steps.chunk(
-                giving.move, part.number, position, count, command[position * size : (position + 1) * size]
+            position = batch.chunks_sent
+            command = steps.encode_chunk(
+                giving.move, batch.number, position, count, command[position * size : (position + 1) * size]
             )
             if position + 1 < count:
-                self._ask_midway(giving, part, command, chunks=1)
+                self._send_intermediate(giving, batch, command, chunks=1)
                 return
         progress.part = None
-        moment("cutover" if part.final else "copying")
-        self._ask_target(giving, command)
-        if part.final:
-            self._on_stop(giving.places, giving.to)
+        moment("cutover" if batch.final else "copying")
+        self._send_to_target(giving, command)
+        if batch.final:
+            self._on_cutover(giving.places, giving.to)
 
-    def _blocked(self, giving: Giving, part: _Part, problem: str) -> None:
+    def _handle_blocked(self, giving: OutgoingMove, batch: _Batch, problem: str) -> None:
         """Waits for the target's nodes to support chunks, or aborts the move if its ranges are closed.
 
         Nobody serves closed ranges, so waiting then would make their keys unavailable.
         """
-        if problem != part.blocked_by:
-            part.blocked_by = problem
-            size = f"{len(part.command) / 2**20:.0f} MiB"
+        if problem != batch.blocked_by:
+            batch.blocked_by = problem
+            size = f"{len(batch.command) / 2**20:.0f} MiB"
             self._channels.on_blocked(
                 giving.move, f"a value of {size} has to be sent in chunks, but {problem}"
             )
         if giving.closed:
-            self._ask_target(giving, steps.refuse(giving.move))
+            self._send_to_target(giving, steps.encode_refuse(giving.move))
         else:
             # Queries the move's state, in case it is cancelled meanwhile.
-            self._rest_until_s = self._time() + BLOCKED_RETRY_S
-            self._ask_midway(giving, part, steps.take(giving.move, giving.places, self._group), chunks=0)
+            self._wait_until_s = self._time() + BLOCKED_RETRY_S
+            self._send_intermediate(
+                giving, batch, steps.encode_take(giving.move, giving.places, self._group), chunks=0
+            )
 
-    def _ask_midway(self, giving: Giving, part: _Part, command: bytes, chunks: int) -> None:
+    def _send_intermediate(self, giving: OutgoingMove, batch: _Batch, command: bytes, chunks: int) -> None:
         """Sends a command that does not complete the batch, and counts `chunks` as sent if it succeeds.
 
         Without a reply the command is simply sent again.
         """
 
-        def answered(answer: list[Result] | None) -> None:
-            if answer is None:
+        def answered(response: list[Result] | None) -> None:
+            if response is None:
                 return
-            if answer[0] == b"taking":
-                part.chunks_sent += chunks
+            if response[0] == b"taking":
+                batch.chunks_sent += chunks
             else:
                 self._progress = None
 
-        self._ask(lambda reply: self._channels.there(giving.to, command, reply), answered)
+        self._request(lambda reply: self._channels.send_to_group(giving.to, command, reply), answered)
 
-    def _changes(self, giving: Giving, since: int) -> tuple[list[Item], int, bool]:
+    def _collect_changes(self, giving: OutgoingMove, since: int) -> tuple[list[Item], int, bool]:
         """Collects up to one batch of the keys that changed after index `since`, oldest first.
 
         Returns the items, the index up to which they cover the changes, and whether these are all changes.
         """
         # During a split, changes are also recorded for the keys that stay, so filter them out.
-        is_moving = key_filter(self._store.ownership.space, giving.places)
+        is_moving = make_key_filter(self._store.ownership.space, giving.places)
         changed = sorted(
             (index, key) for key, index in giving.changed.items() if index > since and is_moving(key)
         )
@@ -293,59 +295,61 @@ class Mover:
             if index != up_to and (size >= self._pace.part_bytes or len(items) >= self._pace.part_keys):
                 return items, up_to, False
             up_to = index
-            item = self._store.item(key)
+            item = self._store.export_key(key)
             items.append(item)
-            size += bytes_of(item)
+            size += estimate_bytes(item)
         return items, self._store.applied_index, True
 
     def _next_number(self) -> int:
-        self._number += 1
-        return self._number
+        self._batch_number += 1
+        return self._batch_number
 
-    def _ask_target(self, giving: Giving, command: bytes) -> None:
+    def _send_to_target(self, giving: OutgoingMove, command: bytes) -> None:
         """Sends a step to the target, and acts on the state of the move that it replies with."""
 
-        def answered(answer: list[Result] | None) -> None:
+        def answered(response: list[Result] | None) -> None:
             progress = self._progress
-            if answer is None or progress is None:
+            if response is None or progress is None:
                 # The outcome is unknown: query the target's progress.
                 self._progress = None
                 if self._rule == "reopenUnasked" and giving.closed:
-                    self._ask_here(steps.keep(giving.move))
-            elif answer[0] == b"took":
+                    self._submit_local(steps.encode_keep(giving.move))
+            elif response[0] == b"took":
                 moment("handedOver")
-                self._ask_here(steps.gave(giving.move))
-            elif answer[0] == b"refused":
-                self._ask_here(steps.keep(giving.move))
+                self._submit_local(steps.encode_gave(giving.move))
+            elif response[0] == b"refused":
+                self._submit_local(steps.encode_keep(giving.move))
             elif not progress.begun:
-                copied = answer[2]
+                copied = response[2]
                 progress.begun, progress.copied = True, copied if isinstance(copied, bytes) else None
-            elif answer[1] != self._number:
+            elif response[1] != self._batch_number:
                 self._progress = None
 
-        self._ask(lambda reply: self._channels.there(giving.to, command, reply), answered)
+        self._request(lambda reply: self._channels.send_to_group(giving.to, command, reply), answered)
 
-    def _ask_here(self, command: bytes) -> None:
+    def _submit_local(self, command: bytes) -> None:
         """Submits a step to this group, whose state then determines the next step."""
-        self._ask(lambda reply: self._channels.here(command, reply), lambda _: None)
+        self._request(lambda reply: self._channels.submit_local(command, reply), lambda _: None)
 
-    def _ask(self, submit: Callable[[Reply], None], then: Callable[[list[Result] | None], None]) -> None:
+    def _request(
+        self, submit: Callable[[OnReply], None], on_result: Callable[[list[Result] | None], None]
+    ) -> None:
         """Starts the only outstanding request, and passes its reply to `on_result`; None stands for an error.
 
         A reply that arrives after `stop` is ignored.
         """
-        token = self._asked = object()
+        token = self._pending_request = object()
 
         def answered(result: Result) -> None:
-            if self._asked is not token:
+            if self._pending_request is not token:
                 return
-            self._asked = None
+            self._pending_request = None
             if isinstance(result, list):
-                then(result)
+                on_result(result)
             else:
-                self._rest_until_s = self._time() + RETRY_S
-                then(None)
-            if self._asked is None:
-                self._go_on()
+                self._wait_until_s = self._time() + RETRY_S
+                on_result(None)
+            if self._pending_request is None:
+                self._continue()
 
         submit(answered)

@@ -16,17 +16,17 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
-from ..placement.intervals import NOTHING, Intervals, holds
+from ..placement.intervals import NOTHING, Intervals, contains
 from ..placement.shard_map import GroupId
-from ..placement.space import HASHES, SLOTS, Space, hashed_part
+from ..placement.space import HASHES, SLOTS, TokenSpace, extract_hash_tag
 
-Settlement: TypeAlias = Literal["gave", "kept", "took", "refused"]
+MoveOutcome: TypeAlias = Literal["gave", "kept", "took", "refused"]
 
 MAX_SETTLED = 256
 """The number of finished moves that are remembered, so that retries get the same reply."""
 
 
-class Giving(msgspec.Struct, array_like=True):
+class OutgoingMove(msgspec.Struct, array_like=True):
     """The state of a move at its source. `places` are the token ranges that move."""
 
     move: int
@@ -38,7 +38,7 @@ class Giving(msgspec.Struct, array_like=True):
     """Keys that were written since the move began, and the index of the last write of each."""
 
 
-class Taking(msgspec.Struct, array_like=True, omit_defaults=True):
+class IncomingMove(msgspec.Struct, array_like=True, omit_defaults=True):
     """The state of a move at its target. `places` are the token ranges that move."""
 
     move: int
@@ -55,14 +55,14 @@ class Taking(msgspec.Struct, array_like=True, omit_defaults=True):
 class Ownership(msgspec.Struct, array_like=True):
     """A group's ownership state."""
 
-    space: Space
+    space: TokenSpace
     owned: Intervals = NOTHING
     founded: bool = False
-    giving: Giving | None = None
-    taking: Taking | None = None
+    giving: OutgoingMove | None = None
+    taking: IncomingMove | None = None
     gone: tuple[tuple[Intervals, GroupId], ...] = ()
     """The ranges that this group once owned, each with the group that it went to, latest first."""
-    settled: dict[int, Settlement] = {}
+    settled: dict[int, MoveOutcome] = {}
     """The outcome of each recently finished move."""
     map_version: int = 0
     """The minimum map version for serving clients.
@@ -70,15 +70,15 @@ class Ownership(msgspec.Struct, array_like=True):
     With an older map, a member would mistake one sub-shard of a counter for the whole counter.
     """
 
-    def settle(self, move: int, outcome: Settlement) -> None:
+    def record_outcome(self, move: int, outcome: MoveOutcome) -> None:
         """Records how a move ended, and forgets the oldest outcomes beyond MAX_SETTLED."""
         self.settled[move] = outcome
         while len(self.settled) > MAX_SETTLED:
             del self.settled[next(iter(self.settled))]
 
-    def whereabouts(self, place: bytes) -> GroupId | None:
+    def find_new_owner(self, token: bytes) -> GroupId | None:
         """Returns the group to which this group gave a token; None if that is unknown."""
-        return next((to for intervals, to in self.gone if holds(intervals, place)), None)
+        return next((to for intervals, to in self.gone if contains(intervals, token)), None)
 
 
 _encoder = msgspec.msgpack.Encoder()
@@ -95,17 +95,17 @@ def decode_ownership(data: bytes) -> Ownership:
     return _decoder.decode(data)
 
 
-def key_filter(space: Space, places: Intervals) -> Callable[[bytes], bool]:
+def make_key_filter(space: TokenSpace, ranges: Intervals) -> Callable[[bytes], bool]:
     """Returns a fast test of whether a key lies in `ranges`. Build it once, since every command uses it."""
     if space.kind == "keys":
-        return lambda key: holds(places, key)
+        return lambda key: contains(ranges, key)
     slot_of = HASHES[space.hash]
     inside = bytearray(SLOTS)
-    for start, end in places:
+    for start, end in ranges:
         first, last = int.from_bytes(start), SLOTS if end is None else int.from_bytes(end)
         inside[first:last] = b"\x01" * (last - first)
 
     def contains_key(key: bytes) -> bool:
-        return inside[slot_of(hashed_part(key) if b"{" in key else key)] == 1
+        return inside[slot_of(extract_hash_tag(key) if b"{" in key else key)] == 1
 
     return contains_key

@@ -14,7 +14,7 @@ Rule: TypeAlias = Literal["finishBeforeClose", "serveAnything", "reopenUnasked",
 RULES: tuple[Rule, ...] = get_args(Rule)
 
 
-def rule_named(name: str | None) -> Rule | None:
+def parse_rule(name: str | None) -> Rule | None:
     """Returns the rule with this name, or None for None; raises ValueError for an unknown name."""
     if name is None:
         return None

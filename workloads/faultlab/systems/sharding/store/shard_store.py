@@ -22,10 +22,17 @@ from faultlab.systems.raft.kv.store import KeyValueStore
 
 from ..placement.intervals import Intervals, difference, intersection, union
 from ..placement.shard_map import GroupId
-from ..placement.space import Space
+from ..placement.space import TokenSpace
 from .chunks import ChunkBuffer
-from .items import item_of, put_item
-from .ownership import Giving, Ownership, Taking, decode_ownership, encode_ownership, key_filter
+from .items import export_item, import_item
+from .ownership import (
+    IncomingMove,
+    OutgoingMove,
+    Ownership,
+    decode_ownership,
+    encode_ownership,
+    make_key_filter,
+)
 from .rules import Rule
 from .steps import FIRST_STEP, Item, Step
 
@@ -43,11 +50,11 @@ its members before it accepts these commands (raft/node/version_gate.py)."""
 
 _decode = msgspec.msgpack.Decoder(list).decode
 _NO_KEYS = slice(0)
-_ALL_BEHIND = slice(1, None)
+_ALL_ARGUMENTS = slice(1, None)
 
 _KEYS: dict[int, slice] = {
     **{op: row.keys for op, row in INSTRUCTIONS.items()},
-    **dict.fromkeys((Op.MGET, Op.EXISTS), _ALL_BEHIND),
+    **dict.fromkeys((Op.MGET, Op.EXISTS), _ALL_ARGUMENTS),
     **dict.fromkeys((Op.TICK, Op.DBSIZE, Op.KEYS, Op.SCAN), _NO_KEYS),
 }
 """The elements of each command that are keys.
@@ -55,7 +62,7 @@ _KEYS: dict[int, slice] = {
 Transactions and sessions are not supported, because they would depend on one shard's log while the client's
 keys can move to other shards.
 """
-_ON_ONE_KEY = {
+_SINGLE_KEY_WRITES = {
     op: row.run
     for op, row in INSTRUCTIONS.items()
     if row.since == 1 and row.kind is Kind.WRITE and row.keys == slice(1, 2)
@@ -68,14 +75,14 @@ class ShardStore(KeyValueStore):
     """A key-value store that serves only the token ranges that it owns, and can move them to
     another group."""
 
-    _quick: ClassVar[Mapping[int, Callable[[Keyspace, list[Any]], Result]]] = {}
+    _FAST_OPS: ClassVar[Mapping[int, Callable[[Keyspace, list[Any]], Result]]] = {}
 
     def __init__(
         self,
-        space: Space,
+        space: TokenSpace,
         on_change: Callable[[int, Intervals, bool], None] | None = None,
         rule: Rule | None = None,
-        knows: Callable[[], int] | None = None,
+        get_map_version: Callable[[], int] | None = None,
     ) -> None:
         """Creates an empty store that owns nothing yet.
 
@@ -88,26 +95,26 @@ class ShardStore(KeyValueStore):
         self.ownership = Ownership(space)
         self._on_change = on_change
         self._rule = rule
-        self._knows = knows
-        self._owns = key_filter(space, ())
+        self._get_map_version = get_map_version
+        self._owns = make_key_filter(space, ())
         self._chunks = ChunkBuffer()
         self._steps: dict[int, Callable[..., Result]] = {
-            Step.FOUND: self._found,
-            Step.BEGIN: self._begin,
-            Step.CLOSE: self._close,
-            Step.GAVE: self._gave,
-            Step.KEEP: self._keep,
-            Step.TAKE: self._take,
-            Step.COPY: self._copy,
-            Step.CHUNK: self._chunk,
-            Step.FINISH: self._finish,
-            Step.REFUSE: self._refuse,
-            Step.KNOW: self._know,
+            Step.FOUND: self._apply_found,
+            Step.BEGIN: self._apply_begin,
+            Step.CLOSE: self._apply_close,
+            Step.GAVE: self._apply_gave,
+            Step.KEEP: self._apply_keep,
+            Step.TAKE: self._apply_take,
+            Step.COPY: self._apply_copy,
+            Step.CHUNK: self._apply_chunk,
+            Step.FINISH: self._apply_finish,
+            Step.REFUSE: self._apply_refuse,
+            Step.KNOW: self._apply_know,
         }
-        self._questions: dict[int, Callable[..., Result]] = {
-            Step.ASK: self._ask,
-            Step.RANGE: self._range,
-            Step.COUNT: self._count,
+        self._queries: dict[int, Callable[..., Result]] = {
+            Step.ASK: self._get_move_state,
+            Step.RANGE: self._read_range,
+            Step.COUNT: self._count_range,
         }
 
     # Overrides of KeyValueStore (raft/kv/store.py).
@@ -117,44 +124,44 @@ class ShardStore(KeyValueStore):
         args = _decode(command)
         op = args[0]
         if op >= FIRST_STEP:
-            return self._questions[op](*args[1:])
-        refusal = OLD_MAP if self.knows_too_little else self._refusal(_KEYS[op], args)
+            return self._queries[op](*args[1:])
+        refusal = OLD_MAP if self.has_outdated_map else self._check_ownership(_KEYS[op], args)
         if refusal is not None:
             return refusal
         if op in _LISTINGS and self._has_foreign_keys:
-            return self._list_own(args)
+            return self._list_owned_keys(args)
         return super().read(command)
 
-    def become(self, frozen: FrozenStore) -> None:
+    def load(self, frozen: FrozenStore) -> None:
         """Restores a snapshot; raises BadState if it is not a shard's."""
         try:
             ownership = decode_ownership(frozen.record)
         except msgspec.MsgspecError as error:
             raise BadState(f"the snapshot has no valid shard ownership: {error}") from error
-        super().become(frozen)
+        super().load(frozen)
         self._chunks.restore_from(self._data)
         self.ownership = ownership
         self._update_owned_ranges()
 
-    def _frozen(self, *, with_sessions: bool) -> FrozenStore:
-        frozen = super()._frozen(with_sessions=with_sessions)
+    def _copy_state(self, *, with_sessions: bool) -> FrozenStore:
+        frozen = super()._copy_state(with_sessions=with_sessions)
         return msgspec.structs.replace(
-            frozen, data=self._chunks.added_to(frozen.data), record=encode_ownership(self.ownership)
+            frozen, data=self._chunks.add_to_snapshot(frozen.data), record=encode_ownership(self.ownership)
         )
 
-    def _perform_other(self, args: list[Any]) -> Result:
+    def _execute_slow_path(self, args: list[Any]) -> Result:
         """Applies a step of a move, or a client's write if this shard owns its keys."""
         op = args[0]
-        run = _ON_ONE_KEY.get(op)
+        run = _SINGLE_KEY_WRITES.get(op)
         if run is not None and self.ownership.giving is None and self._owns(args[1]):
             return run(self._data, args)
         if op >= FIRST_STEP:
             return self._steps[op](*args[1:])
         keys = _KEYS[op]
-        refusal = self._refusal(keys, args)
+        refusal = self._check_ownership(keys, args)
         if refusal is not None:
             return refusal
-        result = super()._perform_other(args)
+        result = super()._execute_slow_path(args)
         giving = self.ownership.giving
         if giving is not None:
             for key in args[keys]:
@@ -162,10 +169,10 @@ class ShardStore(KeyValueStore):
         return result
 
     @property
-    def knows_too_little(self) -> bool:
+    def has_outdated_map(self) -> bool:
         """Whether this node's map is older than the version that serving this group's keys requires."""
         needed = self.ownership.map_version
-        return needed > 0 and self._knows is not None and self._knows() < needed
+        return needed > 0 and self._get_map_version is not None and self._get_map_version() < needed
 
     @property
     def data(self) -> Keyspace:
@@ -174,20 +181,20 @@ class ShardStore(KeyValueStore):
 
     # The mover's interface (mover.py).
 
-    def keys_in(self, places: Intervals, after: bytes | None) -> list[bytes]:
+    def list_keys_in(self, ranges: Intervals, after: bytes | None) -> list[bytes]:
         """Returns the keys in `ranges` that sort after `after`, in descending order."""
-        inside = key_filter(self.ownership.space, places)
+        inside = make_key_filter(self.ownership.space, ranges)
         return sorted(
             (key for key in self._data if (after is None or key > after) and inside(key)), reverse=True
         )
 
-    def item(self, key: bytes) -> Item:
+    def export_key(self, key: bytes) -> Item:
         """Returns the key with its current value and deadline, for sending to another group."""
-        return item_of(self._data, key)
+        return export_item(self._data, key)
 
     # Key ownership.
 
-    def _refusal(self, keys: slice, args: list[Any]) -> str | None:
+    def _check_ownership(self, keys: slice, args: list[Any]) -> str | None:
         """Returns the error reply if any of the command's keys is not served here, or else None."""
         if self._rule == "serveAnything":
             return None
@@ -200,11 +207,11 @@ class ShardStore(KeyValueStore):
     def _redirect(self, key: bytes) -> str:
         """Returns the error reply for a key that is not served here: it is in a cutover, or elsewhere."""
         ownership = self.ownership
-        token = ownership.space.place(key)
+        token = ownership.space.token_of(key)
         giving = ownership.giving
-        if giving is not None and giving.closed and any(piece.holds(token) for piece in giving.places):
+        if giving is not None and giving.closed and any(piece.contains(token) for piece in giving.places):
             return CLOSED
-        return f"{ELSEWHERE}{ownership.whereabouts(token) or 0}"
+        return f"{ELSEWHERE}{ownership.find_new_owner(token) or 0}"
 
     @property
     def _has_foreign_keys(self) -> bool:
@@ -212,7 +219,7 @@ class ShardStore(KeyValueStore):
         ownership = self.ownership
         return ownership.taking is not None or (ownership.giving is not None and ownership.giving.closed)
 
-    def _list_own(self, args: list[Any]) -> Result:
+    def _list_owned_keys(self, args: list[Any]) -> Result:
         """Executes DBSIZE, KEYS or SCAN, leaving out the keys that the group stores but does not own."""
         owns = self._owns
         if args[0] == Op.DBSIZE:
@@ -226,16 +233,16 @@ class ShardStore(KeyValueStore):
         assert isinstance(keys, list)
         return [cursor, [key for key in keys if isinstance(key, bytes) and owns(key)]]
 
-    def _own(self, places: Intervals, move: int, *, owned: bool) -> None:
+    def _set_owned(self, ranges: Intervals, move: int, *, owned: bool) -> None:
         """Adds `ranges` to the shard's owned ranges, or removes them, and calls `on_change`."""
         before = self.ownership.owned
-        self.ownership.owned = union(before, places) if owned else difference(before, places)
+        self.ownership.owned = union(before, ranges) if owned else difference(before, ranges)
         self._update_owned_ranges()
         if self._on_change is not None:
-            self._on_change(move, places, owned)
+            self._on_change(move, ranges, owned)
 
     def _update_owned_ranges(self) -> None:
-        self._owns = key_filter(self.ownership.space, self.ownership.owned)
+        self._owns = make_key_filter(self.ownership.space, self.ownership.owned)
 
     def _drop_foreign_keys(self) -> None:
         owns, data = self._owns, self._data
@@ -244,124 +251,124 @@ class ShardStore(KeyValueStore):
 
     # The steps of a move; steps.py describes each.
 
-    def _found(self, places: Any) -> Result:
+    def _apply_found(self, ranges: Any) -> Result:
         if not self.ownership.founded:
             self.ownership.founded = True
-            self._own(_intervals(places), 0, owned=True)
+            self._set_owned(_to_intervals(ranges), 0, owned=True)
         return "+OK"
 
-    def _begin(self, move: int, places: Any, to: GroupId) -> Result:
+    def _apply_begin(self, move: int, ranges: Any, to: GroupId) -> Result:
         ownership = self.ownership
         if move not in ownership.settled and (ownership.giving is None or ownership.giving.move != move):
             if ownership.giving is not None or ownership.taking is not None:
                 return error_line("BUSY this group takes part in another move")
-            intervals = _intervals(places)
+            intervals = _to_intervals(ranges)
             if not intervals or intersection(intervals, ownership.owned) != intervals:
                 return error_line("ERR this group does not own all of these ranges")
-            ownership.giving = Giving(move, intervals, to)
-        return self._ask(move)
+            ownership.giving = OutgoingMove(move, intervals, to)
+        return self._get_move_state(move)
 
-    def _close(self, move: int) -> Result:
-        giving = self._giving(move)
+    def _apply_close(self, move: int) -> Result:
+        giving = self._get_outgoing(move)
         if giving is not None and not giving.closed:
             giving.closed = True
-            self._own(giving.places, move, owned=False)
-        return self._ask(move)
+            self._set_owned(giving.places, move, owned=False)
+        return self._get_move_state(move)
 
-    def _gave(self, move: int) -> Result:
-        giving = self._giving(move)
+    def _apply_gave(self, move: int) -> Result:
+        giving = self._get_outgoing(move)
         if giving is not None and giving.closed:
             ownership = self.ownership
             ownership.giving = None
-            ownership.gone = ((giving.places, giving.to), *_without(ownership.gone, giving.places))
-            ownership.settle(move, "gave")
+            ownership.gone = ((giving.places, giving.to), *_remove_ranges(ownership.gone, giving.places))
+            ownership.record_outcome(move, "gave")
             self._drop_foreign_keys()
-        return self._ask(move)
+        return self._get_move_state(move)
 
-    def _keep(self, move: int) -> Result:
-        giving = self._giving(move)
+    def _apply_keep(self, move: int) -> Result:
+        giving = self._get_outgoing(move)
         if giving is not None:
             self.ownership.giving = None
-            self.ownership.settle(move, "kept")
+            self.ownership.record_outcome(move, "kept")
             if giving.closed:
-                self._own(giving.places, move, owned=True)
-        return self._ask(move)
+                self._set_owned(giving.places, move, owned=True)
+        return self._get_move_state(move)
 
-    def _take(self, move: int, places: Any, source: GroupId) -> Result:
+    def _apply_take(self, move: int, ranges: Any, source: GroupId) -> Result:
         ownership = self.ownership
         if move not in ownership.settled and (ownership.taking is None or ownership.taking.move != move):
             if ownership.giving is not None or ownership.taking is not None:
                 return error_line("BUSY this group takes part in another move")
-            intervals = _intervals(places)
+            intervals = _to_intervals(ranges)
             if intersection(intervals, ownership.owned):
                 return error_line("ERR this group owns some of these ranges already")
-            ownership.taking = Taking(move, intervals, source)
+            ownership.taking = IncomingMove(move, intervals, source)
             ownership.founded = True
-        return self._ask(move)
+        return self._get_move_state(move)
 
-    def _copy(self, move: int, number: int, copied: bytes | None, items: list[Item]) -> Result:
-        taking = self._taking(move)
+    def _apply_copy(self, move: int, number: int, copied: bytes | None, items: list[Item]) -> Result:
+        taking = self._get_incoming(move)
         if taking is not None and self._is_new(number, taking):
             taking.last = number
             if copied is not None:
                 taking.copied = copied
             for copied_item in items:
-                put_item(self._data, copied_item)
-        return self._ask(move)
+                import_item(self._data, copied_item)
+        return self._get_move_state(move)
 
-    def _chunk(self, move: int, number: int, position: int, count: int, data: bytes) -> Result:
-        taking = self._taking(move)
+    def _apply_chunk(self, move: int, number: int, position: int, count: int, data: bytes) -> Result:
+        taking = self._get_incoming(move)
         if taking is not None and self._is_new(number, taking) and number >= taking.chunked:
             if number > taking.chunked:
                 taking.chunked = number
                 self._chunks.clear()
             command = self._chunks.add(position, count, data)
             if command is not None:
-                return self._perform_other(_decode(command))
-        return self._ask(move)
+                return self._execute_slow_path(_decode(command))
+        return self._get_move_state(move)
 
-    def _finish(self, move: int, number: int, items: list[Item], map_version: int) -> Result:
-        taking = self._taking(move)
+    def _apply_finish(self, move: int, number: int, items: list[Item], map_version: int) -> Result:
+        taking = self._get_incoming(move)
         if taking is not None and self._is_new(number, taking):
             for changed_item in items:
-                put_item(self._data, changed_item)
+                import_item(self._data, changed_item)
             ownership = self.ownership
             ownership.taking = None
             self._chunks.clear()
-            ownership.gone = _without(ownership.gone, taking.places)
-            ownership.settle(move, "took")
+            ownership.gone = _remove_ranges(ownership.gone, taking.places)
+            ownership.record_outcome(move, "took")
             ownership.map_version = max(ownership.map_version, map_version)
-            self._own(taking.places, move, owned=True)
-        return self._ask(move)
+            self._set_owned(taking.places, move, owned=True)
+        return self._get_move_state(move)
 
-    def _is_new(self, number: int, taking: Taking) -> bool:
+    def _is_new(self, number: int, taking: IncomingMove) -> bool:
         """Returns whether a batch is newer than the last one, and so not a late one from a former leader."""
         return number > taking.last or self._rule == "partsWithoutNumbers"
 
-    def _know(self, map_version: int) -> Result:
+    def _apply_know(self, map_version: int) -> Result:
         self.ownership.map_version = max(self.ownership.map_version, map_version)
         return "+OK"
 
-    def _refuse(self, move: int) -> Result:
+    def _apply_refuse(self, move: int) -> Result:
         if move not in self.ownership.settled:
-            self.ownership.settle(move, "refused")
-            if self._taking(move) is not None:
+            self.ownership.record_outcome(move, "refused")
+            if self._get_incoming(move) is not None:
                 self.ownership.taking = None
                 self._chunks.clear()
                 self._drop_foreign_keys()
-        return self._ask(move)
+        return self._get_move_state(move)
 
-    def _giving(self, move: int) -> Giving | None:
+    def _get_outgoing(self, move: int) -> OutgoingMove | None:
         giving = self.ownership.giving
         return giving if giving is not None and giving.move == move else None
 
-    def _taking(self, move: int) -> Taking | None:
+    def _get_incoming(self, move: int) -> IncomingMove | None:
         taking = self.ownership.taking
         return taking if taking is not None and taking.move == move else None
 
     # Queries.
 
-    def _ask(self, move: int) -> Result:
+    def _get_move_state(self, move: int) -> Result:
         """Returns `[state]`: the move's outcome in this group, or `giving`, `closed`, `taking` or `unknown`.
 
         For `taking`, the number of the last batch and the last copied key follow.
@@ -369,33 +376,33 @@ class ShardStore(KeyValueStore):
         outcome = self.ownership.settled.get(move)
         if outcome is not None:
             return [outcome.encode()]
-        taking, giving = self._taking(move), self._giving(move)
+        taking, giving = self._get_incoming(move), self._get_outgoing(move)
         if taking is not None:
             return [b"taking", taking.last, taking.copied]
         if giving is not None:
             return [b"closed" if giving.closed else b"giving"]
         return [b"unknown"]
 
-    def _range(self, start: bytes, end: bytes | None, limit: int, values: bool) -> Result:
+    def _read_range(self, start: bytes, end: bytes | None, limit: int, values: bool) -> Result:
         """Returns the first `limit` keys from `start` up to `end`; with `values`, each followed by
         its value."""
-        keys = nsmallest(min(limit, MAX_RANGE_KEYS), self._range_commands(start, end))
+        keys = nsmallest(min(limit, MAX_RANGE_KEYS), self._list_range(start, end))
         if not values:
             return list[Result](keys)
         rows: list[Result] = []
         for key in keys:
-            rows += (key, _text(self._data[key]))
+            rows += (key, _get_string(self._data[key]))
         return rows
 
-    def _count(self, start: bytes, end: bytes | None, total: bool) -> Result:
+    def _count_range(self, start: bytes, end: bytes | None, total: bool) -> Result:
         """Returns the number of keys in the range; with `total`, [number of integer values, their sum]."""
-        keys = self._range_commands(start, end)
+        keys = self._list_range(start, end)
         if not total:
             return len(keys)
-        numbers = [number for key in keys if (number := _number(self._data[key])) is not None]
+        numbers = [number for key in keys if (number := _parse_integer(self._data[key])) is not None]
         return [len(numbers), sum(numbers)]
 
-    def _range_commands(self, start: bytes, end: bytes | None) -> list[bytes]:
+    def _list_range(self, start: bytes, end: bytes | None) -> list[bytes]:
         """Returns the owned keys from `start` up to `end`, in no particular order."""
         owns = self._owns if self._has_foreign_keys else None
         return [
@@ -405,24 +412,24 @@ class ShardStore(KeyValueStore):
         ]
 
 
-def _intervals(places: Any) -> Intervals:
-    return msgspec.convert(places, Intervals)
+def _to_intervals(ranges: Any) -> Intervals:
+    return msgspec.convert(ranges, Intervals)
 
 
-def _without(
-    gone: Sequence[tuple[Intervals, GroupId]], places: Intervals
+def _remove_ranges(
+    gone: Sequence[tuple[Intervals, GroupId]], ranges: Intervals
 ) -> tuple[tuple[Intervals, GroupId], ...]:
     """Returns the records of `Ownership.gone` with `ranges` cut out of them."""
-    remaining = [(difference(intervals, places), to) for intervals, to in gone]
+    remaining = [(difference(intervals, ranges), to) for intervals, to in gone]
     return tuple((intervals, to) for intervals, to in remaining if intervals)
 
 
-def _text(value: Value) -> bytes | None:
+def _get_string(value: Value) -> bytes | None:
     """Returns the value if it is a string, and None for any other type."""
     return value if isinstance(value, bytes) else None
 
 
-def _number(value: Value) -> int | None:
+def _parse_integer(value: Value) -> int | None:
     if not isinstance(value, bytes):
         return None
     try:

@@ -63,37 +63,37 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode
 
 
-def found(places: Intervals) -> bytes:
+def encode_found(ranges: Intervals) -> bytes:
     """Encodes the step that gives a group of the first map its initial ranges."""
-    return _encode((Step.FOUND, places))
+    return _encode((Step.FOUND, ranges))
 
 
-def begin(move: int, places: Intervals, to: GroupId) -> bytes:
+def encode_begin(move: int, ranges: Intervals, to: GroupId) -> bytes:
     """Encodes the step with which the source starts to move `ranges` to the group `to`."""
-    return _encode((Step.BEGIN, move, places, to))
+    return _encode((Step.BEGIN, move, ranges, to))
 
 
-def close(move: int) -> bytes:
+def encode_close(move: int) -> bytes:
     """Encodes the step with which the source stops serving the moving ranges."""
     return _encode((Step.CLOSE, move))
 
 
-def gave(move: int) -> bytes:
+def encode_gave(move: int) -> bytes:
     """Encodes the step with which the source drops the moved keys, once the target owns them."""
     return _encode((Step.GAVE, move))
 
 
-def keep(move: int) -> bytes:
+def encode_keep(move: int) -> bytes:
     """Encodes the step with which the source keeps the ranges, after the target has refused them."""
     return _encode((Step.KEEP, move))
 
 
-def take(move: int, places: Intervals, source: GroupId) -> bytes:
+def encode_take(move: int, ranges: Intervals, source: GroupId) -> bytes:
     """Encodes the step with which the target prepares to receive `ranges`."""
-    return _encode((Step.TAKE, move, places, source))
+    return _encode((Step.TAKE, move, ranges, source))
 
 
-def copy(move: int, number: int, copied: bytes | None, items: Sequence[Item]) -> bytes:
+def encode_copy(move: int, number: int, copied: bytes | None, items: Sequence[Item]) -> bytes:
     """Encodes a batch of keys for the target.
 
     `number` grows with every batch and every leader of the source. `copied` is the key up to which all keys
@@ -102,7 +102,7 @@ def copy(move: int, number: int, copied: bytes | None, items: Sequence[Item]) ->
     return _encode((Step.COPY, move, number, copied, items))
 
 
-def finish(move: int, number: int, items: Sequence[Item], map_version: int = 0) -> bytes:
+def encode_finish(move: int, number: int, items: Sequence[Item], map_version: int = 0) -> bytes:
     """Encodes the last batch of changes, with which the target starts to own the ranges.
 
     `map_version` is the minimum map version of the source (see `encode_require_map_version`).
@@ -110,38 +110,38 @@ def finish(move: int, number: int, items: Sequence[Item], map_version: int = 0) 
     return _encode((Step.FINISH, move, number, items, map_version))
 
 
-def chunk(move: int, number: int, position: int, count: int, data: bytes) -> bytes:
+def encode_chunk(move: int, number: int, position: int, count: int, data: bytes) -> bytes:
     """Encodes chunk `position` (from 0) of the `count` chunks of the batch with this `number`."""
     return _encode((Step.CHUNK, move, number, position, count, data))
 
 
-def know(map_version: int) -> bytes:
+def encode_require_map_version(map_version: int) -> bytes:
     """Encodes the step that sets the minimum map version with which a node may serve this group's keys."""
     return _encode((Step.KNOW, map_version))
 
 
-def is_beyond(command: bytes, map_version: int) -> bool:
+def requires_newer_map(command: bytes, map_version: int) -> bool:
     """Returns whether the command is a step that requires a later map version than `map_version`."""
     return command[1] == Step.KNOW and command[0] < _ARRAYS_END and _decode(command)[1] > map_version
 
 
-def refuse(move: int) -> bytes:
+def encode_refuse(move: int) -> bytes:
     """Encodes the step with which the target refuses the move, unless it has already finished."""
     return _encode((Step.REFUSE, move))
 
 
-def ask(move: int) -> bytes:
+def encode_state_query(move: int) -> bytes:
     """Encodes the query for a move's state at its source or target."""
     return _encode((Step.ASK, move))
 
 
-def read_range(start: bytes, end: bytes | None, limit: int, values: bool) -> bytes:
+def encode_range_read(start: bytes, end: bytes | None, limit: int, values: bool) -> bytes:
     """Encodes a read of the first `limit` keys from `start` up to but excluding `end`, optionally with
     values.
     """
     return _encode((Step.RANGE, start, end, limit, values))
 
 
-def count(start: bytes, end: bytes | None, total: bool) -> bytes:
+def encode_count(start: bytes, end: bytes | None, total: bool) -> bytes:
     """Encodes a query for the number of keys from `start` up to `end`; with `total`, for their sum too."""
     return _encode((Step.COUNT, start, end, total))

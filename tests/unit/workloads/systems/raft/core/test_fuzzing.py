@@ -167,9 +167,9 @@ class Host:
                         self.draw(sane_configurations.filter(lambda c: c.voters and not c.joint))
                     )
                 case "transfer":
-                    core.transfer(self.draw(st.sampled_from(["b", "c", "d#4"])))
+                    core.transfer_leadership(self.draw(st.sampled_from(["b", "c", "d#4"])))
                 case "gone":
-                    core.leader_gone()
+                    core.on_leader_disconnected()
                 case "compact" if core.commit > core.first_index:
                     index = core.commit
                     core.compact(
@@ -185,7 +185,7 @@ class Host:
                 return
             ready = self.core.ready()
             sent = [*ready.messages, *ready.after_persist]
-            sent += [request.message(b"0123456789"[: request.length]) for request in ready.chunks]
+            sent += [request.build_message(b"0123456789"[: request.length]) for request in ready.chunks]
             encode(sent)
             msgspec.msgpack.encode((ready.entries, ready.hard_state))
             if ready.snapshot is not None:

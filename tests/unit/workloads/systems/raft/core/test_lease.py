@@ -66,11 +66,11 @@ def reads_at_once(raft: Raft) -> bool:
 
 def test_6_4_1_a_majority_that_answers_a_heartbeat_gives_a_lease() -> None:
     raft, _ = leader()
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
     beat(raft, "b")
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
     beat(raft, "b", "c")
-    assert raft.lease_valid()
+    assert raft.has_valid_lease()
     assert reads_at_once(raft)
 
 
@@ -81,9 +81,9 @@ def test_6_4_1_a_lease_counts_from_when_the_heartbeat_went_out_and_lasts_less_th
     for peer in "bc":
         raft.step(HeartbeatResponse(peer, "a", 1, number, PROMISE_NS))
     clock.pass_ticks(3.9)
-    assert raft.lease_valid()
+    assert raft.has_valid_lease()
     clock.pass_ticks(0.2)
-    assert not raft.lease_valid(), "10 ticks less 10 percent since it went out"
+    assert not raft.has_valid_lease(), "10 ticks less 10 percent since it went out"
     assert not reads_at_once(raft)
 
 
@@ -91,13 +91,13 @@ def test_6_4_1_lease_forever_does_not_end() -> None:
     raft, clock = leader(break_rule="leaseForever")
     beat(raft, "b", "c")
     clock.pass_ticks(1000)
-    assert raft.lease_valid()
+    assert raft.has_valid_lease()
 
 
 def test_6_4_1_without_the_setting_there_is_no_lease() -> None:
     raft, _ = leader(lease=False)
     beat(raft, "b", "c")
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
 
 
 def test_6_4_1_a_lease_serves_nothing_before_an_entry_of_its_term_is_committed() -> None:
@@ -106,42 +106,44 @@ def test_6_4_1_a_lease_serves_nothing_before_an_entry_of_its_term_is_committed()
     clock.pass_ticks(ELECTION_TICKS)
     lead(raft)
     beat(raft, "b", "c")
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
     raft.read_index(7)
     assert not sync(raft).read_states
     for peer in "bc":
         accept(raft, peer, 3)
-    assert raft.lease_valid()
+    assert raft.has_valid_lease()
     assert sync(raft).read_states == [(7, 3)]
 
 
 def test_6_4_1_a_transfer_ends_the_lease_for_the_rest_of_the_term() -> None:
     raft, clock = leader()
     beat(raft, "b", "c")
-    raft.transfer("b")
+    raft.transfer_leadership("b")
     sync(raft)
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
     for _ in range(ELECTION_TICKS + 1):
         clock.pass_ticks(1)
         beat(raft, "b", "c", "d")
-    assert not raft.transferring
-    assert not raft.lease_valid(), "b may still campaign, and those who hear this leader would vote for it"
+    assert not raft.is_transferring
+    assert not raft.has_valid_lease(), (
+        "b may still campaign, and those who hear this leader would vote for it"
+    )
     assert not reads_at_once(raft)
 
 
 def test_6_4_1_a_transfer_that_asked_nobody_yet_leaves_the_lease() -> None:
     raft, _ = leader()
     beat(raft, "b", "c")
-    raft.transfer("e")
+    raft.transfer_leadership("e")
     sync(raft)
-    assert raft.lease_valid()
+    assert raft.has_valid_lease()
 
 
 def test_6_4_1_a_leader_by_itself_has_its_lease() -> None:
     cluster = Cluster(1, lease=True)
     alone = cluster.elect()
     cluster.run(100)
-    assert alone.raft.lease_valid()
+    assert alone.raft.has_valid_lease()
 
 
 def test_6_4_1_other_voters_must_answer_anew() -> None:
@@ -149,11 +151,11 @@ def test_6_4_1_other_voters_must_answer_anew() -> None:
     beat(raft, "b", "c")
     configuration = raft.configuration
     raft.propose_configuration(type(configuration)(("a", "x", "y", "z"), (), ()))
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
     beat(raft, "b", "c", "x")
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
     beat(raft, "b", "c", "x", "y")
-    assert raft.lease_valid()
+    assert raft.has_valid_lease()
 
 
 def test_a_lease_is_as_long_as_a_majority_has_promised() -> None:
@@ -162,9 +164,9 @@ def test_a_lease_is_as_long_as_a_majority_has_promised() -> None:
     for peer, ticks in (("b", 10), ("c", 4), ("d", 2)):
         raft.step(HeartbeatResponse(peer, "a", 1, number, ticks * TICK_NS))
     clock.pass_ticks(3.5)
-    assert raft.lease_valid(), "a, b and c are silent for 4 ticks less 10 percent"
+    assert raft.has_valid_lease(), "a, b and c are silent for 4 ticks less 10 percent"
     clock.pass_ticks(0.2)
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
 
 
 def test_a_promise_longer_than_the_leaders_own_timeout_counts_as_that() -> None:
@@ -173,9 +175,9 @@ def test_a_promise_longer_than_the_leaders_own_timeout_counts_as_that() -> None:
     for peer in "bc":
         raft.step(HeartbeatResponse(peer, "a", 1, number, 2**62))
     clock.pass_ticks(8.9)
-    assert raft.lease_valid()
+    assert raft.has_valid_lease()
     clock.pass_ticks(0.2)
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
 
 
 def test_answers_to_different_heartbeats_count_from_the_one_that_each_answers() -> None:
@@ -184,9 +186,9 @@ def test_answers_to_different_heartbeats_count_from_the_one_that_each_answers() 
     clock.pass_ticks(5)
     beat(raft, "c")
     clock.pass_ticks(3.9)
-    assert raft.lease_valid()
+    assert raft.has_valid_lease()
     clock.pass_ticks(0.2)
-    assert not raft.lease_valid(), "b has answered the first one only"
+    assert not raft.has_valid_lease(), "b has answered the first one only"
 
 
 def test_voters_that_promise_nothing_give_no_lease() -> None:
@@ -194,7 +196,7 @@ def test_voters_that_promise_nothing_give_no_lease() -> None:
     number = beat(raft, "b")
     for peer in "cde":
         raft.step(HeartbeatResponse(peer, "a", 1, number))
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
 
 
 def test_an_answer_to_a_heartbeat_that_never_went_out_gives_no_lease() -> None:
@@ -202,7 +204,7 @@ def test_an_answer_to_a_heartbeat_that_never_went_out_gives_no_lease() -> None:
     number = beat(raft)
     for peer in "bc":
         raft.step(HeartbeatResponse(peer, "a", 1, number + 5, PROMISE_NS))
-    assert not raft.lease_valid()
+    assert not raft.has_valid_lease()
 
 
 # What the voters do for it.

@@ -32,7 +32,7 @@ def test_reached_is_the_highest_value_that_a_majority_has(size: int) -> None:
         expected = max(v for v in range(3) if sum(x >= v for x in values) >= majority(size))
         nodes = tuple("abcde"[:size])
         assert (
-            Quorum(Configuration(nodes)).reached(dict(zip(nodes, values, strict=True)).__getitem__)
+            Quorum(Configuration(nodes)).agreed_value(dict(zip(nodes, values, strict=True)).__getitem__)
             == expected
         )
 
@@ -53,7 +53,7 @@ def test_an_election_is_won_by_a_majority_and_lost_when_none_is_left(size: int) 
     [(6, 9, 6), (6, 3, 5), (6, 2, 3), (4, 3, 4), (6, 0, 0), (0, 5, 0), (99, 3, 5), (2, 1, 2)],
 )
 def test_the_last_entry_of_no_later_term_is_found(index: int, term: int, found: int) -> None:
-    assert log_of(1, 1, 2, 3, 3, 5).last_not_after(index, term) == found
+    assert log_of(1, 1, 2, 3, 3, 5).find_conflict_by_term(index, term) == found
 
 
 @pytest.mark.parametrize(
@@ -133,32 +133,32 @@ def test_a_second_leader_of_a_term_is_reported() -> None:
 
 def test_a_rejected_probe_goes_back_and_a_late_rejection_does_nothing() -> None:
     peer = Progress("b", 10)
-    peer.sent(12)
-    assert not peer.rejected(4, 2)
+    peer.record_sent(12)
+    assert not peer.record_rejection(4, 2)
     assert peer.paused
-    assert peer.rejected(9, 5)
+    assert peer.record_rejection(9, 5)
     assert (peer.next, peer.paused) == (6, False)
-    assert peer.accepted(5)
-    assert not peer.rejected(5, 3), "what was acknowledged is not asked for again"
+    assert peer.record_ack(5)
+    assert not peer.record_rejection(5, 3), "what was acknowledged is not asked for again"
     assert peer.next == 6
 
 
 def test_a_rejection_while_replicating_leads_back_to_probing_from_what_is_known() -> None:
     peer = Progress("b", 1)
-    peer.accepted(3)
-    peer.sent(5)
-    peer.sent(8)
-    assert (peer.next, peer.snapshot().in_flight, peer.snapshot().state) == (9, 2, "replicate")
-    assert peer.rejected(5, 3)
-    assert (peer.next, peer.snapshot().in_flight, peer.snapshot().state) == (4, 0, "probe")
+    peer.record_ack(3)
+    peer.record_sent(5)
+    peer.record_sent(8)
+    assert (peer.next, peer.to_status().in_flight, peer.to_status().state) == (9, 2, "replicate")
+    assert peer.record_rejection(5, 3)
+    assert (peer.next, peer.to_status().in_flight, peer.to_status().state) == (4, 0, "probe")
 
 
 def test_an_acknowledgement_frees_all_that_it_covers() -> None:
     peer = Progress("b", 1)
-    peer.accepted(1)
+    peer.record_ack(1)
     for last in (2, 3, 4):
-        peer.sent(last)
-    peer.accepted(3)
-    assert peer.snapshot().in_flight == 1
-    assert not peer.accepted(2)
+        peer.record_sent(last)
+    peer.record_ack(3)
+    assert peer.to_status().in_flight == 1
+    assert not peer.record_ack(2)
     assert peer.match == 3

@@ -7,7 +7,7 @@ from faultlab.systems.raft.core.configuration import (
     Configuration,
     decode_configuration,
     encode_configuration,
-    id_at,
+    make_node_id,
     name_of,
 )
 from faultlab.systems.raft.core.messages import (
@@ -280,7 +280,7 @@ def test_only_a_leader_changes_members() -> None:
 
 
 def test_ids_of_members_that_join_later_carry_the_index_of_their_entry() -> None:
-    assert id_at("demo-3", 17) == "demo-3#17"
+    assert make_node_id("demo-3", 17) == "demo-3#17"
     assert [name_of(node) for node in ("demo-3#17", "demo-0")] == ["demo-3", "demo-0"]
 
 
@@ -293,9 +293,9 @@ def test_configurations_survive_the_log_and_garbage_is_refused() -> None:
 
 def test_leaving_a_joint_configuration_forgets_the_addresses_of_who_left() -> None:
     here = {name: Address(name, 1, 2, 3) for name in "abc"}
-    joint = Configuration(("a", "b"), (), (), here).toward(Configuration(("a", "c"), (), (), here))
+    joint = Configuration(("a", "b"), (), (), here).step_toward(Configuration(("a", "c"), (), (), here))
     assert set(joint.addresses) == set("abc")
-    assert joint.left() == Configuration(("a", "c"), (), (), {n: here[n] for n in "ac"})
+    assert joint.leave_joint() == Configuration(("a", "c"), (), (), {n: here[n] for n in "ac"})
 
 
 # Learners (4.2.1).
@@ -318,17 +318,17 @@ def test_4_2_1_a_learner_gets_the_log_and_counts_for_nothing() -> None:
 
 def test_4_2_1_learners_answers_confirm_no_quorum() -> None:
     quorum = Quorum(Configuration(("a", "b", "c"), (), ("d", "e")))
-    assert quorum.reached({"a": 5, "b": 0, "c": 0, "d": 5, "e": 5}.__getitem__) == 0
+    assert quorum.agreed_value({"a": 5, "b": 0, "c": 0, "d": 5, "e": 5}.__getitem__) == 0
     assert quorum.outcome({"a": True, "d": True, "e": True}) == "open"
     broken = Quorum(Configuration(("a", "b", "c"), (), ("d", "e")), "countLearners")
-    assert broken.reached({"a": 5, "b": 0, "c": 0, "d": 5, "e": 5}.__getitem__) == 5
+    assert broken.agreed_value({"a": 5, "b": 0, "c": 0, "d": 5, "e": 5}.__getitem__) == 5
 
 
 def test_one_majority_forgets_the_outgoing_voters() -> None:
     joint = Configuration(("a", "b", "c"), ("d", "e", "f"))
     values = {"a": 5, "b": 5, "c": 0, "d": 0, "e": 0, "f": 0}.__getitem__
-    assert Quorum(joint).reached(values) == 0
-    assert Quorum(joint, "oneMajority").reached(values) == 5
+    assert Quorum(joint).agreed_value(values) == 0
+    assert Quorum(joint, "oneMajority").agreed_value(values) == 5
 
 
 @pytest.mark.parametrize("joins", [True, False])

@@ -128,7 +128,7 @@ def change(cluster: Cluster, rng: random.Random) -> None:
     if dice < 0.10:
         host.take_snapshot(tail=rng.randrange(8))
     elif dice < 0.12:
-        host.raft.leader_gone()
+        host.raft.on_leader_disconnected()
         host.work()
     elif leader is None:
         return
@@ -147,7 +147,7 @@ def _new(leader: Host, names: list[str]) -> list[str]:
 
 def hand_over(leader: Host, to: Host) -> None:
     try:
-        leader.raft.transfer(to.name)
+        leader.raft.transfer_leadership(to.name)
     except RaftError:
         return
     leader.work()
@@ -161,7 +161,7 @@ def start_all(cluster: Cluster) -> None:
 
 def heal(cluster: Cluster) -> None:
     cluster.heal()
-    cluster.drop = 0
+    cluster.disable = 0
     start_all(cluster)
 
 

@@ -46,7 +46,7 @@ def nudge(raft: Raft, times: int = 5) -> None:
 def test_the_first_part_goes_alone_and_then_a_few_are_in_flight() -> None:
     raft, requests = sending()
     assert [(r.to, r.meta.index, r.offset, r.length) for r in requests] == [("c", 4, 0, 2)]
-    assert requests[0].message(b"01") == InstallSnapshot("a", "c", 2, requests[0].meta, 0, b"01")
+    assert requests[0].build_message(b"01") == InstallSnapshot("a", "c", 2, requests[0].meta, 0, b"01")
     wants(raft, 2)
     assert offsets(raft) == [2, 4, 6]
     assert raft.progress["c"].in_flight == 3
@@ -124,15 +124,15 @@ def test_who_comes_back_is_sent_the_latest_snapshot_and_not_the_one_it_did_not_h
 
 def test_a_leader_says_that_it_is_bringing_back_somebody_who_answers() -> None:
     raft, _ = sending()
-    assert not raft.restoring_follower, "who is away holds up nothing"
+    assert not raft.is_restoring_follower, "who is away holds up nothing"
     wants(raft, 2)
-    assert raft.restoring_follower
+    assert raft.is_restoring_follower
     nudge(raft)
-    assert not raft.restoring_follower, "it has got no further"
+    assert not raft.is_restoring_follower, "it has got no further"
     wants(raft, 4)
-    assert raft.restoring_follower
+    assert raft.is_restoring_follower
     accept(raft, "c", 4)
-    assert not raft.restoring_follower
+    assert not raft.is_restoring_follower
 
 
 def test_who_has_got_a_snapshot_is_brought_back_once_it_has_what_the_next_one_covers() -> None:
@@ -140,9 +140,9 @@ def test_who_has_got_a_snapshot_is_brought_back_once_it_has_what_the_next_one_co
     wants(raft, 2)
     raft.compact(SnapshotMeta(6, 2, Configuration(VOTERS), 12, 78), 6)
     accept(raft, "c", 4)
-    assert raft.restoring_follower, "a third snapshot would take entries 5 and 6"
+    assert raft.is_restoring_follower, "a third snapshot would take entries 5 and 6"
     accept(raft, "c", 6)
-    assert not raft.restoring_follower
+    assert not raft.is_restoring_follower
 
 
 def test_a_follower_that_got_it_damaged_is_sent_all_of_it_again() -> None:

@@ -47,7 +47,7 @@ def transfer_events(raft: Raft) -> list[tuple[str | None, str | None]]:
 
 def test_3_10_a_target_that_has_the_whole_log_is_asked_to_campaign_at_once() -> None:
     raft = leader()
-    raft.transfer("c")
+    raft.transfer_leadership("c")
     ready = sync(raft)
     assert [m for m in ready.messages if isinstance(m, TimeoutNow)] == [TimeoutNow("a", "c", 1)]
     assert [(e.leader, e.detail) for e in ready.events] == [("c", "begun")]
@@ -59,7 +59,7 @@ def test_3_10_a_target_that_has_the_whole_log_is_asked_to_campaign_at_once() -> 
 def test_3_10_a_target_that_lacks_entries_gets_them_first() -> None:
     raft = leader()
     raft.propose([b"x"])
-    raft.transfer("c")
+    raft.transfer_leadership("c")
     assert not [m for m in sync(raft).messages if isinstance(m, TimeoutNow)]
     accept(raft, "b", 2)
     assert not [m for m in sync(raft).messages if isinstance(m, TimeoutNow)]
@@ -69,27 +69,27 @@ def test_3_10_a_target_that_lacks_entries_gets_them_first() -> None:
 
 def test_3_10_nothing_is_proposed_while_the_leadership_is_handed_over() -> None:
     raft = leader()
-    raft.transfer("c")
-    assert raft.transferring
+    raft.transfer_leadership("c")
+    assert raft.is_transferring
     with pytest.raises(Busy, match="handed over to c"):
         raft.propose([b"x"])
     with pytest.raises(Busy, match="handed over to c"):
         raft.propose_configuration(Configuration(("a", "b", "c")))
     with pytest.raises(Busy, match="handed over to c"):
-        raft.transfer("b")
-    raft.transfer("c")
+        raft.transfer_leadership("b")
+    raft.transfer_leadership("c")
     assert raft.last_index == 1
     assert transfer_events(raft) == [("c", "begun")]
 
 
 def test_3_10_a_transfer_is_given_up_after_an_election_timeout_and_proposals_go_on() -> None:
     raft = leader()
-    raft.transfer("c")
+    raft.transfer_leadership("c")
     for _ in range(ELECTION_TICKS - 1):
         raft.tick()
-    assert raft.transferring
+    assert raft.is_transferring
     raft.tick()
-    assert not raft.transferring
+    assert not raft.is_transferring
     assert transfer_events(raft) == [("c", "begun"), ("c", "given up")]
     assert raft.propose([b"x"]) == (2, 1)
 
@@ -99,20 +99,20 @@ def test_3_10_only_another_voter_can_take_over(to: str) -> None:
     raft = make(learners=("l",))
     lead(raft)
     with pytest.raises(UnsuitableTarget, match=to):
-        raft.transfer(to)
-    assert not raft.transferring
+        raft.transfer_leadership(to)
+    assert not raft.is_transferring
 
 
 def test_3_10_only_a_leader_hands_over() -> None:
     with pytest.raises(NotLeader):
-        make().transfer("b")
+        make().transfer_leadership("b")
 
 
 def test_3_10_a_joint_configuration_is_left_after_the_hand_over_not_during_it() -> None:
     raft = leader()
     raft.propose_configuration(Configuration(("a", "b", "c", "d")))
     sync(raft)
-    raft.transfer("d")
+    raft.transfer_leadership("d")
     for peer in "bcde":
         accept(raft, peer, 2)
     sync(raft)
@@ -161,7 +161,7 @@ def test_3_10_a_transfer_takes_a_few_round_trips_and_loses_nothing(seed: int) ->
     cluster.propose(old, *(b"%d" % i for i in range(20)))
     to = next(host for host in cluster.hosts.values() if host is not old)
     begun = cluster.now
-    old.raft.transfer(to.name)
+    old.raft.transfer_leadership(to.name)
     old.work()
     cluster.run_until(lambda: to.raft.role == "leader")
     assert cluster.now - begun < 40, f"seed {seed}"
@@ -176,7 +176,7 @@ def test_3_10_a_transfer_to_a_member_that_is_down_costs_an_election_timeout_and_
     old = cluster.elect()
     to = next(host for host in cluster.hosts.values() if host is not old)
     to.crash()
-    old.raft.transfer(to.name)
+    old.raft.transfer_leadership(to.name)
     old.work()
     cluster.run(40 * TICK_MS)
     assert cluster.propose(old, b"x") is None
@@ -248,7 +248,7 @@ def test_who_sees_the_leaders_process_end_replaces_it_within_a_fraction_of_the_t
     old.crash()
     lost_at = cluster.now
     for host in cluster.hosts.values():
-        cluster.after(cluster.rng.uniform(0, 5), host.raft.leader_gone)
+        cluster.after(cluster.rng.uniform(0, 5), host.raft.on_leader_disconnected)
     cluster.run_until(lambda: cluster.leader() is not None)
     assert cluster.now - lost_at < 300, f"seed {seed}"
     assert not cluster.violations
@@ -263,7 +263,7 @@ def test_a_follower_that_falsely_believes_its_leader_gone_deposes_nobody(seed: i
     term = leader.raft.term
     doubter = next(host for host in cluster.hosts.values() if host is not leader)
     for _ in range(20):
-        doubter.raft.leader_gone()
+        doubter.raft.on_leader_disconnected()
         cluster.run(100)
     cluster.run(1000)
     assert cluster.leader() is leader, f"seed {seed}"
@@ -276,7 +276,7 @@ def test_without_pre_vote_or_with_leases_a_leaders_end_hurries_nobody(settings: 
     raft = make(check_quorum=True, **settings)
     raft.step(append(1, (0, 0)))
     sync(raft)
-    raft.leader_gone()
+    raft.on_leader_disconnected()
     for _ in range(ELECTION_TICKS - 1):
         raft.tick()
     assert (raft.role, raft.leader) == ("follower", "b")
@@ -286,7 +286,7 @@ def test_a_member_in_a_hurry_calms_down_when_it_hears_a_leader() -> None:
     raft = make(pre_vote=True)
     raft.step(append(1, (0, 0)))
     sync(raft)
-    raft.leader_gone()
+    raft.on_leader_disconnected()
     (lost,) = [e for e in sync(raft).events if e.type == "LeaderLost"]
     assert (lost.leader, lost.detail) == ("b", "b has closed its connection")
     assert lost.ticks is None, "a closed connection has no duration"

@@ -99,7 +99,7 @@ def test_what_a_peer_passes_on_is_refused_or_can_be_applied(commands: list[bytes
     desk = Desk()
     for number, command in enumerate(commands):
         try:
-            desk.desk.requested("demo-1", msgspec.msgpack.encode((number, [command])))
+            desk.desk.handle_requests("demo-1", msgspec.msgpack.encode((number, [command])))
         except ProtocolError:
             continue
     frozen = b"".join(desk.store.freeze().chunks())
@@ -117,7 +117,7 @@ def test_what_a_peer_passes_on_is_refused_or_can_be_applied(commands: list[bytes
 def test_arbitrary_forwarding_frames_are_taken_or_refused(payload: bytes) -> None:
     desk = Desk()
     forwarder = Forwarder({})  # type: ignore[arg-type]
-    for hear in (desk.desk.requested, forwarder.answered):
+    for hear in (desk.desk.handle_requests, forwarder.handle_replies):
         try:
             hear("demo-1", payload)
         except ProtocolError:
@@ -163,8 +163,8 @@ def test_whatever_a_leader_answers_the_client_gets_a_whole_reply(answers: list[A
     slots = [Answer() for _ in range(4)]
     forwarder.forward("demo-1", [(Kind.READ, b"", slot) for slot in slots], 1.0)
     with contextlib.suppress(ProtocolError):
-        forwarder.answered("demo-1", msgspec.msgpack.encode(answers))
-    forwarder.lost("demo-1")
+        forwarder.handle_replies("demo-1", msgspec.msgpack.encode(answers))
+    forwarder.on_disconnected("demo-1")
     for slot in slots:
         assert slot.result != "nothing"
         for resp3 in (False, True):
@@ -189,4 +189,4 @@ def test_whatever_is_prepared_can_be_applied_and_answered(many: list[tuple[list[
         )
         if isinstance(command, bytes):
             desk.submit(spec.kind, command, Answer())  # type: ignore[arg-type]
-            desk.desk.requested("demo-1", msgspec.msgpack.encode((1, [command])))
+            desk.desk.handle_requests("demo-1", msgspec.msgpack.encode((1, [command])))

@@ -12,7 +12,7 @@ from faultlab.systems.raft.core.messages import Entry
 from faultlab.systems.raft.kv import sessions as sessions_module
 from faultlab.systems.raft.kv.command_validation import is_read
 from faultlab.systems.raft.kv.commands import COMMANDS, UNSTAMPED, prepare, stamp, unwrap
-from faultlab.systems.raft.kv.sessions import DEFAULT_TTL_MS, KEPT_REPLIES, MAX_TTL_MS
+from faultlab.systems.raft.kv.sessions import DEFAULT_TTL_MS, MAX_CACHED_REPLIES, MAX_TTL_MS
 from faultlab.systems.raft.kv.store import KeyValueStore
 
 from tests.support.budget import budget
@@ -64,12 +64,12 @@ def test_late_requests_are_applied_in_any_order_but_each_once(member: Member) ->
 
 def test_a_number_below_the_window_is_stale_and_never_applied(member: Member) -> None:
     session = member.open()
-    for number in range(2, KEPT_REPLIES + 3):
+    for number in range(2, MAX_CACHED_REPLIES + 3):
         member.run("REQ", session, number, "INCR", "n")
     for forgotten_or_skipped in (1, 2):
         assert member.run("REQ", session, forgotten_or_skipped, "INCR", "n").startswith("-SESSIONSTALE ")
     assert member.run("REQ", session, 3, "INCR", "n") == 2
-    assert member.run("GET", "n") == b"%d" % (KEPT_REPLIES + 1)
+    assert member.run("GET", "n") == b"%d" % (MAX_CACHED_REPLIES + 1)
 
 
 def test_unknown_and_closed_sessions_get_an_error_and_nothing_is_applied(member: Member) -> None:
@@ -89,7 +89,7 @@ def test_a_session_expires_by_log_time_after_its_last_use(member: Member) -> Non
     assert member.run("REQ", session, 1, "INCR", "n") == 1, "used 1000 ms ago: just not too old"
     member.now_ms += 1001
     assert member.run("REQ", session, 1, "INCR", "n").startswith("-SESSIONEXPIRED ")
-    assert member.store.sessions == 0
+    assert member.store.session_count == 0
 
 
 def test_only_stamped_entries_move_log_time_and_never_back(member: Member) -> None:
@@ -128,7 +128,7 @@ def test_beyond_the_bound_the_session_used_least_recently_gives_way(
 
 def test_kept_replies_are_bounded_by_their_bytes_too(member: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sessions_module, "MAX_SESSION_BYTES", 3000)
-    monkeypatch.setattr(sessions_module, "MAX_KEPT_BYTES", 4000)
+    monkeypatch.setattr(sessions_module, "MAX_CACHED_BYTES", 4000)
     member.run("SET", "k", b"v" * 1000)
     one, other = member.open(), member.open()
     for session in (one, other):
@@ -146,7 +146,7 @@ def test_sessions_opened_and_closed_for_ever_leave_nothing_behind(
     monkeypatch.setattr(sessions_module, "MAX_SESSIONS", 5)
     for _ in range(100):
         member.run("SESSION", "CLOSE", member.open())
-    assert member.store.sessions == 0
+    assert member.store.session_count == 0
     assert len(member.store._sessions._deadlines) <= 10
 
 
@@ -337,8 +337,8 @@ def test_no_number_is_applied_twice_and_replicas_agree_whatever_is_repeated_dela
 ) -> None:
     """A request pushes its own (session, number) to a list, so applying it twice would show. One replica is
     replaced by a restored copy at every freeze, the other never is."""
-    kept = sessions_module.KEPT_REPLIES
-    sessions_module.KEPT_REPLIES = window
+    kept = sessions_module.MAX_CACHED_REPLIES
+    sessions_module.MAX_CACHED_REPLIES = window
     try:
         steady, moving = KeyValueStore(), KeyValueStore()
         ids = [90_001, 90_002, 90_003]
@@ -374,4 +374,4 @@ def test_no_number_is_applied_twice_and_replicas_agree_whatever_is_repeated_dela
             for (session, number), _ in sorted(answers.items(), key=lambda a: a[1])
         ]
     finally:
-        sessions_module.KEPT_REPLIES = kept
+        sessions_module.MAX_CACHED_REPLIES = kept

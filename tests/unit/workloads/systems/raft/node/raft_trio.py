@@ -20,7 +20,7 @@ from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.node.events import EventReporter
 from faultlab.systems.raft.node.host import Host
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL, RaftNode
-from faultlab.systems.raft.settings import core_config
+from faultlab.systems.raft.settings import make_core_config
 from faultlab.systems.raft.storage.errors import DamagedLog
 
 from tests.support.fake_clocks import LoopClock
@@ -52,9 +52,9 @@ class Disk:
 
     def run(self, job: Callable[[], None], done: Callable[[], None]) -> None:
         self._jobs.append((job, done))
-        self.go_on()
+        self.resume()
 
-    def go_on(self) -> None:
+    def resume(self) -> None:
         while self._jobs and not self.stalled:
             self.run_next()
 
@@ -146,7 +146,7 @@ class Trio:
         for name in NAMES:
             config = RaftConfig(cluster="t", members=members, data_dir=str(directory / name), **settings)
             identity = choose_identity(RealFiles(), config, name)
-            core_settings = core_config(config, identity.id)
+            core_settings = make_core_config(config, identity.id)
             if name in older:
                 core_settings = msgspec.structs.replace(core_settings, log_version=1)
             core, store, storage, _ = assemble(
@@ -167,7 +167,7 @@ class Trio:
     def close(self) -> None:
         for disk, storage in zip(self.disks.values(), self._storages, strict=True):
             disk.stalled = False
-            disk.go_on()
+            disk.resume()
             storage.close()
 
     def turn(self) -> None:
@@ -202,7 +202,7 @@ class Trio:
             self.run(1)
         raise AssertionError("nobody leads")
 
-    def ask(self, node: RaftNode, *args: str) -> Answer:
+    def enqueue(self, node: RaftNode, *args: str) -> Answer:
         """Any command, as a client of that member sends it."""
         answer = Answer()
         spec = COMMANDS[args[0]]

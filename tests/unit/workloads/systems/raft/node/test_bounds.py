@@ -48,7 +48,7 @@ def test_a_leader_whose_disk_stalls_is_busy_before_it_holds_more_than_its_bound(
     assert 10 <= len(taken) <= 13  # the followers have them: they are decided
     assert all(is_busy(answer, "bytes wait for the disk") for answer in answers[len(taken) :])
     disk.stalled = False
-    disk.go_on()
+    disk.resume()
     trio.run(3)
     assert trio.write(leader, "after").results == ["+OK"]
 
@@ -66,7 +66,7 @@ def test_a_follower_whose_disk_stalls_costs_the_leader_nothing_and_gets_no_more_
     behind = follower.core.last_index * len(VALUE)
     assert behind < 20_000_000 < 250 * len(VALUE)
     trio.disks[name].stalled = False
-    trio.disks[name].go_on()
+    trio.disks[name].resume()
     trio.run(50)
     assert follower.store.applied_index == leader.store.applied_index
 
@@ -126,7 +126,7 @@ def test_a_log_that_grew_too_long_at_once_makes_writes_busy_only_until_the_next_
     for n in range(50):  # all applied before the leader's own disk has any
         assert trio.write(leader, f"k{n % 3}", VALUE).results == ["+OK"]
     disk.stalled = False
-    disk.go_on()
+    disk.resume()
     trio.run(3)
     for n in range(50):
         assert trio.write(leader, f"k{n % 3}", VALUE).results == ["+OK"]
@@ -155,7 +155,7 @@ def test_the_bound_of_the_log_comes_before_half_of_the_volume_is_taken(
 def test_requests_and_reads_beyond_their_bounds_are_busy(
     make_trio: Callable[..., Trio], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(requests_module, "MAX_TURN_BYTES", 250_000)
+    monkeypatch.setattr(requests_module, "MAX_QUEUED_BYTES", 250_000)
     monkeypatch.setattr(requests_module, "MAX_WAITING_READS", 5)
     trio = make_trio(check_quorum=False)
     leader = trio.lead()
@@ -171,7 +171,7 @@ def test_requests_and_reads_beyond_their_bounds_are_busy(
     assert is_busy(reads[-1], "reads wait")
     trio.run(300)
     assert all(str(read.results[0]).startswith("-NOTLEADER") for read in reads[:5])
-    assert leader.reads.reads == 0
+    assert leader.reads.read_count == 0
 
 
 def test_acknowledgements_go_out_only_after_the_sync_unless_that_guard_is_off(
@@ -212,7 +212,7 @@ def test_a_full_disk_ends_the_member_and_says_so(tmp_path: Path, make_cluster: M
     cluster.wait_for("it serves", lambda: cluster.status(0)["role"] == "leader")
     acknowledged = 0
     with cluster.client(0) as client, contextlib.suppress(ConnectionError):
-        while client.ask("SET", f"k{acknowledged}", b"v" * 900_000) == b"OK":
+        while client.enqueue("SET", f"k{acknowledged}", b"v" * 900_000) == b"OK":
             acknowledged += 1
     assert cluster.processes.pop(0).wait(10) == 74
     assert 0 < acknowledged < 10

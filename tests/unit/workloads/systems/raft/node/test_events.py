@@ -32,7 +32,7 @@ def apply_at_rate(entries_per_second: float, count: int) -> list[MemberEvent]:
         clock.now_ns += int(1e9 / entries_per_second)
         store.apply(Entry(index, 1, b""))
         if index % watch.stride == 0:
-            watch.checkpoint(store)
+            watch.report_checkpoint(store)
     return list(watch.events)
 
 
@@ -55,8 +55,8 @@ def test_members_of_different_speed_share_checkpoints_with_equal_digests() -> No
 
 def test_a_cores_event_is_passed_on_whole_and_numbered() -> None:
     watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
-    watch.started(3, "log of 0 entries")
-    watch.core(CoreEvent(type="InvariantViolated", term=4, index=9, detail="log matching"))
+    watch.report_start(3, "log of 0 entries")
+    watch.report_core_event(CoreEvent(type="InvariantViolated", term=4, index=9, detail="log matching"))
     started, violated = watch.events
     assert (started.id, started.type, started.term) == (1, "Started", 3)
     assert (violated.id, violated.type, violated.index, violated.detail) == (
@@ -70,7 +70,9 @@ def test_a_cores_event_is_passed_on_whole_and_numbered() -> None:
 
 def test_the_time_without_leader_contact_is_reported_in_milliseconds() -> None:
     watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
-    watch.core(CoreEvent(type="LeaderLost", term=3, leader="demo-1", detail="demo-1 was not heard", ticks=64))
+    watch.report_core_event(
+        CoreEvent(type="LeaderLost", term=3, leader="demo-1", detail="demo-1 was not heard", ticks=64)
+    )
     (lost,) = watch.events
     assert lost.detail == "demo-1 was not heard for 640 ms"
 
@@ -78,7 +80,9 @@ def test_the_time_without_leader_contact_is_reported_in_milliseconds() -> None:
 @pytest.mark.parametrize("type_", get_args(CoreEventType))
 def test_every_event_of_a_core_has_words(type_: str) -> None:
     watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
-    watch.core(CoreEvent(type=type_, term=3, role="leader", leader="demo-1", index=7, detail="why"))  # type: ignore[arg-type]
+    watch.report_core_event(
+        CoreEvent(type=type_, term=3, role="leader", leader="demo-1", index=7, detail="why")
+    )  # type: ignore[arg-type]
     (event,) = watch.events
     assert event.message.startswith("demo-0 ")
     assert event.message.endswith(" (why)")
@@ -87,11 +91,13 @@ def test_every_event_of_a_core_has_words(type_: str) -> None:
 def test_a_leader_that_stops_says_so_to_everybody_and_why() -> None:
     watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
     for term in (1, 14):
-        watch.core(CoreEvent(type="RoleChanged", term=term, role="leader"))
-        watch.core(CoreEvent(type="LeaderElected", term=term, leader="demo-0"))
+        watch.report_core_event(CoreEvent(type="RoleChanged", term=term, role="leader"))
+        watch.report_core_event(CoreEvent(type="LeaderElected", term=term, leader="demo-0"))
         if term == 14:
-            watch.core(CoreEvent(type="LeaderLost", term=14, leader="demo-0", detail="no majority"))
-        watch.core(CoreEvent(type="RoleChanged", term=term + 1, role="follower"))
+            watch.report_core_event(
+                CoreEvent(type="LeaderLost", term=14, leader="demo-0", detail="no majority")
+            )
+        watch.report_core_event(CoreEvent(type="RoleChanged", term=term + 1, role="follower"))
     assert [event.message for event in watch.events if event.weight == "news"] == [
         "demo-0 was elected leader in term 1",
         "demo-0 had to stop leading: it learnt of the later term 2",

@@ -18,7 +18,7 @@ from faultlab.systems.raft.node.membership import (
     Wait,
     address_of,
     choose_successor,
-    next_step,
+    plan_next_step,
 )
 
 
@@ -27,7 +27,7 @@ def peer(name: str, host: str = "", **ports: int) -> PeerAddress:
 
 
 def goal(names: Iterable[str], replace: Iterable[str] = ()) -> Goal:
-    return Goal.of(MembershipRequest(tuple(peer(name) for name in names), tuple(replace)))
+    return Goal.from_request(MembershipRequest(tuple(peer(name) for name in names), tuple(replace)))
 
 
 def first(*names: str) -> Configuration:
@@ -45,7 +45,7 @@ class Change:
         self.handed_over: list[str] = []
 
     def step(self, wanted: Goal) -> Step:
-        step = next_step(
+        step = plan_next_step(
             wanted,
             self.now,
             self.leader,
@@ -56,7 +56,7 @@ class Change:
         )
         if isinstance(step, Propose):
             step.configuration.check()
-            for configuration in (self.now.toward(step.configuration), step.configuration):
+            for configuration in (self.now.step_toward(step.configuration), step.configuration):
                 configuration.check()
                 self.now = configuration
                 self.seen.append(configuration)
@@ -179,7 +179,7 @@ def test_the_last_voter_is_never_removed() -> None:
 def test_nothing_is_proposed_while_a_change_is_pending_or_joint() -> None:
     joint = Configuration(("a",), ("a", "b"), (), {})
     for configuration, pending in ((joint, False), (first("a", "b"), True)):
-        step = next_step(
+        step = plan_next_step(
             goal("abc"), configuration, "a", pending=pending, caught_up=(), reachable="ab", next_index=5
         )
         assert isinstance(step, Wait)
@@ -187,7 +187,7 @@ def test_nothing_is_proposed_while_a_change_is_pending_or_joint() -> None:
 
 def test_a_member_that_has_moved_is_followed() -> None:
     change = Change(first("a", "b", "c"), "a")
-    moved = Goal.of(MembershipRequest((peer("a"), peer("b", "10.0.0.9"), peer("c"))))
+    moved = Goal.from_request(MembershipRequest((peer("a"), peer("b", "10.0.0.9"), peer("c"))))
     assert isinstance(change.run(moved), Reached)
     assert change.now.addresses["b"].host == "10.0.0.9"
     assert change.now.voters == ("a", "b", "c")
@@ -195,7 +195,7 @@ def test_a_member_that_has_moved_is_followed() -> None:
 
 def test_voters_move_one_at_a_time_and_only_while_the_others_are_a_majority_without_them() -> None:
     change = Change(first("a", "b", "c"), "a")
-    nowhere = Goal.of(
+    nowhere = Goal.from_request(
         MembershipRequest((peer("a", "10.0.0.7"), peer("b", "10.0.0.8"), peer("c", "10.0.0.9")))
     )
     assert isinstance(change.step(nowhere), Propose)
@@ -212,7 +212,7 @@ def test_voters_move_one_at_a_time_and_only_while_the_others_are_a_majority_with
 def test_a_change_of_voters_leaves_the_addresses_of_those_who_stay_alone() -> None:
     change = Change(first("a", "b", "c"), "a")
     change.cut_off = {"a", "b", "c"}
-    wanted = Goal.of(MembershipRequest((peer("a", "10.0.0.7"), peer("b", "10.0.0.8"), peer("d"))))
+    wanted = Goal.from_request(MembershipRequest((peer("a", "10.0.0.7"), peer("b", "10.0.0.8"), peer("d"))))
     assert isinstance(change.run(wanted), Wait)
     assert names(change.now.voters) == {"a", "b", "d"}
     assert change.now.addresses["a"] == address_of(peer("a"))
@@ -220,7 +220,7 @@ def test_a_change_of_voters_leaves_the_addresses_of_those_who_stay_alone() -> No
 
 def test_a_learner_at_a_wrong_address_can_be_put_right() -> None:
     change = Change(first("a", "b", "c"), "a")
-    change.step(Goal.of(MembershipRequest((*map(peer, "abc"), peer("d", "10.0.0.9")))))
+    change.step(Goal.from_request(MembershipRequest((*map(peer, "abc"), peer("d", "10.0.0.9")))))
     change.step(goal("abcd"))
     assert change.now.addresses["d#100"] == address_of(peer("d"))
     assert change.now.learners == ("d#100",)
@@ -278,7 +278,7 @@ def test_impossible_sets_of_members_are_refused(members: list[str], message: str
 )
 def test_addresses_that_nobody_could_dial_are_refused(wrong: PeerAddress, message: str) -> None:
     with pytest.raises(ValueError, match=re.escape(message)):
-        Goal.of(MembershipRequest((peer("a"), wrong)))
+        Goal.from_request(MembershipRequest((peer("a"), wrong)))
 
 
 def test_the_successor_follows_closely_is_preferred_and_lacks_least() -> None:

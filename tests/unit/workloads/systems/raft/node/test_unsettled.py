@@ -38,12 +38,12 @@ def test_scaling_down_to_members_that_are_down_changes_nothing_and_is_not_kept(t
     trio.down.add(down)
     trio.run(ELECTION_TICKS)
     for wanted in (goal_of(leader.member_id, down), goal_of(down)):
-        assert isinstance(leader.changes.want(wanted), Blocked)
+        assert isinstance(leader.changes.set_goal(wanted), Blocked)
         trio.run(3 * ELECTION_TICKS)
         assert trio.write(leader, "k").results == ["+OK"]
     trio.down.clear()
     trio.run(3 * ELECTION_TICKS)
-    assert isinstance(leader.changes.want(goal_of("a", "b", "c")), Reached), (
+    assert isinstance(leader.changes.set_goal(goal_of("a", "b", "c")), Reached), (
         "the wish may have been withdrawn"
     )
 
@@ -54,12 +54,12 @@ def test_a_hand_over_that_comes_to_nothing_is_not_begun_again_at_once(trio: Trio
     trio.run(ELECTION_TICKS)
     trio.disks[heir.member_id].stalled = True  # it is heard, and cannot vote for itself
     assert trio.write(leader, "k").results == ["+OK"]
-    assert isinstance(leader.changes.want(goal_of(heir.member_id)), HandOver)
+    assert isinstance(leader.changes.set_goal(goal_of(heir.member_id)), HandOver)
     handing_over = 0
     for _ in range(8 * ELECTION_TICKS):
         trio.run(1)
-        leader.changes.want(goal_of(heir.member_id))  # as the operator does
-        handing_over += leader.core.transferring
+        leader.changes.set_goal(goal_of(heir.member_id))  # as the operator does
+        handing_over += leader.core.is_transferring
     assert leader.core.role == "leader"
     assert handing_over <= ELECTION_TICKS
     assert trio.write(leader, "k").results == ["+OK"]
@@ -71,7 +71,7 @@ def test_requests_that_are_kept_are_refused_in_time_however_often_the_leader_han
     leader = trio.lead()
     heir, follower = others(trio, leader)
     trio.down.add(heir.member_id)
-    monkeypatch.setattr(leader.changes, "advance", lambda: leader.core.transfer(heir.member_id))
+    monkeypatch.setattr(leader.changes, "advance", lambda: leader.core.transfer_leadership(heir.member_id))
     trio.run(1)
     answers = [trio.write(leader, "k"), trio.read(leader, "k"), trio.write(follower, "k")]
     trio.run(round(leader.requests.timeout_s * 100))
@@ -82,13 +82,13 @@ def test_an_answer_names_who_gave_it_also_where_the_leader_that_was_asked_has_ha
     leader = trio.lead()
     heir, follower = others(trio, leader)
     trio.disks[heir.member_id].stalled = True
-    leader.core.transfer(heir.member_id)
+    leader.core.transfer_leadership(heir.member_id)
     leader.wake()
     trio.turn()
     answer = trio.write(follower, "k")
     assert not answer.results, "kept by the old leader"
     trio.disks[heir.member_id].stalled = False
-    trio.disks[heir.member_id].go_on()
+    trio.disks[heir.member_id].resume()
     trio.run(20)
     assert heir.core.role == "leader"
     assert (answer.results, answer.by, answer.term) == (["+OK"], heir.member_id, heir.core.term)
@@ -98,7 +98,7 @@ def test_the_old_leader_relays_late_requests_only_briefly_after_a_transfer(trio:
     leader = trio.lead()
     heir, follower = others(trio, leader)
     trio.run(ELECTION_TICKS)
-    leader.changes.hand_over([heir.member_id])
+    leader.changes.transfer_leadership([heir.member_id])
     trio.run(1)
     assert leader.core.leader == heir.member_id
 

@@ -10,7 +10,7 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.core.messages import Entry
 from faultlab.systems.raft.kv.store import KeyValueStore
-from faultlab.systems.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, Forwarder, ForwardReceiver
+from faultlab.systems.raft.node.forwarding import REPLY_CHANNEL, REQUEST_CHANNEL, Forwarder, ForwardReceiver
 from faultlab.systems.raft.node.proposals import Proposals
 from faultlab.systems.raft.node.waiting_reads import WaitingReads
 
@@ -38,8 +38,8 @@ class Answer:
 def test_the_entry_applied_with_the_proposals_term_answers_it() -> None:
     proposals, one, two = Proposals("demo-0"), Answer(), Answer()
     proposals.add(5, 2, [one, two], deadline_s=10)
-    proposals.applied(5, 2, b"first")
-    proposals.applied(6, 2, 7)
+    proposals.on_applied(5, 2, b"first")
+    proposals.on_applied(6, 2, 7)
     assert (one.results, two.results) == ([(b"first", "demo-0", 2)], [(7, "demo-0", 2)])
     assert len(proposals) == 0
 
@@ -47,9 +47,9 @@ def test_the_entry_applied_with_the_proposals_term_answers_it() -> None:
 def test_another_entry_in_its_place_is_a_definite_failure() -> None:
     proposals, answer = Proposals("demo-0"), Answer()
     proposals.add(5, 2, [answer], deadline_s=10)
-    proposals.applied(4, 1, None)
+    proposals.on_applied(4, 1, None)
     assert not answer.results
-    proposals.applied(5, 3, "+OK")
+    proposals.on_applied(5, 3, "+OK")
     assert answer.code == "-NOTLEADER"
 
 
@@ -60,7 +60,7 @@ def test_time_alone_gives_only_unknown_and_what_comes_later_is_dropped() -> None
     assert proposals.expire(9.9) == 0
     assert proposals.expire(10) == 1
     assert (early.code, late.results) == ("-UNKNOWN", [])
-    proposals.applied(5, 2, "+OK")
+    proposals.on_applied(5, 2, "+OK")
     assert len(early.results) == 1
 
 
@@ -73,7 +73,7 @@ def test_two_proposals_for_one_index_are_distinguished_by_term(winner: int, code
     proposals.add(5, 1, [old], deadline_s=10)
     proposals.add(5, 3, [new], deadline_s=20)
     assert not old.results
-    proposals.applied(5, winner, "+OK")
+    proposals.on_applied(5, winner, "+OK")
     assert [old.code, new.code] == codes
 
 
@@ -89,12 +89,12 @@ def test_a_read_is_answered_when_its_round_is_over_and_the_state_has_caught_up()
     store, answer = KeyValueStore(), Answer()
     reads = WaitingReads("demo-0", store)
     context = reads.add([(GET_K, answer)], 4, deadline_s=10)
-    reads.answer()
-    reads.confirmed(context, 1)
-    reads.answer()
+    reads.serve_ready()
+    reads.confirm(context, 1)
+    reads.serve_ready()
     assert not answer.results
     store.apply(Entry(1, 4, SET_K_V))
-    reads.answer()
+    reads.serve_ready()
     assert answer.results == [(b"v", "demo-0", 4)]
     assert len(reads) == 0
 
@@ -102,10 +102,10 @@ def test_a_read_is_answered_when_its_round_is_over_and_the_state_has_caught_up()
 def test_a_read_that_is_lost_or_late_is_a_definite_failure() -> None:
     reads, answers = WaitingReads("demo-0", KeyValueStore()), [Answer(), Answer(), Answer()]
     contexts = [reads.add([(GET_K, answer)], 4, deadline_s=10) for answer in answers]
-    reads.lost(contexts[0])
-    reads.confirmed(contexts[1], 99)
+    reads.fail(contexts[0])
+    reads.confirm(contexts[1], 99)
     reads.expire(10)
-    reads.answer()
+    reads.serve_ready()
     assert {answer.code for answer in answers} == {"-NOTLEADER"}
     assert len(reads) == 0
 
@@ -142,14 +142,14 @@ async def test_a_request_goes_to_the_leader_and_its_answer_comes_back() -> None:
         asyncio.get_running_loop(),
         lambda kind, command, slot: taken.append((kind, command, slot)),
     )
-    desk.requested("demo-0", payload)
+    desk.handle_requests("demo-0", payload)
     assert [(kind, command) for kind, command, _ in taken] == [(Kind.WRITE, SET_K_V), (Kind.READ, GET_K)]
     taken[1][2].resolve(b"v", "demo-1", 6)
     taken[0][2].resolve("-NOTLEADER no", None, None)
     await asyncio.sleep(0)
     [(channel, payload)] = to_follower.sent
-    assert channel == ANSWER_CHANNEL
-    forwarder.answered("demo-1", payload)
+    assert channel == REPLY_CHANNEL
+    forwarder.handle_replies("demo-1", payload)
     assert read.results == [(b"v", "demo-1", 6)]
     assert write.results == [("-NOTLEADER no", None, None)]
     assert len(forwarder) == 0
@@ -159,11 +159,11 @@ async def test_a_request_goes_to_the_leader_and_its_answer_comes_back() -> None:
 def test_without_an_answer_a_write_is_unknown_and_a_read_did_not_happen(end: str) -> None:
     forwarder, write, read = forwarder_over(FakeLink()), Answer(), Answer()
     forwarder.forward("demo-1", [(Kind.WRITE, SET_K_V, write), (Kind.READ, GET_K, read)], 10)
-    forwarder.lost("demo-2")
+    forwarder.on_disconnected("demo-2")
     forwarder.expire(9)
     assert not write.results
     {
-        "lost": lambda: forwarder.lost("demo-1"),
+        "lost": lambda: forwarder.on_disconnected("demo-1"),
         "expire": lambda: forwarder.expire(10),
         "abandon": forwarder.abandon,
     }[end]()
@@ -193,6 +193,6 @@ async def test_malformed_frames_of_a_peer_are_protocol_errors() -> None:
     forwarder = forwarder_over(FakeLink())
     for payload in (b"", b"\xc1", b"\x01", b"\x92\x01\x91\xc4\x01\x00"):
         with pytest.raises(ProtocolError):
-            forwarder.answered("demo-1", payload)
+            forwarder.handle_replies("demo-1", payload)
         with pytest.raises(ProtocolError):
-            desk.requested("demo-0", payload)
+            desk.handle_requests("demo-0", payload)

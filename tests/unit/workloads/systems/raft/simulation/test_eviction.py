@@ -4,8 +4,8 @@ import msgspec
 import pytest
 
 from faultlab.systems.raft.node import snapshotting
-from faultlab.systems.raft.node.snapshotting import Snapshotting
-from faultlab.systems.raft.simulation.run import draw, simulate
+from faultlab.systems.raft.node.snapshotting import SnapshotManager
+from faultlab.systems.raft.simulation.run import draw_options_and_plan, simulate
 
 pytestmark = pytest.mark.slow
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.slow
 def test_no_invariant_breaks_and_every_member_catches_up(monkeypatch, snapshot_log_bytes) -> None:
     monkeypatch.setattr(snapshotting, "_IN_MEMORY_BYTES", 300)
     on_demand, overtaken = [], []
-    take, taken = Snapshotting.take, Snapshotting._taken
+    take, taken = SnapshotManager.take, SnapshotManager._finish_snapshot
 
     def counted(self) -> None:
         on_demand.append(self._core.needs_snapshot)
@@ -24,10 +24,12 @@ def test_no_invariant_breaks_and_every_member_catches_up(monkeypatch, snapshot_l
         overtaken.append(self._core.first_index > taking.meta.index + 1)
         taken(self, taking)
 
-    monkeypatch.setattr(Snapshotting, "take", counted)
-    monkeypatch.setattr(Snapshotting, "_taken", finished)
+    monkeypatch.setattr(SnapshotManager, "take", counted)
+    monkeypatch.setattr(SnapshotManager, "_finish_snapshot", finished)
     for seed in range(12):
-        options = msgspec.structs.replace(draw(seed)[0], snapshot_log_bytes=snapshot_log_bytes)
+        options = msgspec.structs.replace(
+            draw_options_and_plan(seed)[0], snapshot_log_bytes=snapshot_log_bytes
+        )
         assert simulate(seed, options).violation is None, f"seed {seed}"
     assert any(on_demand)
     assert any(overtaken), "entries are evicted while a snapshot is being written, too"

@@ -8,8 +8,8 @@ import pytest
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.simulation.options import Options
 from faultlab.systems.raft.simulation.recovery import Recovery
-from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, draw
-from faultlab.systems.raft.simulation.trouble import KINDS, Trouble, TroubleKind
+from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, draw_options_and_plan
+from faultlab.systems.raft.simulation.trouble import KINDS, LastingFaultKind, LastingFaults
 
 pytestmark = pytest.mark.slow
 
@@ -17,13 +17,13 @@ pytestmark = pytest.mark.slow
 def test_the_core_is_well_to_the_end_while_others_are_in_trouble_of_all_kinds() -> None:
     kinds: Counter[str] = Counter()
     for seed in range(1, 21):
-        drawn, plan = draw(seed)
+        drawn, plan = draw_options_and_plan(seed)
         clients = msgspec.structs.replace(drawn.clients, operations=20)
         options = msgspec.structs.replace(drawn, clients=clients, chaos_ns=drawn.chaos_ns // 2)
         events: list[TraceEvent] = []
         run = RaftRun(seed, options, plan, None, events.append)
-        assert run.outcome().ok
-        core, world = run.recovery.core, run.world
+        assert run.run().ok
+        core, world = run.recovery.core, run.sim
         troubled = {event.member: event.text for event in events if event.kind == "trouble"}
         assert {*core, *troubled} == set(world.machines)
         assert not troubled.keys() & set(core)
@@ -44,7 +44,7 @@ def test_the_core_is_well_to_the_end_while_others_are_in_trouble_of_all_kinds() 
 
 def _end(
     monkeypatch: pytest.MonkeyPatch,
-    kind: TroubleKind,
+    kind: LastingFaultKind,
     *,
     of_leader: bool,
     trace: Trace | None = None,
@@ -53,21 +53,21 @@ def _end(
     """A calm run at whose end one of three members is in that trouble, whatever the options can bear."""
 
     def choose(recovery: Recovery) -> tuple[str, ...]:
-        leader = recovery._world.leader()
+        leader = recovery._sim.leader()
         assert leader is not None
         others = [name for name in ("m0", "m1", "m2") if name != leader.machine.name]
         outside = leader.machine.name if of_leader else others[0]
-        return tuple(name for name in recovery._world.machines if name != outside)
+        return tuple(name for name in recovery._sim.machines if name != outside)
 
     monkeypatch.setattr(Recovery, "_choose_core", choose)
-    monkeypatch.setattr(Trouble, "is_bearable", lambda _trouble, each, _name: each == kind)
-    return RaftRun(1, Options(members=3, **options), (), None, trace).outcome()
+    monkeypatch.setattr(LastingFaults, "is_tolerable", lambda _trouble, each, _name: each == kind)
+    return RaftRun(1, Options(members=3, **options), (), None, trace).run()
 
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("of_leader", [False, True])
 def test_a_core_makes_progress_beside_any_trouble_with_both_guards(
-    kind: TroubleKind, of_leader: bool, monkeypatch: pytest.MonkeyPatch
+    kind: LastingFaultKind, of_leader: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     outcome = _end(monkeypatch, kind, of_leader=of_leader)
 
@@ -100,15 +100,15 @@ def test_a_member_that_hears_nobody_deposes_no_leader_while_one_of_the_guards_is
 
 
 def test_what_only_the_guards_can_bear_is_left_out_where_they_are_off() -> None:
-    def bearable(**options: bool) -> set[TroubleKind]:
+    def bearable(**options: bool) -> set[LastingFaultKind]:
         run = RaftRun(1, Options(members=3, **options), (), None, None)
-        run.outcome()
-        leader = run.world.leader()
+        run.run()
+        leader = run.sim.leader()
         assert leader is not None
         follower = next(name for name in ("m0", "m1", "m2") if name != leader.machine.name)
-        trouble = Trouble(run.world, run.world.streams.stream("core"))
-        assert not options or not trouble.is_bearable("deaf", leader.machine.name)
-        return {kind for kind in KINDS if trouble.is_bearable(kind, follower)}
+        trouble = LastingFaults(run.sim, run.sim.streams.stream("core"))
+        assert not options or not trouble.is_tolerable("deaf", leader.machine.name)
+        return {kind for kind in KINDS if trouble.is_tolerable(kind, follower)}
 
     assert bearable() == set(KINDS)
     assert bearable(check_quorum=False) == set(KINDS) - {"partly cut"}

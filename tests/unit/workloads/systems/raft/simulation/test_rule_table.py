@@ -5,22 +5,22 @@ import re
 import pytest
 
 from faultlab.systems.raft.rules import RULES, Rule
-from faultlab.systems.raft.simulation.rule_table import EXPECTED, recorded, shows
+from faultlab.systems.raft.simulation.rule_table import GUARDED_INVARIANTS, load_counterexamples, try_seed
 
 from tests.support import ROOT
 
-TABLE = recorded()
+TABLE = load_counterexamples()
 
 
 def test_every_rule_is_in_the_table_with_an_invariant_that_it_guards() -> None:
-    assert set(TABLE) == set(RULES) == set(EXPECTED)
-    assert all(found.breaks in EXPECTED[rule] for rule, found in TABLE.items())
+    assert set(TABLE) == set(RULES) == set(GUARDED_INVARIANTS)
+    assert all(found.breaks in GUARDED_INVARIANTS[rule] for rule, found in TABLE.items())
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rule", sorted(TABLE))
 def test_the_recorded_seed_breaks_the_invariant_without_the_rule_and_none_with_it(rule: Rule) -> None:
-    found = shows(rule, TABLE[rule].seed)
+    found = try_seed(rule, TABLE[rule].seed)
 
     assert found is not None, "look for seeds anew: python -m faultlab.systems.raft.simulation.rule_table"
     assert found.breaks == TABLE[rule].breaks

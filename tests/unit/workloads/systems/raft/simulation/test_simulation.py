@@ -12,9 +12,17 @@ from faultlab.sim.loop import Loop
 from faultlab.sim.marks import Marks
 from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Recorder
-from faultlab.systems.raft.simulation import MARKS, Action, Options, TraceEvent, draw, run_seed, simulate
+from faultlab.systems.raft.simulation import (
+    MARKS,
+    Action,
+    Options,
+    TraceEvent,
+    draw_options_and_plan,
+    run_seed,
+    simulate,
+)
 from faultlab.systems.raft.simulation.demonstrations import lease_options, lease_plan
-from faultlab.systems.raft.simulation.plan import MIN_CUT, draw_plan
+from faultlab.systems.raft.simulation.plan import MIN_CUT_TIMEOUTS, draw_plan
 
 pytestmark = pytest.mark.slow
 
@@ -56,13 +64,13 @@ def test_a_run_does_not_depend_on_who_watches_or_what_ran_before() -> None:
 
 
 def test_options_and_plan_given_are_those_that_the_seed_would_have_drawn() -> None:
-    options, plan = draw(15)
+    options, plan = draw_options_and_plan(15)
 
     assert simulate(15, options, plan=plan).hash == simulate(15).hash
 
 
 def test_a_plan_is_data_that_may_be_thinned_out_and_sent_as_json() -> None:
-    options, plan = draw(16)
+    options, plan = draw_options_and_plan(16)
     fewer = plan[::2]
     sent = msgspec.json.decode(msgspec.json.encode(fewer), type=list[Action])
     options_sent = msgspec.json.decode(msgspec.json.encode(options), type=Options)
@@ -73,7 +81,7 @@ def test_a_plan_is_data_that_may_be_thinned_out_and_sent_as_json() -> None:
 
 def test_plans_are_in_the_order_of_time_and_do_nothing_before_a_first_election_could_end() -> None:
     for seed in range(100):
-        options, plan = draw(seed)
+        options, plan = draw_options_and_plan(seed)
         assert list(plan) == sorted(plan, key=lambda action: action.at_ns)
         assert [action.id for action in plan] == list(range(len(plan)))
         assert all(action.at_ns > options.election_ns for action in plan)
@@ -83,9 +91,9 @@ def test_plans_are_in_the_order_of_time_and_do_nothing_before_a_first_election_c
 def test_a_partition_lasts_long_enough_for_a_follower_to_give_its_leader_up() -> None:
     cuts = 0
     for seed in range(400):
-        options, plan = draw(seed)
+        options, plan = draw_options_and_plan(seed)
         lengths = [action.lasts_ns / options.election_ns for action in plan if action.kind == "cut"]
-        assert all(length > 0.95 * MIN_CUT for length in lengths)
+        assert all(length > 0.95 * MIN_CUT_TIMEOUTS for length in lengths)
         cuts += len(lengths)
     assert cuts > 400
 

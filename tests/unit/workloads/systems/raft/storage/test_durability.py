@@ -215,7 +215,7 @@ def test_what_a_dead_process_had_not_synced_is_synced_before_it_counts() -> None
     files = SimFiles(random.Random(4))
     storage, _ = open_storage(files, Path("/data"), "demo", "demo-0", settings=SMALL)
     storage.add_entries([Entry(1, 1, b"x" * 5000)])
-    job = storage._writer.take()
+    job = storage._writer.take_write_job()
     assert job is not None
     files.dying = True
     with pytest.raises(PowerCut):

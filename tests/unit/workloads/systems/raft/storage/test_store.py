@@ -12,11 +12,11 @@ from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.systems.raft.rules import Rule
 from faultlab.systems.raft.storage.directories import (
-    ids_of,
     is_initialised,
-    remove_older,
-    segments_in,
-    snapshots_in,
+    list_ids,
+    list_segments,
+    list_snapshots,
+    remove_older_ids,
 )
 from faultlab.systems.raft.storage.errors import DamagedLog, DirectoryInUse, DirectoryUnusable, ForeignLog
 from faultlab.systems.raft.storage.groups import SECTOR_BYTES
@@ -94,7 +94,7 @@ def test_what_was_synced_comes_back_over_segments(place: tuple[FileSystem, Path]
         write(storage, run(first, first + 2), HardState(1, "demo-1", first - 1))
     storage.close()
     files, data_dir = place
-    segments = segments_in(files, data_dir / "demo-0")
+    segments = list_segments(files, data_dir / "demo-0")
     assert list(segments) == list(range(1, len(segments) + 1))
     assert len(segments) > 3
     assert {len(files.read(path)) for path in segments.values()} == {SMALL.segment_bytes}
@@ -137,7 +137,7 @@ def test_compaction_drops_whole_segments_and_keeps_what_they_alone_knew(
     meta = snapshot(storage, 80, keep_after=70)
     assert storage.log_bytes < before
     storage.close()
-    segments = segments_in(files, data_dir / "demo-0")
+    segments = list_segments(files, data_dir / "demo-0")
     assert min(segments) > 1
     recovered = reopen(place)
     assert recovered.snapshot == meta
@@ -161,7 +161,7 @@ def test_a_log_that_begins_behind_its_snapshot_is_refused(place: tuple[FileSyste
         write(storage, run(index, index, size=300))
     snapshot(storage, 90, keep_after=90)
     storage.close()
-    for path in snapshots_in(files, data_dir / "demo-0").values():
+    for path in list_snapshots(files, data_dir / "demo-0").values():
         files.remove(path)
     with pytest.raises(DamagedLog, match="the latest snapshot ends with entry 0"):
         open_(place)
@@ -173,7 +173,7 @@ def test_a_segment_that_is_missing_is_refused(place: tuple[FileSystem, Path]) ->
     for index in range(1, 100):
         write(storage, run(index, index, size=300))
     storage.close()
-    files.remove(segments_in(files, data_dir / "demo-0")[2])
+    files.remove(list_segments(files, data_dir / "demo-0")[2])
     with pytest.raises(DamagedLog, match="segment 2, the one before it, is gone"):
         open_(place)
 
@@ -183,7 +183,7 @@ def test_two_snapshots_are_kept_at_most(place: tuple[FileSystem, Path]) -> None:
     storage, _ = open_(place)
     write(storage, run(1, 50))
     metas = [snapshot(storage, index, index - 1) for index in (10, 20, 30, 40)]
-    assert [index for index, _ in snapshots_in(files, data_dir / "demo-0")] == [30, 40]
+    assert [index for index, _ in list_snapshots(files, data_dir / "demo-0")] == [30, 40]
     assert b"".join(storage.read_snapshot(metas[-1])) == b"".join(
         f"40/{n} ".encode() * 1000 for n in range(3)
     )
@@ -254,7 +254,7 @@ def test_a_received_snapshot_that_is_not_what_was_announced_is_not_installed(
     storage.incoming.write(meta, 0, data[:-1] + b"!")
     with pytest.raises(OSError, match="its leader announced 5000"):
         storage.install(meta, Now(), lambda: None)
-    assert snapshots_in(files, data_dir / "demo-0") == {}
+    assert list_snapshots(files, data_dir / "demo-0") == {}
     storage.abandon()
     assert reopen(place).snapshot.index == 0
 
@@ -356,16 +356,16 @@ def test_a_directory_that_cannot_be_made_is_refused(tmp_path: Path) -> None:
 
 def test_the_ids_of_a_name_are_distinguished_and_older_ones_removed(place: tuple[FileSystem, Path]) -> None:
     files, data_dir = place
-    assert ids_of(files, data_dir, "demo-0") == []
+    assert list_ids(files, data_dir, "demo-0") == []
     for member in ("demo-0#120", "demo-0", "demo-0#7", "demo-1"):
         storage, _ = open_(place, member)
         storage.close()
     files.make_directories(data_dir / "demo-0#999" / "wal")
-    assert ids_of(files, data_dir, "demo-0") == ["demo-0", "demo-0#7", "demo-0#120"]
+    assert list_ids(files, data_dir, "demo-0") == ["demo-0", "demo-0#7", "demo-0#120"]
     assert not is_initialised(files, data_dir, "demo-0#999")
-    assert remove_older(files, data_dir, "demo-0#120") == ["demo-0", "demo-0#7"]
-    assert ids_of(files, data_dir, "demo-0") == ["demo-0#120"]
-    assert ids_of(files, data_dir, "demo-1") == ["demo-1"]
+    assert remove_older_ids(files, data_dir, "demo-0#120") == ["demo-0", "demo-0#7"]
+    assert list_ids(files, data_dir, "demo-0") == ["demo-0#120"]
+    assert list_ids(files, data_dir, "demo-1") == ["demo-1"]
     assert not files.exists(data_dir / "demo-0#7")
 
 

@@ -7,8 +7,8 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsConfig, StoreSettings
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.directory.controller import Controller
-from faultlab.systems.sharding.directory.maps import Maps, encode_map
-from faultlab.systems.sharding.placement.partition import first_map
+from faultlab.systems.sharding.directory.maps import MapCache, encode_map
+from faultlab.systems.sharding.placement.partition import make_initial_map
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Scattered
 from faultlab.systems.sharding.store.steps import Step
 
@@ -38,9 +38,9 @@ class Groups:
 def store():
     nodes = tuple(NodeSettings(PeerAddress(name, name)) for name in ("a", "b", "c"))
     config = ShardsConfig("store", StoreSettings(nodes), ("a",), shards=3)
-    maps, groups = Maps({}, ("a",), lambda _: None), Groups()
-    first = first_map(config.partitioning, 3, 3, nodes)
-    maps.take(encode_map(changes.begin_merge(first, 1, 2, "a test")))
+    maps, groups = MapCache({}, ("a",), lambda _: None), Groups()
+    first = make_initial_map(config.partitioning, 3, 3, nodes)
+    maps.adopt(encode_map(changes.begin_merge(first, 1, 2, "a test")))
     return Controller(config, maps, groups.ask, EventEmitter()), groups
 
 
@@ -62,8 +62,8 @@ def ranges():
     nodes = tuple(NodeSettings(PeerAddress(name, name)) for name in ("a", "b", "c"))
     by_range = Partitioning("range", ("g", "order:5"))
     config = ShardsConfig("store", StoreSettings(nodes), ("a",), shards=3, partitioning=by_range)
-    maps, groups = Maps({}, ("a",), lambda _: None), Groups()
-    maps.take(encode_map(first_map(by_range, 3, 3, nodes)))
+    maps, groups = MapCache({}, ("a",), lambda _: None), Groups()
+    maps.adopt(encode_map(make_initial_map(by_range, 3, 3, nodes)))
     return Controller(config, maps, groups.ask, EventEmitter()), groups, maps
 
 
@@ -97,7 +97,7 @@ def test_keys_that_may_be_there_are_not_scattered(ranges, answer):
 
 def test_keys_are_not_scattered_while_their_shard_moves(ranges):
     controller, groups, maps = ranges
-    maps.take(encode_map(changes.begin_merge(maps.current, 3, 1, "a test")))
+    maps.adopt(encode_map(changes.begin_merge(maps.current, 3, 1, "a test")))
     problems = []
     controller.scatter(SCATTERED, problems.append)
     assert problems == ["their shard takes part in a move"]

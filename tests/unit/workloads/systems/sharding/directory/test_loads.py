@@ -1,30 +1,30 @@
 """What the directory's leader knows of the nodes' loads."""
 
-from faultlab.systems.sharding.directory.loads import Loads
+from faultlab.systems.sharding.directory.loads import LoadSamples
 from faultlab.systems.sharding.directory.rebalancer import describe_relief
 from faultlab.systems.sharding.mitigator.contract import HotSpot, KeySample, NodeSample, ShardSample
 
 
 def test_a_group_that_does_not_know_yet_whose_it_is_makes_no_shard():
     new, old = (ShardSample(shard, 10.0, 5.0, 0.0, 0.0, 3) for shard in (0, 7))
-    loads = Loads()
-    loads.take(1.0, NodeSample("demo-0", 30.0, 0.0, (new, old)))
-    assert loads.picture(1.0).shards == {"shard 7": 15.0}
+    loads = LoadSamples()
+    loads.add(1.0, NodeSample("demo-0", 30.0, 0.0, (new, old)))
+    assert loads.to_heat_map_column(1.0).shards == {"shard 7": 15.0}
 
 
 def test_a_shard_costs_what_all_who_serve_it_spend_on_it():
-    loads = Loads()
+    loads = LoadSamples()
     for node, led in (("demo-0", True), ("demo-1", False)):
         sample = ShardSample(7, 10.0, 5.0, 100.0, 0.25, 3, led=led)
-        loads.take(1.0, NodeSample(node, 15.0, 0.0, (sample,)))
-    assert loads.costs(1.0) == {7: (200.0, 0.5)}
+        loads.add(1.0, NodeSample(node, 15.0, 0.0, (sample,)))
+    assert loads.get_shard_costs(1.0) == {7: (200.0, 0.5)}
 
 
 def test_the_end_of_a_hot_spot_is_reported_of_the_node_and_not_of_a_key_that_is_still_popular():
-    spot, loads = HotSpot("key", "key star", 3.0, "demo-0", 7, b"star"), Loads()
+    spot, loads = HotSpot("key", "key star", 3.0, "demo-0", 7, b"star"), LoadSamples()
     for node in ("demo-0", "demo-1"):
         shard = ShardSample(7, 100.0, 0.0, 0.0, 0.0, 3, hot=(KeySample(b"star", 75.0, 0.0),))
-        loads.take(1.0, NodeSample(node, 100.0, 0.0, (shard,)))
+        loads.add(1.0, NodeSample(node, 100.0, 0.0, (shard,)))
     assert describe_relief(spot, loads, 1.0) == (
         "demo-0 no longer stands out, although key star still gets 75% of all operations"
     )

@@ -9,11 +9,11 @@ from faultlab.contract.facts.sharding import HotSpotNotice, LoadSample, Mitigati
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation, NodeSettings, Partitioning
 from faultlab.runtime.clock import SystemClock
-from faultlab.systems.sharding.directory.loads import Loads
+from faultlab.systems.sharding.directory.loads import LoadSamples
 from faultlab.systems.sharding.directory.rebalancer import Rebalancer
 from faultlab.systems.sharding.events import EventEmitter
-from faultlab.systems.sharding.mitigator.contract import Decision, HotSpot, LeadElsewhere, NodeSample
-from faultlab.systems.sharding.placement.partition import first_map
+from faultlab.systems.sharding.mitigator.contract import Decision, HotSpot, NodeSample, TransferLeadership
+from faultlab.systems.sharding.placement.partition import make_initial_map
 
 
 class FindsAHotNode:
@@ -22,14 +22,14 @@ class FindsAHotNode:
     def evaluate(self, *_):
         spot = HotSpot("node", "b", 2.0, "b")
         self.hot_spots = (spot,)
-        return [Decision(spot, "move", LeadElsewhere(2, "c"), "c takes over")]
+        return [Decision(spot, "move", TransferLeadership(2, "c"), "c takes over")]
 
 
 def test_the_facts_of_a_hot_spot_and_its_cure_name_node_and_shard():
     nodes = tuple(NodeSettings(PeerAddress(name, name)) for name in "abc")
-    current = replace(first_map(Partitioning(), 3, 3, nodes), mitigation=Mitigation("observe"))
-    emitter, loads = EventEmitter("a", SystemClock(), "first"), Loads()
-    loads.take(1.0, NodeSample("b", 30.0, 0.0, ()))
+    current = replace(make_initial_map(Partitioning(), 3, 3, nodes), mitigation=Mitigation("observe"))
+    emitter, loads = EventEmitter("a", SystemClock(), "first"), LoadSamples()
+    loads.add(1.0, NodeSample("b", 30.0, 0.0, ()))
     Rebalancer(SimpleNamespace(), loads, emitter, lambda *_: FindsAHotNode()).advance(1.0, current)
 
     (picture,), (spot,), (cure,) = (

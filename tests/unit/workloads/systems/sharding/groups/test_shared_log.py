@@ -62,7 +62,7 @@ def test_what_groups_ask_for_in_one_turn_is_one_sync(tmp_path, turns):
     log = opened(tmp_path, turns)
     synced = []
     for group in (1, 2, 3):
-        log.found(group, Founding(1, MEMBERS))
+        log.create_group(group, Founding(1, MEMBERS))
         storage, recovered = log.open(group)
         assert recovered.snapshot.configuration == MEMBERS
         storage.add_entries(entries(1, 2, data=b"%d" % group))
@@ -83,7 +83,7 @@ def test_what_groups_ask_for_in_one_turn_is_one_sync(tmp_path, turns):
 def test_a_group_that_ended_is_gone_and_the_others_stay(tmp_path, turns):
     log = opened(tmp_path, turns)
     for group in (1, 2):
-        log.found(group, Founding(1, MEMBERS))
+        log.create_group(group, Founding(1, MEMBERS))
         storage, _ = log.open(group)
         storage.start_sync(turns, nothing)
     log.end(1, version=7)
@@ -98,9 +98,9 @@ def test_a_group_that_ended_is_gone_and_the_others_stay(tmp_path, turns):
 def test_which_map_ended_a_group_last_outlives_restarts_and_the_nodes_own_snapshots(tmp_path, turns):
     """An older map may name the group: joined again, it would not know its votes."""
     log = opened(tmp_path, turns, snapshot_bytes=2000)
-    assert log.version == 0
+    assert log.min_map_version == 0
     for group in (1, 2, 3):
-        log.found(group, Founding(1, MEMBERS))
+        log.create_group(group, Founding(1, MEMBERS))
     log.end(1, version=7)
     log.end(2, version=6)
     storage, _ = log.open(3)
@@ -111,7 +111,7 @@ def test_which_map_ended_a_group_last_outlives_restarts_and_the_nodes_own_snapsh
     assert any((tmp_path / "demo-0" / "snapshots").iterdir())
     log.close()
     log = opened(tmp_path, turns)
-    assert log.version == 7
+    assert log.min_map_version == 7
     assert list(log.groups) == [3]
     log.close()
 
@@ -129,7 +129,7 @@ def test_after_any_stop_each_group_has_what_was_synced(tmp_path, turns, seed):
     def start():
         for group in logs:
             if group not in log.groups:
-                log.found(group, Founding(1, MEMBERS))
+                log.create_group(group, Founding(1, MEMBERS))
             storages[group], recovered = log.open(group)
             assert [*recovered.entries] == [e for e in logs[group] if e.index > recovered.snapshot.index]
             assert recovered.snapshot.index == bases[group]

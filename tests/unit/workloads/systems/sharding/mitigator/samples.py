@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from faultlab.systems.sharding.mitigator.contract import KeySample, NodeSample, ShardSample
-from faultlab.systems.sharding.mitigator.picture import Picture
+from faultlab.systems.sharding.mitigator.picture import LoadSnapshot
 
 from tests.unit.workloads.systems.sharding.mitigator.simulated_store import make_map
 
@@ -35,4 +35,4 @@ def samples(a_map, loads):
 def picture(loads, **changes):
     """Of these loads, all other shards as in EVEN."""
     a_map = shard_map(**changes)
-    return Picture(a_map, samples(a_map, EVEN | loads))
+    return LoadSnapshot(a_map, samples(a_map, EVEN | loads))

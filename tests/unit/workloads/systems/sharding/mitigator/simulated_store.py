@@ -12,12 +12,12 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation
 from faultlab.systems.sharding.mitigator.contract import (
     DropRule,
-    LeadElsewhere,
     MergeShard,
     MoveShard,
     SetReaders,
     SetRule,
     SplitShard,
+    TransferLeadership,
 )
 from faultlab.systems.sharding.mitigator.meter import Meter
 from faultlab.systems.sharding.mitigator.mitigator import Mitigator
@@ -31,7 +31,7 @@ from faultlab.systems.sharding.placement.shard_map import (
     ShardMap,
     SubSharded,
 )
-from faultlab.systems.sharding.placement.space import SLOTS, Space
+from faultlab.systems.sharding.placement.space import SLOTS, TokenSpace
 
 TICK_S = 0.1
 BURST_S = 0.5
@@ -42,9 +42,9 @@ def make_map(capacities, *, starts=None, shards=16, replicas=3):
     """With `starts`, keys in order; else slots. Leaders take turns."""
     names = list(capacities)
     if starts is None:
-        space, starts = Space(), [(SLOTS * each // shards).to_bytes(2) for each in range(shards)]
+        space, starts = TokenSpace(), [(SLOTS * each // shards).to_bytes(2) for each in range(shards)]
     else:
-        space = Space("keys")
+        space = TokenSpace("keys")
     return ShardMap(
         version=1,
         space=space,
@@ -62,7 +62,7 @@ def carry_out(action, shard_map):
     """The map after an action."""
     shards, version = dict(shard_map.shards), shard_map.version + 1
     match action:
-        case LeadElsewhere(shard, to):
+        case TransferLeadership(shard, to):
             others = [node for node in shards[shard].nodes if node != to]
             assert len(others) < len(shards[shard].nodes)
             shards[shard] = replace(shards[shard], nodes=(to, *others))
@@ -123,7 +123,7 @@ class SimulatedStore:
         self.draw, self.rate, self.settings = draw, rate, settings
         self.now_s = 0.0
         self.mitigator = Mitigator(settings)
-        self.meters = {name: Meter(name, now_s=0.0, chance=self.chance) for name in shard_map.nodes}
+        self.meters = {name: Meter(name, now_s=0.0, rng=self.chance) for name in shard_map.nodes}
         self.tokens = dict.fromkeys(shard_map.nodes, 0.0)
         self.came, self.served = defaultdict(Counter), defaultdict(Counter)
         """By second and node."""
@@ -137,7 +137,7 @@ class SimulatedStore:
         """From now on this is the map."""
         self.map = shard_map
         self.maps.append((self.now_s, shard_map))
-        self.find = shard_map.finder()
+        self.find = shard_map.make_shard_finder()
         self.places = {}
         self.rules = {rule.key: rule for rule in shard_map.rules if not isinstance(rule, Scattered)}
         self.scattered = [rule for rule in shard_map.rules if isinstance(rule, Scattered)]
@@ -173,15 +173,15 @@ class SimulatedStore:
                     name = b"%x:%s" % (zlib.crc32(key) % each.parts, key)
             self.at_leader(key, name, reads)
 
-    def place(self, name):
+    def token_of(self, name):
         """The shard of a key, and where it lies."""
         if name not in self.places:
-            self.places[name] = self.find(name), self.map.space.place(name)
+            self.places[name] = self.find(name), self.map.space.token_of(name)
         return self.places[name]
 
     def at_leader(self, key, name, reads):
         """Or one of the followers that read as well."""
-        shard = self.map.shards[self.place(name)[0]]
+        shard = self.map.shards[self.token_of(name)[0]]
         node = self.chance.choice(shard.nodes[: 1 + shard.readers]) if reads else shard.nodes[0]
         self.count(node, key, name, reads)
 
@@ -190,11 +190,11 @@ class SimulatedStore:
         second = int(self.now_s)
         self.came[second][node] += 1
         if self.tokens[node] < 1:
-            self.meters[node].refuse()
+            self.meters[node].count_refusal()
             return
         self.tokens[node] -= 1
         self.served[second][node] += 1
-        shard, place = self.place(name)
+        shard, place = self.token_of(name)
         self.meters[node].count(shard, key, place, reads, 20)
 
     def evaluate(self):

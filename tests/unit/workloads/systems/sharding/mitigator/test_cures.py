@@ -2,15 +2,15 @@ from msgspec.structs import replace
 
 from faultlab.contract.sharding import Mitigation
 from faultlab.systems.sharding.mitigator.contract import (
-    LeadElsewhere,
     MoveShard,
     SetReaders,
     SetRule,
     SplitShard,
+    TransferLeadership,
 )
-from faultlab.systems.sharding.mitigator.cures import CURES
+from faultlab.systems.sharding.mitigator.cures import STRATEGIES
 from faultlab.systems.sharding.mitigator.cures.contract import MAX_RULES
-from faultlab.systems.sharding.mitigator.detect import explain
+from faultlab.systems.sharding.mitigator.detect import diagnose
 from faultlab.systems.sharding.placement.shard_map import MAX_GROUPS, Cached, Scattered, Shard, SubSharded
 
 from tests.unit.workloads.systems.sharding.mitigator.samples import picture, shard_map
@@ -21,7 +21,7 @@ NEW_KEYS = {8: {"writes": 500, "ahead": 0.9, "frontier": b"order:00998"}}
 
 def proposals(cure, loads, settings=None, node="demo-0", **changes):
     view = picture(loads, **changes)
-    return list(CURES[cure](explain(view, node), view, settings or Mitigation()))
+    return list(STRATEGIES[cure](diagnose(view, node), view, settings or Mitigation()))
 
 
 def test_a_hot_key_is_cached_and_its_reads_go_to_all_nodes():
@@ -80,7 +80,7 @@ def test_a_shard_is_led_by_a_cooler_member_or_copied_to_a_cooler_node():
     changes = {"shards": shards, "nodes": shard_map().nodes}
     loads = {1: {"reads": 300}, 2: {"reads": 150}}
     actions = [proposal.action for proposal in proposals("move", loads, **changes)]
-    assert actions[:2] == [LeadElsewhere(1, "demo-1"), MoveShard(1, ("demo-2", "demo-1"))]
+    assert actions[:2] == [TransferLeadership(1, "demo-1"), MoveShard(1, ("demo-2", "demo-1"))]
 
 
 def test_nodes_that_leave_get_nothing():

@@ -1,14 +1,14 @@
 import pytest
 from msgspec.structs import replace
 
-from faultlab.systems.sharding.mitigator.detect import hot_spots
-from faultlab.systems.sharding.mitigator.picture import Picture
+from faultlab.systems.sharding.mitigator.detect import find_hot_spots
+from faultlab.systems.sharding.mitigator.picture import LoadSnapshot
 
 from tests.unit.workloads.systems.sharding.mitigator.samples import EVEN, NODES, picture, samples, shard_map
 
 
 def spots(loads, **changes):
-    return [(spot.kind, spot.where, spot.node) for spot in hot_spots(picture(loads, **changes), 1.25)]
+    return [(spot.kind, spot.label, spot.node) for spot in find_hot_spots(picture(loads, **changes), 1.25)]
 
 
 def test_an_even_load_has_no_hot_spot():
@@ -33,8 +33,8 @@ def test_a_node_with_much_of_everything_is_hot_itself():
     a_map = shard_map()
     shards = {shard: replace(each, nodes=tuple(NODES)) for shard, each in a_map.shards.items() if shard < 6}
     a_map = replace(a_map, shards=a_map.shards | shards)
-    (spot,) = hot_spots(Picture(a_map, samples(a_map, EVEN)), 1.25)
-    assert (spot.kind, spot.where, spot.heat) == ("node", "demo-0", 2.5)
+    (spot,) = find_hot_spots(LoadSnapshot(a_map, samples(a_map, EVEN)), 1.25)
+    assert (spot.kind, spot.label, spot.heat) == ("node", "demo-0", 2.5)
 
 
 def test_slots_have_no_frontier():
@@ -53,7 +53,9 @@ def test_what_was_refused_counts():
     a_map = shard_map()
     reported = samples(a_map, EVEN)
     reported[1] = replace(reported[1], served=200.0, refused=200.0)
-    assert [(spot.node, spot.heat) for spot in hot_spots(Picture(a_map, reported), 1.25)] == [("demo-1", 1.6)]
+    assert [(spot.node, spot.heat) for spot in find_hot_spots(LoadSnapshot(a_map, reported), 1.25)] == [
+        ("demo-1", 1.6)
+    ]
 
 
 def test_few_operations_prove_nothing():

@@ -7,10 +7,10 @@ def share_ahead(slices):
     """Of the writes after the first slice."""
     frontier, ahead, writes = Frontier(), 0, 0
     for number, places in enumerate(slices):
-        beyond = sum(frontier.goes_beyond(place) is not None for place in places)
+        beyond = sum(frontier.record_write(place) is not None for place in places)
         if number:
             ahead, writes = ahead + beyond, writes + len(places)
-        frontier.turn()
+        frontier.end_slice()
     return ahead / writes
 
 
@@ -41,15 +41,15 @@ def test_what_is_remembered_is_bounded():
     frontier = Frontier()
     for at in range(20):
         for each in range(100):
-            frontier.goes_beyond(b"%d:%d:1" % (at, each))
-        frontier.turn()
-    assert len(frontier._highest_of) <= MAX_SERIES
+            frontier.record_write(b"%d:%d:1" % (at, each))
+        frontier.end_slice()
+    assert len(frontier._highest_by_series) <= MAX_SERIES
 
 
 def test_several_series_are_distinguished():
     frontier = Frontier()
     for place in (b"a:1", b"b:1", b"c:x"):
-        frontier.goes_beyond(place)
-    frontier.turn()
+        frontier.record_write(place)
+    frontier.end_slice()
     places = (b"a:2", b"b:2", b"c:y", b"b:0", b"b:x")
-    assert [frontier.goes_beyond(place) for place in places] == [b"a:", b"b:", b"", None, None]
+    assert [frontier.record_write(place) for place in places] == [b"a:", b"b:", b"", None, None]

@@ -4,14 +4,14 @@ from random import Random
 import pytest
 
 from faultlab.systems.sharding.mitigator.contract import KeySample
-from faultlab.systems.sharding.mitigator.meter import HOT_KEYS, WINDOW_S, Meter, balance
+from faultlab.systems.sharding.mitigator.meter import MAX_HOT_KEYS, WINDOW_S, Meter, find_balance_point
 
 SHARD = 7
 
 
 def measure(operations, seconds=4.0, **keywords):
     """The last sample of a node that serves `operations` each second, in order."""
-    meter = Meter("demo-0", now_s=100.0, chance=Random(1))
+    meter = Meter("demo-0", now_s=100.0, rng=Random(1))
     half = len(operations) // 2
     for number in range(int(seconds * 2)):
         for key, reads in operations[:half] if number % 2 == 0 else operations[half:]:
@@ -37,7 +37,7 @@ def test_a_large_load_is_reported_within_the_stated_error():
     (shard,) = sample.shards
     assert sample.served == pytest.approx(15_000, rel=0.03)
     assert shard.reads / sample.served == pytest.approx(0.8, abs=0.02)
-    assert len(shard.hot) == HOT_KEYS
+    assert len(shard.hot) == MAX_HOT_KEYS
     assert shard.hot[0].key == b"0000"
     for hot in shard.hot[:3]:
         share = keys.count(hot.key) / 15_000
@@ -54,10 +54,10 @@ def test_a_load_that_comes_in_rounds_does_not_deceive():
 
 
 def test_what_is_past_is_forgotten():
-    meter = Meter("demo-0", now_s=0.0, chance=Random(1))
+    meter = Meter("demo-0", now_s=0.0, rng=Random(1))
     for _ in range(100):
         meter.count(SHARD, b"a", b"a", True, 1)
-        meter.refuse()
+        meter.count_refusal()
     now_s, samples = 0.0, []
     while now_s < WINDOW_S + 1:
         now_s += 0.5
@@ -68,7 +68,7 @@ def test_what_is_past_is_forgotten():
 
 
 def test_asked_again_at_once_it_answers_the_same():
-    meter = Meter("demo-0", now_s=0.0, chance=Random(1))
+    meter = Meter("demo-0", now_s=0.0, rng=Random(1))
     assert meter.sample(0.1, {SHARD: 1}).shards == ()
     first = meter.sample(0.5, {SHARD: 1})
     meter.count(SHARD, b"a", b"a", True, 1)
@@ -77,7 +77,7 @@ def test_asked_again_at_once_it_answers_the_same():
 
 
 def test_cpu_is_divided_by_operations_and_data():
-    meter = Meter("demo-0", now_s=0.0, chance=Random(1))
+    meter = Meter("demo-0", now_s=0.0, rng=Random(1))
     meter.sample(0.5, {}, cpu_s=70.0)
     for _ in range(100):
         meter.count(1, b"a", b"a", True, 0)
@@ -88,7 +88,7 @@ def test_cpu_is_divided_by_operations_and_data():
 
 
 def test_new_keys_in_order_are_reported_by_the_clients_names():
-    meter = Meter("demo-0", now_s=0.0, chance=Random(1))
+    meter = Meter("demo-0", now_s=0.0, rng=Random(1))
     for number in range(300):
         key = b"order:%04d" % number
         meter.count(SHARD, key, b"7:" + key, False, 1)
@@ -116,4 +116,4 @@ def test_very_long_keys_are_not_reported_as_hot():
     ids=["even", "a heavy one on one side", "one with more than half", "one alone", "too few"],
 )
 def test_balance_halves_the_load(places, expected):
-    assert balance((place, 1) for place in places) == expected
+    assert find_balance_point((place, 1) for place in places) == expected

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.contract.sharding import Mitigation
-from faultlab.systems.sharding.mitigator.restraint import REVERSAL_S
+from faultlab.systems.sharding.mitigator.restraint import REVERSAL_WINDOW_S
 from faultlab.systems.sharding.placement.shard_map import Cached, SubSharded
 
 from tests.unit.workloads.systems.sharding.mitigator.simulated_store import (
@@ -47,7 +47,7 @@ def in_order():
 
 
 def cures(store):
-    return [decision.cure for _, decision in store.decisions]
+    return [decision.mitigation for _, decision in store.decisions]
 
 
 @pytest.mark.parametrize("starts", [None, OVER_USERS], ids=["hash", "range"])
@@ -70,7 +70,7 @@ def test_reads_of_a_celebrity_are_answered_by_all():
     assert ONSET_S < store.found_s() <= ONSET_S + 3
     assert store.share_served() >= 0.95
     assert cures(store) == ["cache"]
-    what = store.decisions[0][1].what
+    what = store.decisions[0][1].explanation
     assert "times the mean; " in what
     assert (
         "of it is reads of user:000007, so any node may answer them from a cache that is at most 500 ms old"
@@ -87,7 +87,7 @@ def test_writes_of_a_counter_go_to_several_places_where_that_is_allowed():
     assert store.share_served() > 0.95
     forbidden = SimulatedStore(make_map(CAPACITIES), draw, rate=1_000).run(20)
     assert {*cures(forbidden)} == {"move", None}
-    assert "because of key hits; `subShard` would help, but" in forbidden.decisions[-1][1].what
+    assert "because of key hits; `subShard` would help, but" in forbidden.decisions[-1][1].explanation
 
 
 def test_new_keys_in_order_are_scattered():
@@ -147,8 +147,8 @@ def test_a_moving_hot_spot_is_followed_with_one_reversal_in_five_minutes_at_most
     heats = [store.run(20).max_to_mean() for _ in range(16)]
     assert sum(heats) / len(heats) < 1.25
     assert len(store.decisions) > 20
-    reversals = store.reversals(REVERSAL_S)
-    assert all(later - earlier >= REVERSAL_S for earlier, later in pairwise(reversals))
+    reversals = store.reversals(REVERSAL_WINDOW_S)
+    assert all(later - earlier >= REVERSAL_WINDOW_S for earlier, later in pairwise(reversals))
 
 
 def test_all_goes_back_to_normal_when_the_heat_has_gone():
@@ -157,15 +157,15 @@ def test_all_goes_back_to_normal_when_the_heat_has_gone():
     store = SimulatedStore(make_map(capacities), hot, rate=300).run(30)
     assert [type(rule) for rule in store.map.rules] == [Cached]
     store.rate = 40
-    store.run(REVERSAL_S + 10)
+    store.run(REVERSAL_WINDOW_S + 10)
     assert store.map.rules == ()
     assert store.decisions[-1][1].spot is None
-    assert store.reversals(REVERSAL_S) == []
+    assert store.reversals(REVERSAL_WINDOW_S) == []
 
 
 def test_what_still_helps_stays():
     store = SimulatedStore(make_map(dict.fromkeys(CAPACITIES, 100.0)), celebrity(0.7), rate=150)
-    store.run(REVERSAL_S + 70)
+    store.run(REVERSAL_WINDOW_S + 70)
     assert cures(store) == ["cache"]
     assert store.max_to_mean() < 1.25
 
@@ -182,7 +182,7 @@ def test_what_was_split_is_merged_and_followers_read_no_longer_when_the_heat_has
     assert {"split"} <= {*cures(store)}
     assert len(store.map.shards) > 16
     store.rate = 40
-    store.run(REVERSAL_S + 60)
+    store.run(REVERSAL_WINDOW_S + 60)
     assert store.map.shards.keys() == {*range(1, 17)}
     assert {shard.readers for shard in store.map.shards.values()} == {0}
 
@@ -194,7 +194,7 @@ def test_a_counter_that_is_no_longer_hot_is_written_in_one_place_and_still_added
     store = SimulatedStore(make_map(capacities), draw, rate=300, settings=settings).run(30)
     assert store.map.rules == (SubSharded(b"hits", 16),)
     store.rate = 40
-    store.run(REVERSAL_S + 10)
+    store.run(REVERSAL_WINDOW_S + 10)
     assert store.map.rules == (SubSharded(b"hits", 16, written=False),)
 
 
@@ -225,7 +225,7 @@ def test_a_cure_that_does_not_help_is_left_alone_for_longer_each_time():
     settings = replace(ACT, allow=("cache",))
     capacities = dict.fromkeys(CAPACITIES, 50.0)
     store = Stubborn(make_map(capacities), celebrity(0.7), rate=150, settings=settings).run(220)
-    tried = [now_s for now_s, decision in store.decisions if decision.cure == "cache"]
+    tried = [now_s for now_s, decision in store.decisions if decision.mitigation == "cache"]
     pauses = [later - earlier for earlier, later in pairwise(tried)]
     assert len(tried) == 3
     assert 60 <= pauses[0] < 80
@@ -247,7 +247,7 @@ def test_what_the_directory_refused_is_soon_decided_again():
 
 def test_a_hot_spot_keeps_its_name_until_it_is_over():
     store = SimulatedStore(make_map(CAPACITIES), celebrity(0.7), rate=1_100).run(ONSET_S + 8)
-    names = [spot.where for _, spots in store.spots for spot in spots]
+    names = [spot.label for _, spots in store.spots for spot in spots]
     assert {*names} == {"key user:000007"}
     assert store.mitigator.hot_spots == ()
 

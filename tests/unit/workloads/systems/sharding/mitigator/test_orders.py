@@ -3,10 +3,10 @@
 from msgspec.structs import replace
 
 from faultlab.contract.sharding import Mitigation
-from faultlab.systems.sharding.mitigator.contract import LeadElsewhere
+from faultlab.systems.sharding.mitigator.contract import TransferLeadership
 from faultlab.systems.sharding.mitigator.mitigator import Mitigator
-from faultlab.systems.sharding.mitigator.orders import LAPSES_S, SETTLED_S, Orders
-from faultlab.systems.sharding.mitigator.picture import Picture
+from faultlab.systems.sharding.mitigator.orders import ACTION_TIMEOUT_S, SETTLED_S, PendingActions
+from faultlab.systems.sharding.mitigator.picture import LoadSnapshot
 from faultlab.systems.sharding.placement.shard_map import Move
 
 from tests.unit.workloads.systems.sharding.mitigator.samples import EVEN, samples, shard_map
@@ -17,35 +17,35 @@ MOVE = Move(1, "move", 1, 1, 1, 20, ("demo-2", "demo-1"), ())
 
 
 def evaluate(orders, now_s, a_map, loads=HOT):
-    view = Picture(a_map, samples(shard_map(), loads))
-    orders.follow(now_s, view)
+    view = LoadSnapshot(a_map, samples(shard_map(), loads))
+    orders.update(now_s, view)
     return view
 
 
 def test_a_move_that_somebody_else_ordered_is_expected_until_the_samples_show_it():
-    orders = Orders()
+    orders = PendingActions()
     view = evaluate(orders, 10, shard_map(moves=(MOVE,)))
-    assert (view.seen["demo-0"], view.expected["demo-0"], view.expected["demo-2"]) == (500, 100, 600)
-    assert view.busy == {1}
+    assert (view.measured["demo-0"], view.expected["demo-0"], view.expected["demo-2"]) == (500, 100, 600)
+    assert view.busy_shards == {1}
     assert evaluate(orders, 100, shard_map(moves=(MOVE,))).expected["demo-0"] == 100
     assert evaluate(orders, 101, shard_map()).expected["demo-0"] == 100
     assert 100 < evaluate(orders, 102, shard_map()).expected["demo-0"] < 500
     later = evaluate(orders, 101 + SETTLED_S, shard_map())
-    assert (later.expected, later.busy) == (later.seen, set())
+    assert (later.expected, later.busy_shards) == (later.measured, set())
 
 
 def test_an_order_that_nobody_carries_out_is_forgotten():
-    orders, action = Orders(), LeadElsewhere(1, "demo-1")
-    orders.give(action, {"demo-0": -400, "demo-1": 400}, 0)
-    assert evaluate(orders, LAPSES_S - 1, shard_map()).expected["demo-1"] == 600
-    assert (orders.has([action]), orders.lapsed) == (True, [])
-    assert evaluate(orders, LAPSES_S, shard_map()).expected["demo-1"] == 200
-    assert (orders.has([action]), orders.lapsed) == (False, [action])
+    orders, action = PendingActions(), TransferLeadership(1, "demo-1")
+    orders.add(action, {"demo-0": -400, "demo-1": 400}, 0)
+    assert evaluate(orders, ACTION_TIMEOUT_S - 1, shard_map()).expected["demo-1"] == 600
+    assert (orders.is_any_pending([action]), orders.timed_out) == (True, [])
+    assert evaluate(orders, ACTION_TIMEOUT_S, shard_map()).expected["demo-1"] == 200
+    assert (orders.is_any_pending([action]), orders.timed_out) == (False, [action])
 
 
 def test_an_order_that_is_carried_out_fades():
-    orders, action = Orders(), LeadElsewhere(1, "demo-1")
-    orders.give(action, {"demo-0": -400, "demo-1": 400}, 0)
+    orders, action = PendingActions(), TransferLeadership(1, "demo-1")
+    orders.add(action, {"demo-0": -400, "demo-1": 400}, 0)
     after = carry_out(action, shard_map())
     assert evaluate(orders, 1, after).expected["demo-0"] == 100
     assert evaluate(orders, 1 + SETTLED_S, after).expected["demo-0"] == 500

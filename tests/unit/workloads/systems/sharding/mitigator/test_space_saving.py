@@ -3,7 +3,7 @@ from random import Random
 
 import pytest
 
-from faultlab.systems.sharding.mitigator.space_saving import SpaceSaving, merged
+from faultlab.systems.sharding.mitigator.space_saving import SpaceSaving, merge_counts
 
 COUNTERS = 16
 
@@ -45,4 +45,4 @@ def test_pieces_of_a_stream_together_keep_the_bound_of_the_whole(seed):
             piece.add(item, weight)
         pieces.append(piece)
         whole += stream
-    assert_bound(merged(pieces), whole)
+    assert_bound(merge_counts(pieces), whole)

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from faultlab.systems.sharding.placement.assign import assign
-from faultlab.systems.sharding.placement.scale import BOUND
+from faultlab.systems.sharding.placement.scale import BALANCED_HEAT
 
 from tests.support.budget import budget
 from tests.unit.workloads.systems.sharding.placement.samples import held, nodes, spread
@@ -79,7 +79,7 @@ def test_loads_are_bounded_where_no_shard_is_too_heavy(layout, seed):
     led = dict.fromkeys(nodes(count), 0.0)
     for shard, members in placed.items():
         led[members[0]] += loads[shard]
-    assert max(led.values()) <= BOUND * sum(led.values()) / count
+    assert max(led.values()) <= BALANCED_HEAT * sum(led.values()) / count
 
 
 def test_a_node_that_can_serve_less_leads_less():

@@ -8,10 +8,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from faultlab.contract.sharding import Partitioning
-from faultlab.systems.sharding.placement.intervals import EVERYTHING, holds, intersection, union
-from faultlab.systems.sharding.placement.partition import PlacementError, first_map, first_regions
+from faultlab.systems.sharding.placement.intervals import EVERYTHING, contains, intersection, union
+from faultlab.systems.sharding.placement.partition import (
+    PlacementError,
+    make_initial_map,
+    make_initial_regions,
+)
 from faultlab.systems.sharding.placement.shard_map import MAX_GROUPS
-from faultlab.systems.sharding.placement.space import SLOTS, Space
+from faultlab.systems.sharding.placement.space import SLOTS, TokenSpace
 
 from tests.support.budget import budget
 from tests.unit.workloads.systems.sharding.placement.samples import KEYS, WAYS, settings
@@ -21,19 +25,19 @@ from tests.unit.workloads.systems.sharding.placement.samples import KEYS, WAYS, 
 @budget(40)
 @given(st.sampled_from(WAYS), st.integers(1, MAX_GROUPS), st.lists(KEYS, min_size=1))
 def test_every_key_has_exactly_one_shard(way, shards, keys):
-    made = first_map(way, shards, 1, settings(1))
-    find = made.finder()
-    places = {shard: made.places_of(shard) for shard in made.shards}
+    made = make_initial_map(way, shards, 1, settings(1))
+    find = made.make_shard_finder()
+    places = {shard: made.ranges_of(shard) for shard in made.shards}
     for key in keys:
-        owners = [shard for shard, owned in places.items() if holds(owned, made.space.place(key))]
+        owners = [shard for shard, owned in places.items() if contains(owned, made.space.token_of(key))]
         assert owners == [find(key)]
 
 
 @pytest.mark.parametrize("way", WAYS, ids=lambda way: way.type)
 @pytest.mark.parametrize("shards", [1, 2, 16, 63, MAX_GROUPS])
 def test_shards_share_everything_and_each_owns_something(way, shards):
-    made = first_map(way, shards, 2, settings(3))
-    owned = [made.places_of(shard) for shard in made.shards]
+    made = make_initial_map(way, shards, 2, settings(3))
+    owned = [made.ranges_of(shard) for shard in made.shards]
     assert len(owned) == shards
     assert all(owned)
     assert union(*owned) == EVERYTHING
@@ -44,23 +48,23 @@ def test_no_shard_is_left_without_a_slot_on_the_ring():
     """As could happen where each has one point only."""
     way = Partitioning(type="consistentHash", virtual_nodes=1)
     for shards in range(4, MAX_GROUPS + 1, 4):
-        assert {region.shard for region in first_regions(way, shards)} == {*range(1, shards + 1)}
+        assert {region.shard for region in make_initial_regions(way, shards)} == {*range(1, shards + 1)}
 
 
 def test_hash_gives_each_shard_one_interval_of_as_many_slots():
-    made = first_map(Partitioning(type="hash"), 16, 1, settings(1))
-    assert made.space == Space("slots", "crc16")
+    made = make_initial_map(Partitioning(type="hash"), 16, 1, settings(1))
+    assert made.space == TokenSpace("slots", "crc16")
     starts = [int.from_bytes(region.start) for region in made.regions]
     assert starts == list(range(0, SLOTS, SLOTS // 16))
 
 
 def test_a_directory_begins_round_robin():
-    made = first_map(Partitioning(type="directory"), 4, 1, settings(1))
+    made = make_initial_map(Partitioning(type="directory"), 4, 1, settings(1))
     assert [region.shard for region in made.regions[:6]] == [1, 2, 3, 4, 1, 2]
 
 
 def starts(way, shards, sample=()):
-    return [region.start.decode() for region in first_map(way, shards, 1, settings(1), sample).regions]
+    return [region.start.decode() for region in make_initial_map(way, shards, 1, settings(1), sample).regions]
 
 
 def ranges(*points):
@@ -82,8 +86,8 @@ def test_split_points_that_begin_alike_are_filled_up_with_their_like():
 
 def test_a_sample_of_keys_is_cut_into_equal_parts():
     sample = [b"order:%04d" % number for number in range(1000)]
-    made = first_map(ranges(), 8, 1, settings(1), sample)
-    assert set(Counter(map(made.finder(), sample)).values()) == {125}
+    made = make_initial_map(ranges(), 8, 1, settings(1), sample)
+    assert set(Counter(map(made.make_shard_finder(), sample)).values()) == {125}
 
 
 def test_a_sample_of_too_few_keys_is_helped_out():
@@ -110,9 +114,9 @@ def test_a_sample_of_too_few_keys_is_helped_out():
 )
 def test_what_cannot_be_done_is_refused_with_what_to_write(way, shards, replicas, nodes, advice):
     with pytest.raises(PlacementError, match=advice):
-        first_map(way, shards, replicas, settings(nodes))
+        make_initial_map(way, shards, replicas, settings(nodes))
 
 
 def test_a_node_is_named_once():
     with pytest.raises(PlacementError, match="each name once"):
-        first_map(Partitioning(), 1, 1, [*settings(2), *settings(1)])
+        make_initial_map(Partitioning(), 1, 1, [*settings(2), *settings(1)])

@@ -8,10 +8,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from faultlab.contract.sharding import Partitioning
-from faultlab.systems.sharding.mitigator.contract import LeadElsewhere, MoveShard
-from faultlab.systems.sharding.placement.partition import first_map
-from faultlab.systems.sharding.placement.plan import placement_of, plan, rebalance, settle, split_place
-from faultlab.systems.sharding.placement.regions import PassPlaces, passed
+from faultlab.systems.sharding.mitigator.contract import MoveShard, TransferLeadership
+from faultlab.systems.sharding.placement.partition import make_initial_map
+from faultlab.systems.sharding.placement.plan import (
+    find_split_token,
+    get_placement,
+    mark_settled,
+    plan_steps,
+    rebalance,
+)
+from faultlab.systems.sharding.placement.regions import RangeTransfer, reassign_ranges
 from faultlab.systems.sharding.placement.shard_map import Move, Region, Shard
 
 from tests.support.budget import budget
@@ -24,9 +30,9 @@ LAYOUTS = st.integers(2, 8).flatmap(lambda count: st.tuples(st.just(count), st.i
 def done(store, step):
     """The map after a step of a plan."""
     match step:
-        case PassPlaces(_, target, places):
-            return replace(store, regions=passed(store.regions, places, target))
-        case LeadElsewhere(shard, to):
+        case RangeTransfer(_, target, places):
+            return replace(store, regions=reassign_ranges(store.regions, places, target))
+        case TransferLeadership(shard, to):
             old = store.shards[shard]
             assert to in old.nodes
             new = replace(old, nodes=(to, *(name for name in old.nodes if name != to)))
@@ -60,28 +66,28 @@ def with_nodes(store, **changed):
 @given(st.sampled_from(WAYS), st.sampled_from(WAYS), st.integers(1, 12), st.integers(1, 12), LAYOUTS)
 def test_a_plan_applied_to_the_old_map_gives_the_new_one(way, other, shards, more, layout):
     count, replicas = layout
-    old = first_map(way, shards, replicas, settings(count))
-    new = first_map(other, more, min(replicas + 1, count), settings(count))
+    old = make_initial_map(way, shards, replicas, settings(count))
+    new = make_initial_map(other, more, min(replicas + 1, count), settings(count))
     if old.space != new.space:
-        other, new = way, first_map(way, more, min(replicas + 1, count), settings(count))
+        other, new = way, make_initial_map(way, more, min(replicas + 1, count), settings(count))
     reached = old
-    for step in plan(old, new):
+    for step in plan_steps(old, new):
         reached = done(reached, step)
     assert reached.regions == new.regions
     owners = {region.shard for region in reached.regions}
     assert {
-        shard: (nodes[0], {*nodes}) for shard, nodes in placement_of(reached).items() if shard in owners
-    } == {shard: (nodes[0], {*nodes}) for shard, nodes in placement_of(new).items()}
-    assert plan(new, new) == ()
+        shard: (nodes[0], {*nodes}) for shard, nodes in get_placement(reached).items() if shard in owners
+    } == {shard: (nodes[0], {*nodes}) for shard, nodes in get_placement(new).items()}
+    assert plan_steps(new, new) == ()
 
 
 def test_one_more_shard_moves_half_of_all_slots_with_hash_and_one_part_on_a_ring():
     shares = {}
     for way in (Partitioning(type="hash"), Partitioning(type="consistentHash")):
-        old, new = (first_map(way, shards, 1, settings(1)) for shards in (16, 17))
-        before, after = old.slot_owners(), new.slot_owners()
+        old, new = (make_initial_map(way, shards, 1, settings(1)) for shards in (16, 17))
+        before, after = old.list_slot_owners(), new.list_slot_owners()
         shares[way.type] = sum(a != b for a, b in zip(before, after, strict=True)) / len(before)
-        targets = {step.target for step in plan(old, new) if isinstance(step, PassPlaces)}
+        targets = {step.target for step in plan_steps(old, new) if isinstance(step, RangeTransfer)}
         assert (targets == {17}) == (way.type == "consistentHash")
     assert shares["hash"] == pytest.approx(0.5, abs=0.03)
     assert shares["consistentHash"] == pytest.approx(1 / 17, abs=0.02)
@@ -91,17 +97,17 @@ def test_one_more_shard_moves_half_of_all_slots_with_hash_and_one_part_on_a_ring
 @given(st.integers(1, 40), LAYOUTS, st.integers(1, 3), st.booleans(), st.integers(1, 3))
 def test_nodes_that_join_get_their_share_step_by_step(shards, layout, joining, weighed, at_once):
     count, replicas = layout
-    old = first_map(Partitioning(), shards, replicas, settings(count))
+    old = make_initial_map(Partitioning(), shards, replicas, settings(count))
     store = with_nodes(old, **{f"new-{number}": True for number in range(joining)})
     loads = {shard: 1.0 + shard % 3 for shard in store.shards} if weighed else None
     reached, steps = finished(store, loads, at_once)
     moves = Counter(step.shard for step in steps if isinstance(step, MoveShard))
     assert set(moves.values()) <= {1}
     assert len(moves) <= joining * (shards * replicas // len(store.nodes) + 1)
-    holds, leads = held(placement_of(reached), reached.nodes)
+    holds, leads = held(get_placement(reached), reached.nodes)
     assert spread(holds) <= 1
     assert weighed or spread(leads) <= 1
-    assert rebalance(settle(reached)) == ()
+    assert rebalance(mark_settled(reached)) == ()
 
 
 @pytest.mark.slow
@@ -109,18 +115,18 @@ def test_nodes_that_join_get_their_share_step_by_step(shards, layout, joining, w
 @given(st.integers(1, 40), LAYOUTS.filter(lambda layout: layout[0] > layout[1]), st.integers(1, 3))
 def test_a_node_that_leaves_ends_empty_and_what_it_did_not_hold_stays(shards, layout, at_once):
     count, replicas = layout
-    old = first_map(Partitioning(), shards, replicas, settings(count))
+    old = make_initial_map(Partitioning(), shards, replicas, settings(count))
     reached, steps = finished(with_nodes(old, **{"demo-0": False}), at_once=at_once)
     assert not reached.groups_of("demo-0")
     assert {step.shard for step in steps} == {
-        shard for shard, nodes in placement_of(old).items() if "demo-0" in nodes
+        shard for shard, nodes in get_placement(old).items() if "demo-0" in nodes
     }
     assert len(steps) == len(old.groups_of("demo-0"))
-    assert all(len({*nodes}) == replicas for nodes in placement_of(reached).values())
+    assert all(len({*nodes}) == replicas for nodes in get_placement(reached).values())
 
 
 def test_the_least_comes_first():
-    old = first_map(Partitioning(), 16, 3, settings(4))
+    old = make_initial_map(Partitioning(), 16, 3, settings(4))
     loads = {shard: float(20 - shard) for shard in old.shards}
     moved = [loads[step.shard] for step in rebalance(with_nodes(old, new=True), loads)]
     assert len(moved) == 9
@@ -128,71 +134,71 @@ def test_the_least_comes_first():
 
 
 def test_leaders_are_evened_for_a_node_that_holds_enough_and_leads_nothing():
-    old = first_map(Partitioning(), 16, 3, settings(4))
-    for shard, members in placement_of(old).items():
+    old = make_initial_map(Partitioning(), 16, 3, settings(4))
+    for shard, members in get_placement(old).items():
         if members[0] == "demo-0":
-            old = done(old, LeadElsewhere(shard, members[1]))
+            old = done(old, TransferLeadership(shard, members[1]))
     assert rebalance(old) == ()
     fresh = replace(old, nodes=old.nodes | {"demo-0": nodes(1)["demo-0"]})
     reached, steps = finished(fresh)
-    assert all(isinstance(step, LeadElsewhere) for step in steps)
-    assert held(placement_of(reached), reached.nodes)[1] == [4, 4, 4, 4]
+    assert all(isinstance(step, TransferLeadership) for step in steps)
+    assert held(get_placement(reached), reached.nodes)[1] == [4, 4, 4, 4]
 
 
 def test_while_a_shard_moves_no_other_begins():
-    old = first_map(Partitioning(), 16, 3, settings(4))
-    under_way = Move(1, "move", 1, 1, 1, 17, ("demo-0",), old.places_of(1))
+    old = make_initial_map(Partitioning(), 16, 3, settings(4))
+    under_way = Move(1, "move", 1, 1, 1, 17, ("demo-0",), old.ranges_of(1))
     store = with_nodes(old, **{"demo-3": False})
     assert rebalance(store)
     assert rebalance(replace(store, moves=(under_way,))) == ()
 
 
 def test_what_was_moved_for_its_load_is_not_moved_back():
-    store = first_map(Partitioning(), 16, 3, settings(4))
+    store = make_initial_map(Partitioning(), 16, 3, settings(4))
     for shard in range(1, 5):
         store = done(store, MoveShard(shard, ("demo-3", "demo-2", "demo-1")))
     assert rebalance(store) == ()
 
 
 def test_when_all_nodes_leave_everything_stays():
-    old = first_map(Partitioning(), 4, 1, settings(2))
+    old = make_initial_map(Partitioning(), 4, 1, settings(2))
     assert rebalance(with_nodes(old, **{"demo-0": False, "demo-1": False})) == ()
 
 
 @pytest.mark.parametrize("way", WAYS, ids=lambda way: way.type)
 @pytest.mark.parametrize("shards", [1, 3, 16])
 def test_a_shard_is_split_in_the_middle_of_its_places(way, shards):
-    store = first_map(way, shards, 1, settings(1))
+    store = make_initial_map(way, shards, 1, settings(1))
     for shard in store.shards:
-        at = split_place(store, shard)
+        at = find_split_token(store, shard)
         if way.type == "range":
             before, after = (piece for piece in split(store, shard, at).regions if piece.shard in (shard, 99))
             assert (before.shard, after) == (shard, Region(at, 99))
         else:
-            owners = split(store, shard, at).slot_owners()
+            owners = split(store, shard, at).list_slot_owners()
             assert 0 <= owners.count(99) - owners.count(shard) <= 1
 
 
 def split(store, shard, at):
     """The map after everything from there on has become shard 99."""
-    places = [(max(start, at), end) for start, end in store.places_of(shard) if end is None or end > at]
-    pieces = tuple(type(store.places_of(shard)[0])(*piece) for piece in places)
-    return replace(store, regions=passed(store.regions, pieces, 99))
+    places = [(max(start, at), end) for start, end in store.ranges_of(shard) if end is None or end > at]
+    pieces = tuple(type(store.ranges_of(shard)[0])(*piece) for piece in places)
+    return replace(store, regions=reassign_ranges(store.regions, pieces, 99))
 
 
 def test_a_sample_of_keys_is_halved_by_how_often_each_was_used():
-    store = first_map(Partitioning(type="range", split_points=("k",)), 2, 1, settings(1))
+    store = make_initial_map(Partitioning(type="range", split_points=("k",)), 2, 1, settings(1))
     sample = [b"a", b"b", *[b"item:7"] * 3, b"item:8", b"zebra", b"zoo"]
-    assert split_place(store, 1, sample) == b"i"
-    assert split_place(store, 1, [b"item:17", b"item:25", b"item:31", b"item:39"]) == b"item:3"
+    assert find_split_token(store, 1, sample) == b"i"
+    assert find_split_token(store, 1, [b"item:17", b"item:25", b"item:31", b"item:39"]) == b"item:3"
 
 
 def test_what_has_one_place_only_cannot_be_split():
-    store = first_map(Partitioning(), 1, 1, settings(1))
+    store = make_initial_map(Partitioning(), 1, 1, settings(1))
     one = replace(
         store, regions=(Region(b"", 1), Region(b"\0\1", 2)), shards={1: Shard(1, ()), 2: Shard(2, ())}
     )
-    assert split_place(one, 1) is None
-    assert split_place(one, 2) is not None
-    keys = first_map(Partitioning(type="range", split_points=("a", "a\0")), 3, 1, settings(1))
-    assert split_place(keys, 2, [b"a", b"a"]) is None
+    assert find_split_token(one, 1) is None
+    assert find_split_token(one, 2) is not None
+    keys = make_initial_map(Partitioning(type="range", split_points=("a", "a\0")), 3, 1, settings(1))
+    assert find_split_token(keys, 2, [b"a", b"a"]) is None

@@ -4,21 +4,21 @@ import pytest
 
 from faultlab.systems.sharding.placement.ways import (
     LOAD_BOUND,
-    WAYS,
+    SCHEMES,
     bounded_ring,
     hash_ring,
     jump_bucket,
     max_to_mean,
-    moved,
+    share_moved,
 )
 
 NODES = [f"demo-{number}" for number in range(10)]
 KEYS = [b"user:%d" % number for number in range(4000)]
-CONSISTENT = sorted({*WAYS} - {"modulo"})
+CONSISTENT = sorted({*SCHEMES} - {"modulo"})
 
 
 def moves(way, nodes):
-    return moved(WAYS[way](KEYS, NODES), WAYS[way](KEYS, nodes))
+    return share_moved(SCHEMES[way](KEYS, NODES), SCHEMES[way](KEYS, nodes))
 
 
 def test_with_modulo_almost_everything_moves():
@@ -34,7 +34,7 @@ def test_with_the_others_one_part_in_n_moves(way):
 
 @pytest.mark.parametrize("way", ["ring", "jump", "rendezvous"])
 def test_keys_move_to_the_node_that_joins_and_to_no_other(way):
-    before, after = WAYS[way](KEYS, NODES), WAYS[way](KEYS, [*NODES, "new"])
+    before, after = SCHEMES[way](KEYS, NODES), SCHEMES[way](KEYS, [*NODES, "new"])
     assert {new for old, new in zip(before, after, strict=True) if old != new} == {"new"}
 
 

@@ -149,7 +149,7 @@ class World:
         return bool(groups) and all(
             any(
                 group in other.groups
-                and other.groups[group].leads
+                and other.groups[group].is_leader
                 and other.groups[group].store.ownership.founded
                 for other in self.nodes.values()
             )
@@ -176,7 +176,7 @@ class World:
             endpoint.submit(spec.kind, command, answer)
         return answer
 
-    def ask(self, *words, at="n0", by_map=False):
+    def send_internal(self, *words, at="n0", by_map=False):
         answer = self.send(at, *words, by_map=by_map)
         self.wait(lambda: answer.results)
         return answer.results[0]

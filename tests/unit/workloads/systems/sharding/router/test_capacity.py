@@ -10,8 +10,8 @@ from faultlab.systems.raft.core.messages import Entry
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.sharding.mitigator.meter import Meter
 from faultlab.systems.sharding.placement.intervals import EVERYTHING
-from faultlab.systems.sharding.placement.space import Space
-from faultlab.systems.sharding.service import LONGEST_QUEUE_S, Service
+from faultlab.systems.sharding.placement.space import TokenSpace
+from faultlab.systems.sharding.service import MAX_QUEUE_S, AdmissionControl
 from faultlab.systems.sharding.store import steps
 from faultlab.systems.sharding.store.shard_store import ShardStore
 
@@ -23,8 +23,8 @@ class Group:
 
     def __init__(self, loop):
         self.loop, self.shard, self.node, self.served = loop, 1, self, []
-        self.store = ShardStore(Space())
-        self.store.apply(Entry(1, 1, steps.found(EVERYTHING)))
+        self.store = ShardStore(TokenSpace())
+        self.store.apply(Entry(1, 1, steps.encode_found(EVERYTHING)))
 
     def submit(self, kind, command, slot):
         self.served.append((kind, command))
@@ -36,9 +36,9 @@ class Server:
         self.loop = Loop()
         node = SimpleNamespace(capacity=capacity)
         self.maps = SimpleNamespace(version=1, current=SimpleNamespace(nodes={"n0": node}, rules=()))
-        self.meter = Meter("n0", now_s=0.0, chance=random.Random(1))
+        self.meter = Meter("n0", now_s=0.0, rng=random.Random(1))
         self.group = Group(self.loop)
-        self.service = Service("n0", self.maps, self.loop, self.meter)
+        self.service = AdmissionControl("n0", self.maps, self.loop, self.meter)
 
     def send(self, key, own=False):
         answer = Answer(self.loop)
@@ -62,10 +62,10 @@ def test_what_is_offered_beyond_the_capacity_waits_a_little_and_is_refused_then(
     refused = [a for a in answers if str(a.results[0]).startswith("-BUSY n0 is at its capacity of 100 ")]
     served = [a for a in answers if a.results == ["+OK"]]
     assert len(refused) + len(served) == 400
-    assert 200 <= len(served) <= 200 + 100 * LONGEST_QUEUE_S + 2
+    assert 200 <= len(served) <= 200 + 100 * MAX_QUEUE_S + 2
     waited = [answer.at_s - at / 200 for at, answer in enumerate(answers) if answer.results == ["+OK"]]
     assert waited[0] == 0
-    assert max(waited) == pytest.approx(LONGEST_QUEUE_S, abs=0.02)
+    assert max(waited) == pytest.approx(MAX_QUEUE_S, abs=0.02)
     sample = server.meter.sample(5, {1: 0})
     assert (sample.refused, sample.served) == (len(refused) / 5, len(served) / 5)
 
@@ -92,8 +92,8 @@ def test_what_the_store_wants_for_itself_needs_no_capacity():
 def test_a_nodes_operations_are_measured_where_the_shard_is_led():
     world = World(shards=2, nodes=3)
     for _ in range(200):
-        world.ask("SET", "hot", "x" * 100, at="n1")
-        world.ask("GET", "hot", at="n2")
+        world.send_internal("SET", "hot", "x" * 100, at="n1")
+        world.send_internal("GET", "hot", at="n2")
     samples = [node.meter.sample(world.loop.now_s, {}) for node in world.nodes.values()]
     hot = [(shard, key) for sample in samples for shard in sample.shards for key in shard.hot]
     assert len(hot) == 1

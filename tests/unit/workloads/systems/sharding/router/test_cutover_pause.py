@@ -17,9 +17,9 @@ LONGEST_S = 0.013
 def test_writes_wait_no_longer_than_the_hand_over_takes():
     world = World()
     store = next(node for node in world.nodes.values() if node.leads_directory).maps
-    shard, key = store.current.finder()(b"k"), b"k"
+    shard, key = store.current.make_shard_finder()(b"k"), b"k"
     [free, *_] = [name for name in world.names if name not in store.current.shards[shard].nodes]
-    world.order(lambda old: changes.ordered(old, MoveOrder("move", shard, (free,))))
+    world.order(lambda old: changes.apply_order(old, MoveOrder("move", shard, (free,))))
     writes = []
     while store.current.moves:
         now_s = world.loop.now_s
@@ -35,11 +35,11 @@ class Slots(list):
         self.append(result)
 
 
-@pytest.mark.parametrize("ends", [lambda stop: stop.over(), lambda stop: [stop.tick() for _ in range(5)]])
+@pytest.mark.parametrize("ends", [lambda stop: stop.release(), lambda stop: [stop.tick() for _ in range(5)]])
 def test_a_request_that_waits_too_long_is_asked_to_retry(ends):
     stop, slot = CutoverPause(lambda key: key == b"k"), Slots()
-    assert not stop.holds(b"\x92\x01\xc4\x01x", slot)
-    assert stop.holds(b"\x92\x01\xc4\x01k", slot)
+    assert not stop.intercept(b"\x92\x01\xc4\x01x", slot)
+    assert stop.intercept(b"\x92\x01\xc4\x01k", slot)
     assert slot == []
     ends(stop)
     assert slot == [CLOSED]
@@ -47,8 +47,8 @@ def test_a_request_that_waits_too_long_is_asked_to_retry(ends):
 
 def test_a_late_request_is_redirected_at_once():
     stop, slot = CutoverPause(lambda _: True), Slots()
-    stop.gone(7)
-    assert stop.holds(b"\x92\x01\xc4\x01k", slot)
+    stop.redirect_to(7)
+    assert stop.intercept(b"\x92\x01\xc4\x01k", slot)
     assert slot == ["-ELSEWHERE 7"]
 
 
@@ -56,7 +56,7 @@ def test_a_node_that_stops_lets_nobody_wait():
     world = World(nodes=1, shards=1)
     node = world.nodes["n0"]
     [group] = [group for group, member in node.groups.items() if member.shard]
-    node._pause_at(group, EVERYTHING, None)
+    node._on_cutover(group, EVERYTHING, None)
     answer = world.send("n0", "SET", "k", 1)
     assert not answer.results
     node.stop()

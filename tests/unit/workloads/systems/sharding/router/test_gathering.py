@@ -12,7 +12,7 @@ def busy_store():
     world, given = World(nodes=1, shards=1), []
     node = world.nodes["n0"]
     [member] = [member for member in node.groups.values() if member.shard]
-    node._under.disk.run = lambda job, done: given.append((job, done))
+    node._host.disk.run = lambda job, done: given.append((job, done))
     for number in range(MANY):
         world.send("n0", "SET", f"k{number}", 1)
     world.wait(lambda: given)

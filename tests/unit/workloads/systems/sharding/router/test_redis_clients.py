@@ -14,10 +14,10 @@ from redis.cluster import RedisCluster
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import MoveOrder, NodeSettings, ShardsConfig, StoreSettings
-from faultlab.systems.sharding.directory.changes import ordered
+from faultlab.systems.sharding.directory.changes import apply_order
 from faultlab.systems.sharding.member import ShardMember
 from faultlab.systems.sharding.placement.space import SLOTS
-from faultlab.systems.sharding.router.topology import MAP_PORT
+from faultlab.systems.sharding.router.topology import CLUSTER_PORT_OFFSET
 
 from tests.support.free_ports import BLOCK, END, FIRST
 from tests.support.polling import wait_until
@@ -32,13 +32,13 @@ def claim_ports(claims):
 
     Both blocks are claimed as `free_ports` does it, until `claims` is closed: no other test is given them.
     """
-    blocks = range(FIRST, END - MAP_PORT - BLOCK, BLOCK)
+    blocks = range(FIRST, END - CLUSTER_PORT_OFFSET - BLOCK, BLOCK)
     for block in random.Random().sample(blocks, len(blocks)):
         with contextlib.suppress(OSError), contextlib.ExitStack() as held:
-            for port in (block, block + MAP_PORT // BLOCK * BLOCK):
+            for port in (block, block + CLUSTER_PORT_OFFSET // BLOCK * BLOCK):
                 held.enter_context(socket.socket()).bind((HOST, port))
             for port in range(block + 1, block + 10):
-                for twin in (port, port + MAP_PORT):
+                for twin in (port, port + CLUSTER_PORT_OFFSET):
                     with socket.socket() as probe:
                         probe.bind((HOST, twin))
             claims.push(held.pop_all())
@@ -131,7 +131,7 @@ def test_a_cluster_client_finds_its_way_and_notices_when_a_shard_moves(store):
 
 
 def give(node, order):
-    assert node.controller.change(ordered(node.maps.current, order), lambda _: None)
+    assert node.controller.change(apply_order(node.maps.current, order), lambda _: None)
 
 
 def is_right(client, store):
@@ -155,7 +155,7 @@ def test_redis_cli_follows(store):
         )
         return done.stdout.strip()
 
-    for port in (*store.ports, *(port + MAP_PORT for port in store.ports)):
+    for port in (*store.ports, *(port + CLUSTER_PORT_OFFSET for port in store.ports)):
         assert cli(port, "SET", "who", str(port)) == "OK"
-        assert cli(store.ports[0] + MAP_PORT, "GET", "who") == str(port)
+        assert cli(store.ports[0] + CLUSTER_PORT_OFFSET, "GET", "who") == str(port)
     assert "cluster_state:ok" in cli(store.ports[0], "CLUSTER", "INFO")

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from faultlab.sim.action import Action
 from faultlab.sim.case import DIAGRAM_FILE, TRACE_FILE, invariant_of, write_case
 from faultlab.sim.loop import MS
-from faultlab.systems.sharding.simulation.case import case_of, run_seed
+from faultlab.systems.sharding.simulation.case import draw_case, run_seed
 from faultlab.systems.sharding.store.rules import RULES
 
 pytestmark = pytest.mark.slow
@@ -29,7 +29,7 @@ FIRST_SEED = {"reopenUnasked": 7}
 
 def moves_with(fault, seed, rule):
     """A seed with one move after another, each met by that fault, while much is written and little copied."""
-    drawn = case_of(seed, rule)
+    drawn = draw_case(seed, rule)
     clients = replace(drawn.options.clients, keys=3, reads=0.2, count=6)
     options = replace(
         drawn.options, few_changes=0, part_keys=1, copy_bytes_per_s=500, chaos_ns=4000 * MS, clients=clients
@@ -66,7 +66,7 @@ def test_without_any_of_its_guards_an_invariant_is_soon_broken(rule):
 
 
 def test_what_happened_can_be_read(tmp_path):
-    outcome = write_case(tmp_path, case_of(1, "finishBeforeClose"))
+    outcome = write_case(tmp_path, draw_case(1, "finishBeforeClose"))
 
     text = (tmp_path / TRACE_FILE).read_text()
     assert f"VIOLATION {outcome.violation}" in text

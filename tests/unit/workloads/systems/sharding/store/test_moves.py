@@ -9,13 +9,13 @@ from faultlab.runtime.peers.frames import MAX_FRAME_BYTES
 from faultlab.systems.raft.core.messages import Entry
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.kv.snapshot import read_chunks
-from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval, holds, intersection
-from faultlab.systems.sharding.placement.space import PLACES, Space
+from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval, contains, intersection
+from faultlab.systems.sharding.placement.space import SLOT_TOKENS, TokenSpace
 from faultlab.systems.sharding.store import mover, steps
-from faultlab.systems.sharding.store.mover import Channels, Mover, Pace
+from faultlab.systems.sharding.store.mover import Mover, MoverChannels, Pace
 from faultlab.systems.sharding.store.shard_store import CLOSED, ELSEWHERE, ShardStore
 
-UPPER = (Interval(PLACES[8192], None),)
+UPPER = (Interval(SLOT_TOKENS[8192], None),)
 
 
 def command(*words):
@@ -36,7 +36,7 @@ class Group:
     def restart(self):
         """From a snapshot, as another member would have it."""
         other = ShardStore(self.store.ownership.space)
-        other.become(read_chunks(self.store.freeze().chunks()))
+        other.load(read_chunks(self.store.freeze().chunks()))
         assert other.fingerprint() == self.store.fingerprint()
         self.store = other
 
@@ -46,10 +46,10 @@ class Pair:
 
     def __init__(self, seed, space=None, pace=None):
         self.rng = random.Random(seed)
-        space = space or Space()
+        space = space or TokenSpace()
         self.source, self.target = Group(1, space), Group(2, space)
         self.groups = {1: self.source, 2: self.target}
-        self.source.write(steps.found(EVERYTHING))
+        self.source.write(steps.encode_found(EVERYTHING))
         self.now, self.term, self.stops = 0.0, 1, []
         self.waiting = []
         self.lossy = 0.0
@@ -60,7 +60,7 @@ class Pair:
         return Mover(
             1,
             self.source.store,
-            Channels(
+            MoverChannels(
                 lambda data, reply: self.send(1, data, reply),
                 self.send,
                 lambda _: self.chunk_problem,
@@ -103,8 +103,8 @@ class Pair:
             self.deliver()
 
     def owner(self, key):
-        place = self.source.store.ownership.space.place(key)
-        owners = [g for g in self.groups.values() if holds(g.store.ownership.owned, place)]
+        place = self.source.store.ownership.space.token_of(key)
+        owners = [g for g in self.groups.values() if contains(g.store.ownership.owned, place)]
         assert len(owners) <= 1, f"{key} is owned twice"
         return owners[0] if owners else None
 
@@ -121,7 +121,7 @@ def test_a_command_on_a_key_that_is_not_here_is_refused_and_says_where_it_went()
     pair = Pair(1)
     assert pair.source.write(command("SET", "a", 1)) == "+OK"
     assert pair.target.write(command("SET", "a", 1)) == f"{ELSEWHERE}0"
-    pair.source.write(steps.begin(7, EVERYTHING, 2))
+    pair.source.write(steps.encode_begin(7, EVERYTHING, 2))
     finish(pair)
     assert pair.source.write(command("SET", "a", 2)) == f"{ELSEWHERE}2"
     assert pair.source.store.read(command("GET", "a")) == f"{ELSEWHERE}2"
@@ -133,8 +133,8 @@ def test_a_command_on_a_key_that_is_not_here_is_refused_and_says_where_it_went()
 def test_between_closing_and_the_targets_word_nobody_serves_the_places():
     pair = Pair(1)
     pair.source.write(command("SET", "a", 1))
-    pair.source.write(steps.begin(7, EVERYTHING, 2))
-    pair.source.write(steps.close(7))
+    pair.source.write(steps.encode_begin(7, EVERYTHING, 2))
+    pair.source.write(steps.encode_close(7))
     assert pair.source.write(command("INCR", "a")) == CLOSED
     assert pair.source.store.read(command("GET", "a")) == CLOSED
     assert pair.source.store.read(command("DBSIZE")) == 0
@@ -146,26 +146,26 @@ def test_a_move_that_the_target_refuses_leaves_everything_as_it_was():
     pair = Pair(3)
     for number in range(100):
         pair.source.write(command("SET", number, number))
-    pair.source.write(steps.begin(7, UPPER, 2))
+    pair.source.write(steps.encode_begin(7, UPPER, 2))
     for _ in range(2):
         pair.step()
-    assert pair.target.write(steps.refuse(7)) == [b"refused"]
+    assert pair.target.write(steps.encode_refuse(7)) == [b"refused"]
     finish(pair)
     assert pair.source.store.read(command("DBSIZE")) == 100
     assert len(pair.target.store) == 0
-    assert pair.source.write(steps.begin(7, UPPER, 2)) == [b"kept"]
+    assert pair.source.write(steps.encode_begin(7, UPPER, 2)) == [b"kept"]
 
 
 def test_the_first_word_of_the_target_counts():
     pair = Pair(4)
-    pair.source.write(steps.begin(7, UPPER, 2))
+    pair.source.write(steps.encode_begin(7, UPPER, 2))
     finish(pair)
-    assert pair.target.write(steps.refuse(7)) == [b"took"]
+    assert pair.target.write(steps.encode_refuse(7)) == [b"took"]
 
 
 @pytest.mark.slow
 @pytest.mark.seeds
-@pytest.mark.parametrize("space", [Space(), Space("keys")], ids=["slots", "keys"])
+@pytest.mark.parametrize("space", [TokenSpace(), TokenSpace("keys")], ids=["slots", "keys"])
 @pytest.mark.parametrize("seed", range(30))
 def test_whatever_happens_on_the_way_no_write_is_lost_or_doubled(seed, space):
     """Counters that go up while they move, by leaders that change, with answers that are lost."""
@@ -177,7 +177,7 @@ def test_whatever_happens_on_the_way_no_write_is_lost_or_doubled(seed, space):
     places = (
         EVERYTHING if rng.random() < 0.3 else UPPER if space.kind == "slots" else (Interval(b"k2", b"k7"),)
     )
-    pair.source.write(steps.begin(1, places, 2))
+    pair.source.write(steps.encode_begin(1, places, 2))
     for at in range(2000):
         for key in rng.choices(keys, k=rng.randrange(4)):
             for group in pair.groups.values():
@@ -189,7 +189,7 @@ def test_whatever_happens_on_the_way_no_write_is_lost_or_doubled(seed, space):
         if rng.random() < 0.01:
             pair.change_leader()
         if rng.random() < 0.001:
-            pair.target.write(steps.refuse(1))
+            pair.target.write(steps.encode_refuse(1))
         if rng.random() < 0.01:
             pair.target.restart()
         pair.step()
@@ -216,7 +216,7 @@ def test_values_of_every_kind_arrive_with_their_deadlines():
     pair.source.store.data.now_ms = 1000
     pair.source.write(command("SET", "soon", "gone"))
     pair.source.store.data.expire_at(b"soon", 5000)
-    pair.source.write(steps.begin(1, EVERYTHING, 2))
+    pair.source.write(steps.encode_begin(1, EVERYTHING, 2))
     finish(pair)
     read = pair.target.store.read
     assert read(command("LRANGE", "list", 0, -1)) == [b"a", b"b"]
@@ -227,15 +227,20 @@ def test_values_of_every_kind_arrive_with_their_deadlines():
 
 
 def test_ranges_and_sums_leave_out_what_the_shard_does_not_own():
-    pair = Pair(6, Space("keys"))
+    pair = Pair(6, TokenSpace("keys"))
     for name in "abcdef":
         pair.source.write(command("SET", name, ord(name)))
-    pair.source.write(steps.begin(1, (Interval(b"c", b"e"),), 2))
-    pair.source.write(steps.close(1))
-    assert pair.source.store.read(steps.read_range(b"", None, 10, False)) == [b"a", b"b", b"e", b"f"]
-    assert pair.source.store.read(steps.read_range(b"b", b"f", 10, True)) == [b"b", b"98", b"e", b"101"]
-    assert pair.source.store.read(steps.count(b"", None, False)) == 4
-    assert pair.source.store.read(steps.count(b"b", None, True)) == [3, 98 + 101 + 102]
+    pair.source.write(steps.encode_begin(1, (Interval(b"c", b"e"),), 2))
+    pair.source.write(steps.encode_close(1))
+    assert pair.source.store.read(steps.encode_range_read(b"", None, 10, False)) == [b"a", b"b", b"e", b"f"]
+    assert pair.source.store.read(steps.encode_range_read(b"b", b"f", 10, True)) == [
+        b"b",
+        b"98",
+        b"e",
+        b"101",
+    ]
+    assert pair.source.store.read(steps.encode_count(b"", None, False)) == 4
+    assert pair.source.store.read(steps.encode_count(b"b", None, True)) == [3, 98 + 101 + 102]
 
 
 def test_a_snapshot_without_ownership_is_refused():
@@ -243,25 +248,25 @@ def test_a_snapshot_without_ownership_is_refused():
     from faultlab.systems.raft.kv.store import KeyValueStore
 
     with pytest.raises(BadState, match="has no valid shard ownership"):
-        ShardStore(Space()).become(KeyValueStore().freeze())
+        ShardStore(TokenSpace()).load(KeyValueStore().freeze())
 
 
 def test_steps_stay_below_what_messagepack_holds_in_one_byte():
     assert all(64 <= step < 128 for step in steps.Step)
-    assert msgspec.msgpack.decode(steps.close(5)) == [steps.Step.CLOSE, 5]
+    assert msgspec.msgpack.decode(steps.encode_close(5)) == [steps.Step.CLOSE, 5]
 
 
 def test_a_value_longer_than_a_frame_moves_and_survives_a_snapshot_of_the_target():
     pair, element = Pair(1), b"x" * 1_000_000
     for _ in range(18):
         pair.source.write(command("RPUSH", "feed", element))
-    pair.source.write(steps.begin(7, EVERYTHING, 2))
+    pair.source.write(steps.encode_begin(7, EVERYTHING, 2))
     while sum(map(len, pair.sent)) <= MAX_FRAME_BYTES + 1000:
         pair.step()
     pair.target.restart()
     assert len(pair.target.store) == 0
     finish(pair)
-    assert pair.target.store.item(b"feed")[1] == [element] * 18
+    assert pair.target.store.export_key(b"feed")[1] == [element] * 18
     assert max(map(len, pair.sent)) < 1_000_000
     assert sum(map(len, pair.sent)) < 19_000_000, "nothing was sent twice"
 
@@ -269,7 +274,7 @@ def test_a_value_longer_than_a_frame_moves_and_survives_a_snapshot_of_the_target
 def moving_large_list(seed=1):
     pair = Pair(seed, pace=Pace(part_bytes=100, chunk_bytes=200))
     pair.source.write(command("RPUSH", "feed", "x" * 1000))
-    pair.source.write(steps.begin(7, EVERYTHING, 2))
+    pair.source.write(steps.encode_begin(7, EVERYTHING, 2))
     return pair
 
 
@@ -311,16 +316,16 @@ def test_a_value_too_large_for_older_nodes_stays_served_and_the_move_says_why(th
     if then == "upgraded":
         pair.chunk_problem = None
     elif then == "cancelled":
-        pair.target.write(steps.refuse(7))
+        pair.target.write(steps.encode_refuse(7))
     else:
-        pair.source.write(steps.close(7))
+        pair.source.write(steps.encode_close(7))
     finish(pair)
     assert pair.owner(b"feed") is (pair.target if then == "upgraded" else pair.source)
 
 
 def test_a_split_does_not_copy_changes_of_keys_that_stay():
     pair = Pair(1)
-    pair.source.write(steps.begin(7, UPPER, 2))
+    pair.source.write(steps.encode_begin(7, UPPER, 2))
     pair.step()
     for number in range(20):
         pair.source.write(command("SET", number, number))
@@ -331,7 +336,7 @@ def test_a_split_does_not_copy_changes_of_keys_that_stay():
 def test_a_late_part_of_an_earlier_leader_does_not_revive_a_deleted_key():
     pair = Pair(1)
     pair.source.write(command("SET", "a", 1))
-    pair.source.write(steps.begin(7, EVERYTHING, 2))
+    pair.source.write(steps.encode_begin(7, EVERYTHING, 2))
     pair.step()
     _, late, _ = pair.waiting.pop()
     pair.source.write(command("DEL", "a"))

@@ -48,7 +48,7 @@ class Collection(msgspec.Struct):
             old_item = self.items[member]
             if old_item == item:
                 return False
-            self._forget(member, old_item)
+            self._unaccount(member, old_item)
         self.items[member] = item
         self.size += size_of_item(member, item)
         if self._ranked is not None:
@@ -59,14 +59,14 @@ class Collection(msgspec.Struct):
         """Removes a member; returns whether it existed."""
         if member not in self.items:
             return False
-        self._forget(member, self.items.pop(member))
+        self._unaccount(member, self.items.pop(member))
         return True
 
     def copy(self, generation: int) -> "Collection":
         """Returns an independent copy in the given generation."""
         return Collection(self.kind, self.items.copy(), self.size, generation)
 
-    def _forget(self, member: bytes, item: Item) -> None:
+    def _unaccount(self, member: bytes, item: Item) -> None:
         """Removes a member from `size` and from the cached ranking."""
         self.size -= size_of_item(member, item)
         if self._ranked is not None:
@@ -81,7 +81,7 @@ def size_of_item(member: bytes, item: Item) -> int:
     return len(member) + ITEM_OVERHEAD_BYTES + (len(item) if isinstance(item, bytes) else 0)
 
 
-def fits_kind(kind: object, items: dict[Any, Any]) -> TypeGuard[Kind]:
+def is_valid_collection(kind: object, items: dict[Any, Any]) -> TypeGuard[Kind]:
     """Returns whether `kind` is a kind of collection, and all `items` have the types that it requires."""
     item_type = {"set": type(None), "hash": bytes, "zset": float}.get(kind if isinstance(kind, str) else "")
     if item_type is None:

@@ -44,7 +44,7 @@ from faultlab.systems.raft.kv.data.instruction import (
 from faultlab.systems.raft.kv.data.keyspace import WRONG_TYPE, Keyspace
 
 
-class Take(IntEnum):
+class PopOrder(IntEnum):
     """Which members a pop takes."""
 
     ANY = 0
@@ -54,8 +54,8 @@ class Take(IntEnum):
 
 _KINDS: dict[int, Kind] = {0: "set", 1: "hash", 2: "zset"}
 _SET, _HASH, _SORTED = _KINDS
-_ANY, _LOWEST, _HIGHEST = map(int, Take)
-_ONE = -1
+_ANY, _LOWEST, _HIGHEST = map(int, PopOrder)
+_NO_COUNT = -1
 """Marks an omitted count: the reply is a single member."""
 
 _SCORE = re.compile(rb"[+-]?(?:(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?)", re.IGNORECASE)
@@ -63,7 +63,7 @@ _NOT_A_SCORE = error_line("ERR value is not a valid float")
 _NOT_POSITIVE = error_line("ERR value is out of range, must be positive")
 
 
-def _wrong_number(name: str) -> str:
+def _make_arity_error(name: str) -> str:
     return error_line(f"ERR wrong number of arguments for '{name}' command")
 
 
@@ -85,7 +85,7 @@ def _prepare_sadd(args: list[bytes]) -> Prepared:
 
 
 def _prepare_hset(args: list[bytes]) -> Prepared:
-    return _wrong_number("hset") if len(args) % 2 else _prepare_put(args[1], _HASH, args[2:])
+    return _make_arity_error("hset") if len(args) % 2 else _prepare_put(args[1], _HASH, args[2:])
 
 
 def _is_score(text: bytes) -> bool:
@@ -119,15 +119,15 @@ def _prepare_put(key: bytes, kind: int, pairs: list[Any]) -> Prepared:
     return encode((int(Op.PUT_MEMBERS), key, kind, *pairs))
 
 
-def _prepare_pop(name: str, kind: int, take: int, args: list[bytes]) -> Prepared:
+def _prepare_pop(name: str, kind: int, order: int, args: list[bytes]) -> Prepared:
     if len(args) > 3:
-        return _wrong_number(name)
+        return _make_arity_error(name)
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
-    count = _ONE if len(args) == 2 else parse_integer(args[2])
+    count = _NO_COUNT if len(args) == 2 else parse_integer(args[2])
     if count is None or (count < 0 and len(args) == 3):
         return _NOT_POSITIVE
-    return encode((int(Op.POP_MEMBERS), args[1], kind, take, count, UNSTAMPED))
+    return encode((int(Op.POP_MEMBERS), args[1], kind, order, count, UNSTAMPED))
 
 
 def _prepare_zrange(args: list[bytes]) -> Prepared:
@@ -150,7 +150,7 @@ def _find(data: Keyspace, key: bytes, kind: int) -> Collection | str | None:
     return value if isinstance(value, Collection) and value.kind == _KINDS[kind] else WRONG_TYPE
 
 
-def _own(data: Keyspace, value: Collection) -> Collection:
+def _make_writable(data: Keyspace, value: Collection) -> Collection:
     """Returns the collection, or a copy of it if a frozen store shares it."""
     return value if value.generation == data.generation else value.copy(data.generation)
 
@@ -166,7 +166,7 @@ def _put_members(data: Keyspace, args: list[Any]) -> Result:
         value = Collection(_KINDS[kind], {}, 0, data.generation)
     if value.size + sum(size_of_item(*pair) for pair in pairs) > MAX_COLLECTION_BYTES:
         return TOO_LARGE
-    value = _own(data, value)
+    value = _make_writable(data, value)
     added = sum([value.put(member, payload) for member, payload in pairs])
     data[key] = value
     return added
@@ -178,9 +178,9 @@ def _remove_members(data: Keyspace, args: list[Any]) -> Result:
     value = _find(data, key, kind)
     if not isinstance(value, Collection):
         return value or 0
-    value = _own(data, value)
+    value = _make_writable(data, value)
     removed = sum([value.remove(member) for member in members])
-    _put_back(data, key, value)
+    _store_or_remove(data, key, value)
     return removed
 
 
@@ -189,40 +189,42 @@ def _pop_members(data: Keyspace, args: list[Any]) -> Result:
     _, key, kind, order, count, _ = args
     value = _find(data, key, kind)
     if not isinstance(value, Collection):
-        return value if value is not None or (count == _ONE and kind == _SET) else []
+        return value if value is not None or (count == _NO_COUNT and kind == _SET) else []
     ranked = value.ranked
     popped: list[tuple[float, bytes]] = []
     size = 0
-    positions = _places(order, len(ranked), 1 if count == _ONE else count, b"%d %b" % (data.now_ms, key))
+    positions = _choose_positions(
+        order, len(ranked), 1 if count == _NO_COUNT else count, b"%d %b" % (data.now_ms, key)
+    )
     for position in positions:
         popped.append(ranked[position])
         size += len(ranked[position][1])
         if size > MAX_REPLY_BYTES:
             return REPLY_TOO_LONG
-    value = _own(data, value)
+    value = _make_writable(data, value)
     for _, member in popped:
         value.remove(member)
-    _put_back(data, key, value)
+    _store_or_remove(data, key, value)
     if kind == _SET:
-        return popped[0][1] if count == _ONE else dict.fromkeys([member for _, member in popped])
-    if count == _ONE:
+        return popped[0][1] if count == _NO_COUNT else dict.fromkeys([member for _, member in popped])
+    if count == _NO_COUNT:
         return [popped[0][1], popped[0][0]]
     return {member: score for score, member in popped}
 
 
-def _places(take: int, length: int, count: int, salt: bytes) -> Iterator[int]:
+def _choose_positions(order: int, length: int, count: int, salt: bytes) -> Iterator[int]:
     """Yields up to `count` distinct positions in `Collection.ranked`."""
     count = min(count, length)
-    if take == _LOWEST:
+    if order == _LOWEST:
         yield from range(count)
-    elif take == _HIGHEST:
+    elif order == _HIGHEST:
         yield from range(length - 1, length - 1 - count, -1)
     else:
         first = crc32(b"%d %b" % (length, salt)) % length
         yield from ((first + offset) % length for offset in range(count))
 
 
-def _put_back(data: Keyspace, key: bytes, value: Collection) -> None:
+def _store_or_remove(data: Keyspace, key: bytes, value: Collection) -> None:
     """Stores the collection under its key, or removes the key if the collection is empty."""
     if value.items:
         data[key] = value
@@ -245,7 +247,7 @@ def _get_members(data: Keyspace, args: list[Any]) -> Result:
     if kind == _SET:
         return [int(member in items) for member in members]
     found = [items.get(member) for member in members]
-    return REPLY_TOO_LONG if _size_of(found) > MAX_REPLY_BYTES else list[Result](found)
+    return REPLY_TOO_LONG if _count_bytes(found) > MAX_REPLY_BYTES else list[Result](found)
 
 
 def _get_member(data: Keyspace, args: list[Any]) -> Result:
@@ -253,7 +255,7 @@ def _get_member(data: Keyspace, args: list[Any]) -> Result:
     return found[0] if isinstance(found, list) else found
 
 
-def _all_members(data: Keyspace, args: list[Any]) -> Result:
+def _get_all_members(data: Keyspace, args: list[Any]) -> Result:
     value = _find(data, args[1], args[2])
     if not isinstance(value, Collection):
         return value or []
@@ -270,29 +272,34 @@ def _zrange(data: Keyspace, args: list[Any]) -> Result:
     first = max(start + len(ranked), 0) if start < 0 else start
     last = stop + len(ranked) if stop < 0 else stop
     found = ranked[first : last + 1] if last >= 0 else []
-    if _size_of([member for _, member in found]) > MAX_REPLY_BYTES:
+    if _count_bytes([member for _, member in found]) > MAX_REPLY_BYTES:
         return REPLY_TOO_LONG
     if with_scores and found:
         return {member: score for score, member in found}
     return [member for _, member in found]
 
 
-def _size_of(found: list[Any]) -> int:
-    return sum(len(value) for value in found if isinstance(value, bytes))
+def _count_bytes(values: list[Any]) -> int:
+    return sum(len(value) for value in values if isinstance(value, bytes))
 
 
-def _fits(args: list[Any], least: int = 1) -> bool:
+def _is_valid_member_command(args: list[Any], min_members: int = 1) -> bool:
     """Returns whether the arguments are a key, a kind of collection and at least `min_members` members."""
     return (
-        len(args) >= 2 + least
+        len(args) >= 2 + min_members
         and are_keys(args[:1])
         and are_integers(args[1:2], _SET, _SORTED)
         and (len(args) == 2 or are_values(args[2:]))
     )
 
 
-def _fits_put(args: list[Any]) -> bool:
-    if len(args) < 4 or len(args) % 2 or not _fits(args[:2], 0) or not are_values(args[2::2]):
+def _is_valid_put(args: list[Any]) -> bool:
+    if (
+        len(args) < 4
+        or len(args) % 2
+        or not _is_valid_member_command(args[:2], 0)
+        or not are_values(args[2::2])
+    ):
         return False
     items = args[3::2]
     match args[1]:
@@ -305,20 +312,20 @@ def _fits_put(args: list[Any]) -> bool:
             return all(type(score) is float and score == score for score in items)
 
 
-def _fits_pop(args: list[Any]) -> bool:
+def _is_valid_pop(args: list[Any]) -> bool:
     return (
         len(args) == 5
-        and _fits(args[:2], 0)
+        and _is_valid_member_command(args[:2], 0)
         and (args[1] == _SET) == (args[2] == _ANY)
         and args[1] != _HASH
         and are_integers(args[2:3], _ANY, _HIGHEST)
-        and are_integers(args[3:4], _ONE)
+        and are_integers(args[3:4], _NO_COUNT)
         and type(args[4]) is int
         and args[4] == UNSTAMPED
     )
 
 
-def _fits_zrange(args: list[Any]) -> bool:
+def _is_valid_zrange(args: list[Any]) -> bool:
     return (
         len(args) == 5
         and are_keys(args[:1])
@@ -336,7 +343,7 @@ _SHAPES: dict[str, Shape] = {
 }
 
 
-def _write(
+def _define_write(
     name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared], reveals: bool = False
 ) -> Command:
     return Command(
@@ -347,57 +354,69 @@ def _write(
     )
 
 
-def _read(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+def _define_read(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
     return Command(
         CommandSpec(name, arity, Access.READ, summary, READ_FLAGS, 1, 1, 1, shape=_SHAPES.get(name)), prepare
     )
 
 
 COMMANDS = (
-    _write("SADD", -3, "Adds members to a set; returns how many are new.", _prepare_sadd),
-    _write("SREM", -3, "Removes members of a set.", partial(_prepare, Op.REMOVE_MEMBERS, _SET)),
-    _write(
+    _define_write("SADD", -3, "Adds members to a set; returns how many are new.", _prepare_sadd),
+    _define_write("SREM", -3, "Removes members of a set.", partial(_prepare, Op.REMOVE_MEMBERS, _SET)),
+    _define_write(
         "SPOP", -2, "Pops any member of a set, or COUNT.", partial(_prepare_pop, "spop", _SET, _ANY), True
     ),
-    _read("SCARD", 2, "How many members a set has.", partial(_prepare, Op.COUNT_MEMBERS, _SET)),
-    _read("SISMEMBER", 3, "Whether a set has a member.", partial(_prepare, Op.GET_MEMBER, _SET)),
-    _read("SMEMBERS", 2, "The members of a set.", partial(_prepare, Op.ALL_MEMBERS, _SET)),
-    _write("HSET", -4, "Sets fields of a hash; returns how many are new.", _prepare_hset),
-    _write("HDEL", -3, "Removes fields of a hash.", partial(_prepare, Op.REMOVE_MEMBERS, _HASH)),
-    _read("HLEN", 2, "How many fields a hash has.", partial(_prepare, Op.COUNT_MEMBERS, _HASH)),
-    _read("HGET", 3, "A field of a hash.", partial(_prepare, Op.GET_MEMBER, _HASH)),
-    _read("HMGET", -3, "Fields of a hash.", partial(_prepare, Op.GET_MEMBERS, _HASH)),
-    _read("HGETALL", 2, "All fields of a hash and their values.", partial(_prepare, Op.ALL_MEMBERS, _HASH)),
-    _write(
+    _define_read("SCARD", 2, "How many members a set has.", partial(_prepare, Op.COUNT_MEMBERS, _SET)),
+    _define_read("SISMEMBER", 3, "Whether a set has a member.", partial(_prepare, Op.GET_MEMBER, _SET)),
+    _define_read("SMEMBERS", 2, "The members of a set.", partial(_prepare, Op.ALL_MEMBERS, _SET)),
+    _define_write("HSET", -4, "Sets fields of a hash; returns how many are new.", _prepare_hset),
+    _define_write("HDEL", -3, "Removes fields of a hash.", partial(_prepare, Op.REMOVE_MEMBERS, _HASH)),
+    _define_read("HLEN", 2, "How many fields a hash has.", partial(_prepare, Op.COUNT_MEMBERS, _HASH)),
+    _define_read("HGET", 3, "A field of a hash.", partial(_prepare, Op.GET_MEMBER, _HASH)),
+    _define_read("HMGET", -3, "Fields of a hash.", partial(_prepare, Op.GET_MEMBERS, _HASH)),
+    _define_read(
+        "HGETALL", 2, "All fields of a hash and their values.", partial(_prepare, Op.ALL_MEMBERS, _HASH)
+    ),
+    _define_write(
         "ZADD", -4, "Adds members with their scores to a sorted set; returns how many are new.", _prepare_zadd
     ),
-    _write("ZREM", -3, "Removes members of a sorted set.", partial(_prepare, Op.REMOVE_MEMBERS, _SORTED)),
-    _write(
+    _define_write(
+        "ZREM", -3, "Removes members of a sorted set.", partial(_prepare, Op.REMOVE_MEMBERS, _SORTED)
+    ),
+    _define_write(
         "ZPOPMIN",
         -2,
         "Pops the member with the lowest score, or COUNT.",
         partial(_prepare_pop, "zpopmin", _SORTED, _LOWEST),
         True,
     ),
-    _write(
+    _define_write(
         "ZPOPMAX",
         -2,
         "Pops the member with the highest score, or COUNT.",
         partial(_prepare_pop, "zpopmax", _SORTED, _HIGHEST),
         True,
     ),
-    _read("ZCARD", 2, "How many members a sorted set has.", partial(_prepare, Op.COUNT_MEMBERS, _SORTED)),
-    _read("ZSCORE", 3, "The score of a member.", partial(_prepare, Op.GET_MEMBER, _SORTED)),
-    _read("ZRANGE", -4, "Members by their scores, from start to stop; REV, WITHSCORES.", _prepare_zrange),
+    _define_read(
+        "ZCARD", 2, "How many members a sorted set has.", partial(_prepare, Op.COUNT_MEMBERS, _SORTED)
+    ),
+    _define_read("ZSCORE", 3, "The score of a member.", partial(_prepare, Op.GET_MEMBER, _SORTED)),
+    _define_read(
+        "ZRANGE", -4, "Members by their scores, from start to stop; REV, WITHSCORES.", _prepare_zrange
+    ),
 )
 
 INSTRUCTIONS = (
-    Instruction(Op.PUT_MEMBERS, 2, Access.WRITE, _put_members, _fits_put),
-    Instruction(Op.REMOVE_MEMBERS, 2, Access.WRITE, _remove_members, _fits),
-    Instruction(Op.POP_MEMBERS, 2, Access.WRITE, _pop_members, _fits_pop, stamped=True),
-    Instruction(Op.COUNT_MEMBERS, 2, Access.READ, _count_members, partial(_fits, least=0)),
-    Instruction(Op.GET_MEMBER, 2, Access.READ, _get_member, _fits),
-    Instruction(Op.GET_MEMBERS, 2, Access.READ, _get_members, _fits),
-    Instruction(Op.ALL_MEMBERS, 2, Access.READ, _all_members, partial(_fits, least=0)),
-    Instruction(Op.ZRANGE, 2, Access.READ, _zrange, _fits_zrange),
+    Instruction(Op.PUT_MEMBERS, 2, Access.WRITE, _put_members, _is_valid_put),
+    Instruction(Op.REMOVE_MEMBERS, 2, Access.WRITE, _remove_members, _is_valid_member_command),
+    Instruction(Op.POP_MEMBERS, 2, Access.WRITE, _pop_members, _is_valid_pop, stamped=True),
+    Instruction(
+        Op.COUNT_MEMBERS, 2, Access.READ, _count_members, partial(_is_valid_member_command, min_members=0)
+    ),
+    Instruction(Op.GET_MEMBER, 2, Access.READ, _get_member, _is_valid_member_command),
+    Instruction(Op.GET_MEMBERS, 2, Access.READ, _get_members, _is_valid_member_command),
+    Instruction(
+        Op.ALL_MEMBERS, 2, Access.READ, _get_all_members, partial(_is_valid_member_command, min_members=0)
+    ),
+    Instruction(Op.ZRANGE, 2, Access.READ, _zrange, _is_valid_zrange),
 )

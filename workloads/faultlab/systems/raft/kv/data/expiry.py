@@ -41,7 +41,7 @@ MAX_DEADLINE_MS = 2**53
 """The latest deadline, about 285,000 years. A later one is refused, just as Redis refuses an overflow."""
 
 
-class When(IntEnum):
+class DeadlineKind(IntEnum):
     """How a command specifies a key's deadline."""
 
     KEEP = 0
@@ -61,14 +61,14 @@ class Condition(IntEnum):
     LT = 8
 
 
-_KEEP, _AFTER, _AT = int(When.KEEP), int(When.AFTER), int(When.AT)
+_KEEP, _AFTER, _AT = int(DeadlineKind.KEEP), int(DeadlineKind.AFTER), int(DeadlineKind.AT)
 _SET_OPTIONS = {b"EX": (_AFTER, 1000), b"PX": (_AFTER, 1), b"EXAT": (_AT, 1000), b"PXAT": (_AT, 1)}
 _CONDITIONS = {condition.name.encode(): int(condition) for condition in Condition}
 _NX, _XX, _GT, _LT = map(int, Condition)
 _ALL_CONDITIONS = (0, _NX, _XX, _GT, _LT, _XX | _GT, _XX | _LT)
 
 
-def _invalid(name: str) -> str:
+def _make_invalid_time_error(name: str) -> str:
     return error_line(f"ERR invalid expire time in '{name}' command")
 
 
@@ -92,7 +92,7 @@ def _prepare_set(args: list[bytes]) -> Prepared:
             return SYNTAX_ERROR
         when = _KEEP
         if expiry_option is not None:
-            amount = _amount("set", options[position], expiry_option[1], least=1)
+            amount = _parse_ms("set", options[position], expiry_option[1], min_ms=1)
             if isinstance(amount, str):
                 return amount
             when, amount_ms = expiry_option[0], amount
@@ -112,20 +112,20 @@ def _encode_set(key: bytes, value: bytes, flags: int, when: int, amount_ms: int)
     return encode((int(Op.SET_UNTIL), key, value, flags, when, amount_ms, UNSTAMPED))
 
 
-def _amount(command: str, text: bytes, unit_ms: int, least: int | None = None) -> int | str:
+def _parse_ms(command: str, text: bytes, unit_ms: int, min_ms: int | None = None) -> int | str:
     """Parses a time into milliseconds, or returns an error line."""
     number = parse_integer(text)
     if number is None:
         return NOT_AN_INTEGER
     amount_ms = number * unit_ms
-    if abs(amount_ms) > MAX_DEADLINE_MS or (least is not None and amount_ms < least):
-        return _invalid(command)
+    if abs(amount_ms) > MAX_DEADLINE_MS or (min_ms is not None and amount_ms < min_ms):
+        return _make_invalid_time_error(command)
     return amount_ms
 
 
 def _prepare_setex(name: str, unit_ms: int, args: list[bytes]) -> Prepared:
     _, key, time, value = args
-    amount_ms = _amount(name, time, unit_ms, least=1)
+    amount_ms = _parse_ms(name, time, unit_ms, min_ms=1)
     return amount_ms if isinstance(amount_ms, str) else _encode_set(key, value, 0, _AFTER, amount_ms)
 
 
@@ -133,7 +133,7 @@ def _prepare_expire(name: str, when: int, unit_ms: int, args: list[bytes]) -> Pr
     _, key, time, *options = args
     if len(key) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
-    amount_ms = _amount(name, time, unit_ms)
+    amount_ms = _parse_ms(name, time, unit_ms)
     if isinstance(amount_ms, str):
         return amount_ms
     conditions = 0
@@ -147,10 +147,10 @@ def _prepare_expire(name: str, when: int, unit_ms: int, args: list[bytes]) -> Pr
     return encode((int(Op.EXPIRE), key, when, amount_ms, conditions, UNSTAMPED))
 
 
-def _prepare_ttl(unit_ms: int, until: bool, args: list[bytes]) -> Prepared:
+def _prepare_ttl(unit_ms: int, absolute: bool, args: list[bytes]) -> Prepared:
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
-    return encode((int(Op.TTL), args[1], unit_ms, int(until), UNSTAMPED))
+    return encode((int(Op.TTL), args[1], unit_ms, int(absolute), UNSTAMPED))
 
 
 def _set_until(data: Keyspace, args: list[Any]) -> Result:
@@ -219,7 +219,7 @@ def _is_unstamped(args: list[Any]) -> bool:
     return bool(args) and type(args[-1]) is int and args[-1] == UNSTAMPED
 
 
-def _fits_set_until(args: list[Any]) -> bool:
+def _is_valid_set_until(args: list[Any]) -> bool:
     if len(args) != 6 or not _is_unstamped(args):
         return False
     _, _, flags, when, amount_ms, _ = args
@@ -232,7 +232,7 @@ def _fits_set_until(args: list[Any]) -> bool:
     )
 
 
-def _fits_expire(args: list[Any]) -> bool:
+def _is_valid_expire(args: list[Any]) -> bool:
     return (
         len(args) == 5
         and _is_unstamped(args)
@@ -244,7 +244,7 @@ def _fits_expire(args: list[Any]) -> bool:
     )
 
 
-def _fits_ttl(args: list[Any]) -> bool:
+def _is_valid_ttl(args: list[Any]) -> bool:
     return (
         len(args) == 4
         and _is_unstamped(args)
@@ -255,17 +255,17 @@ def _fits_ttl(args: list[Any]) -> bool:
     )
 
 
-def _fits_tick(args: list[Any]) -> bool:
+def _is_valid_tick(args: list[Any]) -> bool:
     return len(args) == 1 and _is_unstamped(args)
 
 
-def _write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+def _define_write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
     return Command(CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1), prepare)
 
 
-def _read(name: str, summary: str, unit_ms: int, until: bool) -> Command:
+def _define_ttl_read(name: str, summary: str, unit_ms: int, absolute: bool) -> Command:
     spec = CommandSpec(name, 2, Kind.READ, summary, READ_FLAGS, 1, 1, 1)
-    return Command(spec, partial(_prepare_ttl, unit_ms, until))
+    return Command(spec, partial(_prepare_ttl, unit_ms, absolute))
 
 
 COMMANDS = (
@@ -283,40 +283,44 @@ COMMANDS = (
         ),
         _prepare_set,
     ),
-    _write("SETEX", 4, "Sets a key that expires after N seconds.", partial(_prepare_setex, "setex", 1000)),
-    _write(
+    _define_write(
+        "SETEX", 4, "Sets a key that expires after N seconds.", partial(_prepare_setex, "setex", 1000)
+    ),
+    _define_write(
         "PSETEX", 4, "Sets a key that expires after N milliseconds.", partial(_prepare_setex, "psetex", 1)
     ),
-    _write("EXPIRE", -3, "Expires a key after N seconds.", partial(_prepare_expire, "expire", _AFTER, 1000)),
-    _write(
+    _define_write(
+        "EXPIRE", -3, "Expires a key after N seconds.", partial(_prepare_expire, "expire", _AFTER, 1000)
+    ),
+    _define_write(
         "PEXPIRE",
         -3,
         "Expires a key after N milliseconds.",
         partial(_prepare_expire, "pexpire", _AFTER, 1),
     ),
-    _write(
+    _define_write(
         "EXPIREAT",
         -3,
         "Expires a key at a Unix time in seconds.",
         partial(_prepare_expire, "expireat", _AT, 1000),
     ),
-    _write(
+    _define_write(
         "PEXPIREAT",
         -3,
         "Expires a key at a Unix time in milliseconds.",
         partial(_prepare_expire, "pexpireat", _AT, 1),
     ),
-    _write("PERSIST", 2, "Has a key stay.", prepare_keys(Op.PERSIST)),
-    _read("TTL", "In how many seconds a key expires.", 1000, False),
-    _read("PTTL", "In how many milliseconds a key expires.", 1, False),
-    _read("EXPIRETIME", "The Unix time in seconds at which a key expires.", 1000, True),
-    _read("PEXPIRETIME", "The Unix time in milliseconds at which a key expires.", 1, True),
+    _define_write("PERSIST", 2, "Has a key stay.", prepare_keys(Op.PERSIST)),
+    _define_ttl_read("TTL", "In how many seconds a key expires.", 1000, False),
+    _define_ttl_read("PTTL", "In how many milliseconds a key expires.", 1, False),
+    _define_ttl_read("EXPIRETIME", "The Unix time in seconds at which a key expires.", 1000, True),
+    _define_ttl_read("PEXPIRETIME", "The Unix time in milliseconds at which a key expires.", 1, True),
 )
 
 INSTRUCTIONS = (
-    Instruction(Op.SET_UNTIL, 2, Kind.WRITE, _set_until, _fits_set_until, stamped=True),
-    Instruction(Op.EXPIRE, 2, Kind.WRITE, _expire, _fits_expire, stamped=True),
+    Instruction(Op.SET_UNTIL, 2, Kind.WRITE, _set_until, _is_valid_set_until, stamped=True),
+    Instruction(Op.EXPIRE, 2, Kind.WRITE, _expire, _is_valid_expire, stamped=True),
     Instruction(Op.PERSIST, 2, Kind.WRITE, _persist, is_key),
-    Instruction(Op.TTL, 2, Kind.READ, _ttl, _fits_ttl, stamped=True),
-    Instruction(Op.TICK, 2, Kind.WRITE, _tick, _fits_tick, stamped=True),
+    Instruction(Op.TTL, 2, Kind.READ, _ttl, _is_valid_ttl, stamped=True),
+    Instruction(Op.TICK, 2, Kind.WRITE, _tick, _is_valid_tick, stamped=True),
 )

@@ -12,7 +12,7 @@ _ANY, _OPEN, _CLOSE, _NOT, _TO, _ONE, _ESCAPE = b"*[]^-?\\"
 def compile_glob(pattern: bytes) -> re.Pattern[bytes]:
     """Compiles a glob for `fullmatch`. The first match between two stars is final, so no pattern is slow."""
     segments: list[list[bytes]] = [[]]
-    for element in _elements(pattern):
+    for element in _translate_elements(pattern):
         if element:
             segments[-1].append(element)
         elif segments[-1] or len(segments) == 1:
@@ -24,7 +24,7 @@ def compile_glob(pattern: bytes) -> re.Pattern[bytes]:
     return re.compile(first, re.DOTALL)
 
 
-def _elements(pattern: bytes) -> Iterator[bytes]:
+def _translate_elements(pattern: bytes) -> Iterator[bytes]:
     """Yields a regular expression for each single-byte element of the glob, and b"" for a star."""
     position = 0
     while position < len(pattern):
@@ -35,33 +35,33 @@ def _elements(pattern: bytes) -> Iterator[bytes]:
         elif byte == _ONE:
             yield b"."
         elif byte == _OPEN:
-            allowed, position = _class(pattern, position)
-            yield b"[%b]" % b"".join(map(_literal, sorted(allowed))) if allowed else b"(?!)"
+            allowed, position = _parse_bracket_class(pattern, position)
+            yield b"[%b]" % b"".join(map(_escape_byte, sorted(allowed))) if allowed else b"(?!)"
         else:
             if byte == _ESCAPE and position < len(pattern):
                 byte = pattern[position]
                 position += 1
-            yield _literal(byte)
+            yield _escape_byte(byte)
 
 
-def _class(pattern: bytes, at: int) -> tuple[set[int], int]:
+def _parse_bracket_class(pattern: bytes, position: int) -> tuple[set[int], int]:
     """Returns the bytes that a bracket class matches, and the position after it. A final `]` is optional."""
-    inverted = pattern[at : at + 1] == b"^"
-    at += inverted
+    inverted = pattern[position : position + 1] == b"^"
+    position += inverted
     listed: set[int] = set()
-    while at < len(pattern) and pattern[at] != _CLOSE:
-        if pattern[at] == _ESCAPE and at + 1 < len(pattern):
-            at += 1
-            listed.add(pattern[at])
-        elif pattern[at + 1 : at + 2] == b"-" and at + 2 < len(pattern):
-            low, high = sorted((pattern[at], pattern[at + 2]))
+    while position < len(pattern) and pattern[position] != _CLOSE:
+        if pattern[position] == _ESCAPE and position + 1 < len(pattern):
+            position += 1
+            listed.add(pattern[position])
+        elif pattern[position + 1 : position + 2] == b"-" and position + 2 < len(pattern):
+            low, high = sorted((pattern[position], pattern[position + 2]))
             listed.update(range(low, high + 1))
-            at += 2
+            position += 2
         else:
-            listed.add(pattern[at])
-        at += 1
-    return (set(range(256)) - listed if inverted else listed), at + 1
+            listed.add(pattern[position])
+        position += 1
+    return (set(range(256)) - listed if inverted else listed), position + 1
 
 
-def _literal(byte: int) -> bytes:
+def _escape_byte(byte: int) -> bytes:
     return b"\\x%02x" % byte

@@ -88,7 +88,7 @@ class Instruction(NamedTuple):
     kind: Kind
     run: Callable[[Keyspace, list[Any]], Result]
     """Executes the instruction, given the whole array. Must be deterministic: no clock, no randomness."""
-    fits: Callable[[list[Any]], bool]
+    is_valid: Callable[[list[Any]], bool]
     """Validates the arguments of a forwarded command against what `prepare` produces."""
     keys: slice = slice(1, 2)
     """The elements of the array that are keys which a write may change."""

@@ -22,7 +22,7 @@ class KeyIndex:
 
     def __init__(self, keys: Iterable[bytes]) -> None:
         self._buckets: defaultdict[int, list[bytes]] = defaultdict(list)
-        self._missing = list(keys)
+        self._unindexed = list(keys)
         self.size = 0
         """The number of indexed keys, including duplicates and deleted ones."""
 
@@ -31,15 +31,15 @@ class KeyIndex:
         self._buckets[zlib.crc32(key) % BUCKETS].append(key)
         self.size += 1
 
-    def build(self) -> bool:
+    def build_step(self) -> bool:
         """Indexes the next batch of keys; returns whether the index is complete."""
-        step = self._missing[-_STEP_KEYS:]
-        del self._missing[-_STEP_KEYS:]
+        step = self._unindexed[-_STEP_KEYS:]
+        del self._unindexed[-_STEP_KEYS:]
         buckets, crc = self._buckets, zlib.crc32
         for key in step:
             buckets[crc(key) % BUCKETS].append(key)
         self.size += len(step)
-        return not self._missing
+        return not self._unindexed
 
     def read(self, bucket: int, data: Container[bytes]) -> list[bytes]:
         """Returns the bucket's keys that are still in `data`, without duplicates, and prunes the others."""

@@ -96,7 +96,7 @@ class Keyspace(dict[bytes, Value]):
             self._queue = [(deadline_ms, key) for key, deadline_ms in self.expires.items()]
             heapq.heapify(self._queue)
 
-    def pass_time(self, now_ms: int) -> list[bytes]:
+    def advance_time(self, now_ms: int) -> list[bytes]:
         """Advances log time to `now_ms` if that is later; expires and returns up to MAX_EXPIRED_AT_ONCE
         keys."""
         self.now_ms = now_ms = max(now_ms, self.now_ms)
@@ -136,7 +136,7 @@ class IndexedKeyspace(Keyspace):
             self[key] = value
 
 
-def index_of(data: Keyspace) -> KeyIndex:
+def ensure_index(data: Keyspace) -> KeyIndex:
     """Returns the keyspace's index, creating it if there is none. A new index still has to be built."""
     if data.index is None:
         data.index = KeyIndex(data)

@@ -24,7 +24,7 @@ from faultlab.systems.raft.kv.data.instruction import (
     parse_integer,
 )
 from faultlab.systems.raft.kv.data.key_index import BUCKETS
-from faultlab.systems.raft.kv.data.keyspace import Keyspace, index_of, type_name
+from faultlab.systems.raft.kv.data.keyspace import Keyspace, ensure_index, type_name
 
 MAX_KEYS = 50_000
 """The most keys that KEYS scans; more would block other clients."""
@@ -87,7 +87,7 @@ def _keys(data: Keyspace, args: list[Any]) -> Result:
             "by step"
         )
     _, pattern, prefixes = args
-    keys = _chosen(list(data), pattern, prefixes)
+    keys = _filter_keys(list(data), pattern, prefixes)
     return REPLY_TOO_LONG if sum(map(len, keys)) > MAX_REPLY_BYTES else list[Result](keys)
 
 
@@ -97,9 +97,9 @@ def _scan(data: Keyspace, args: list[Any]) -> Result:
     A cursor is the number of the next bucket plus one. It does not advance while the index is being built.
     """
     _, cursor, pattern, count, kind, prefixes = args
-    index = index_of(data)
+    index = ensure_index(data)
     bucket = max(cursor - 1, 0)
-    if not index.build():
+    if not index.build_step():
         return [b"%d" % (bucket + 1), []]
     found: list[bytes] = []
     scanned = size = 0
@@ -108,7 +108,7 @@ def _scan(data: Keyspace, args: list[Any]) -> Result:
         bucket += 1
         if keys:
             scanned += len(keys)
-            keys = _chosen(keys, pattern, prefixes)
+            keys = _filter_keys(keys, pattern, prefixes)
             if kind:
                 keys = [key for key in keys if type_name(data[key]).encode() == kind]
             size += sum(map(len, keys))
@@ -116,7 +116,7 @@ def _scan(data: Keyspace, args: list[Any]) -> Result:
     return [b"%d" % (bucket + 1 if bucket < BUCKETS else 0), list[Result](found)]
 
 
-def _chosen(keys: list[bytes], pattern: bytes, prefixes: list[bytes] | None) -> list[bytes]:
+def _filter_keys(keys: list[bytes], pattern: bytes, prefixes: list[bytes] | None) -> list[bytes]:
     """Returns the keys that match the glob `pattern` and, unless `prefixes` is None, one of the prefixes."""
     if prefixes is not None:
         allowed_prefixes = tuple(prefixes)
@@ -127,15 +127,15 @@ def _chosen(keys: list[bytes], pattern: bytes, prefixes: list[bytes] | None) -> 
     return [key for key in keys if matches(key)]
 
 
-def _fits_dbsize(args: list[Any]) -> bool:
+def _is_valid_dbsize(args: list[Any]) -> bool:
     return not args
 
 
-def _fits_keys(args: list[Any]) -> bool:
+def _is_valid_keys(args: list[Any]) -> bool:
     return len(args) == 2 and _is_pattern(args[0]) and _are_prefixes(args[1])
 
 
-def _fits_scan(args: list[Any]) -> bool:
+def _is_valid_scan(args: list[Any]) -> bool:
     return (
         len(args) == 5
         and are_integers(args[:1], 0, BUCKETS + 1)
@@ -186,7 +186,7 @@ COMMANDS = (
 )
 
 INSTRUCTIONS = (
-    Instruction(Op.DBSIZE, 2, Kind.READ, _dbsize, _fits_dbsize),
-    Instruction(Op.KEYS, 2, Kind.READ, _keys, _fits_keys),
-    Instruction(Op.SCAN, 2, Kind.READ, _scan, _fits_scan),
+    Instruction(Op.DBSIZE, 2, Kind.READ, _dbsize, _is_valid_dbsize),
+    Instruction(Op.KEYS, 2, Kind.READ, _keys, _is_valid_keys),
+    Instruction(Op.SCAN, 2, Kind.READ, _scan, _is_valid_scan),
 )

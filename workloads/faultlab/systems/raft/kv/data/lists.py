@@ -39,7 +39,7 @@ ITEM_OVERHEAD_BYTES = 16
 
 _LPUSH = int(Op.LPUSH)
 _LEFT, _RIGHT = 0, 1
-_ONE = -1
+_NO_COUNT = -1
 """Marks an omitted count: the reply is a single value."""
 
 _NOT_POSITIVE = error_line("ERR value is out of range, must be positive")
@@ -51,7 +51,7 @@ def size_of(items: Sequence[bytes]) -> int:
     return sum(map(len, items)) + ITEM_OVERHEAD_BYTES * len(items)
 
 
-def own_list(data: Keyspace, value: ListValue) -> ListValue:
+def make_writable(data: Keyspace, value: ListValue) -> ListValue:
     """Returns the list, or a copy of it if a frozen store shares it. Store the result after changing it."""
     if value.generation == data.generation:
         return value
@@ -72,7 +72,7 @@ def _prepare_pop(name: str, end: int, args: list[bytes]) -> Prepared:
         return error_line(f"ERR wrong number of arguments for '{name}' command")
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
-    count = _ONE if len(args) == 2 else parse_integer(args[2])
+    count = _NO_COUNT if len(args) == 2 else parse_integer(args[2])
     if count is None or (count < 0 and len(args) == 3):
         return _NOT_POSITIVE
     return encode((int(Op.POP), args[1], end, count))
@@ -87,7 +87,7 @@ def _push(data: Keyspace, args: list[Any]) -> Result:
     elif type(value) is not ListValue:
         return WRONG_TYPE
     else:
-        value = own_list(data, value)
+        value = make_writable(data, value)
     added = size_of(items)
     if value.size + added > MAX_LIST_BYTES:
         return _TOO_LONG
@@ -109,7 +109,7 @@ def _pop(data: Keyspace, args: list[Any]) -> Result:
         return None
     if type(value) is not ListValue:
         return WRONG_TYPE
-    pop_count = min(1 if count == _ONE else count, len(value.items))
+    pop_count = min(1 if count == _NO_COUNT else count, len(value.items))
     if not pop_count:
         return []
     popped = value.items[:pop_count] if end == _LEFT else value.items[-pop_count:][::-1]
@@ -119,11 +119,11 @@ def _pop(data: Keyspace, args: list[Any]) -> Result:
     if pop_count == len(value.items):
         data.remove(key)
     else:
-        value = own_list(data, value)
+        value = make_writable(data, value)
         del value.items[slice(None, pop_count) if end == _LEFT else slice(-pop_count, None)]
         value.size -= size
         data[key] = value
-    return popped[0] if count == _ONE else list[Result](popped)
+    return popped[0] if count == _NO_COUNT else list[Result](popped)
 
 
 def _llen(data: Keyspace, args: list[Any]) -> Result:
@@ -137,7 +137,7 @@ def _llen(data: Keyspace, args: list[Any]) -> Result:
 def _lrange(data: Keyspace, args: list[Any]) -> Result:
     """Executes LRANGE: returns a list's values from `start` to `stop`, inclusive."""
     _, key, start, stop = args
-    values = _slice_of(data.get(key), start, stop)
+    values = _slice_list(data.get(key), start, stop)
     if values is None:
         return WRONG_TYPE
     if sum(map(len, values)) > MAX_REPLY_BYTES:
@@ -145,7 +145,7 @@ def _lrange(data: Keyspace, args: list[Any]) -> Result:
     return list[Result](values)
 
 
-def _slice_of(value: Value | None, start: int, stop: int) -> list[bytes] | None:
+def _slice_list(value: Value | None, start: int, stop: int) -> list[bytes] | None:
     """Returns the values from `start` to `stop`, inclusive; None if the value is not a list.
 
     Negative positions count from the end.
@@ -160,20 +160,20 @@ def _slice_of(value: Value | None, start: int, stop: int) -> list[bytes] | None:
     return value.items[first : last + 1] if last >= 0 else []
 
 
-def _fits_lrange(args: list[Any]) -> bool:
+def _is_valid_lrange(args: list[Any]) -> bool:
     return len(args) == 3 and are_keys(args[:1]) and are_integers(args[1:])
 
 
-def _fits_pop(args: list[Any]) -> bool:
+def _is_valid_pop(args: list[Any]) -> bool:
     return (
         len(args) == 3
         and are_keys(args[:1])
         and are_integers(args[1:2], _LEFT, _RIGHT)
-        and are_integers(args[2:], _ONE)
+        and are_integers(args[2:], _NO_COUNT)
     )
 
 
-def _write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+def _define_write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
     reveals = name.endswith("POP")
     shape: Shape | None = "arrayIfCount" if reveals else None
     return Command(
@@ -182,10 +182,14 @@ def _write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]],
 
 
 COMMANDS = (
-    _write("RPUSH", -3, "Appends to a list; returns its length.", prepare_values(Op.RPUSH)),
-    _write("LPUSH", -3, "Prepends values to a list; returns its length.", prepare_values(Op.LPUSH)),
-    _write("LPOP", -2, "Pops the first value of a list, or COUNT.", partial(_prepare_pop, "lpop", _LEFT)),
-    _write("RPOP", -2, "Pops the last value of a list, or COUNT.", partial(_prepare_pop, "rpop", _RIGHT)),
+    _define_write("RPUSH", -3, "Appends to a list; returns its length.", prepare_values(Op.RPUSH)),
+    _define_write("LPUSH", -3, "Prepends values to a list; returns its length.", prepare_values(Op.LPUSH)),
+    _define_write(
+        "LPOP", -2, "Pops the first value of a list, or COUNT.", partial(_prepare_pop, "lpop", _LEFT)
+    ),
+    _define_write(
+        "RPOP", -2, "Pops the last value of a list, or COUNT.", partial(_prepare_pop, "rpop", _RIGHT)
+    ),
     Command(
         CommandSpec("LRANGE", 4, Kind.READ, "Values of a list, from start to stop.", READ_FLAGS, 1, 1, 1),
         _prepare_lrange,
@@ -198,7 +202,7 @@ COMMANDS = (
 INSTRUCTIONS = (
     Instruction(Op.RPUSH, 1, Kind.WRITE, _push, is_key_with_values),
     Instruction(Op.LPUSH, 2, Kind.WRITE, _push, is_key_with_values),
-    Instruction(Op.POP, 2, Kind.WRITE, _pop, _fits_pop),
-    Instruction(Op.LRANGE, 1, Kind.READ, _lrange, _fits_lrange),
+    Instruction(Op.POP, 2, Kind.WRITE, _pop, _is_valid_pop),
+    Instruction(Op.LRANGE, 1, Kind.READ, _lrange, _is_valid_lrange),
     Instruction(Op.LLEN, 1, Kind.READ, _llen, is_key),
 )

@@ -104,7 +104,7 @@ def _prepare_mset(args: list[bytes]) -> Prepared:
     return encode((_MSET, *args[1:]))
 
 
-def _prepare_step(sign: int, args: list[bytes]) -> Prepared:
+def _prepare_increment(sign: int, args: list[bytes]) -> Prepared:
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     step = 1 if len(args) == 2 else parse_integer(args[2])
@@ -221,7 +221,7 @@ def _mget(data: Keyspace, args: list[Any]) -> Result:
     return values
 
 
-def _fits_set(args: list[Any]) -> bool:
+def _is_valid_set(args: list[Any]) -> bool:
     return (
         len(args) in (2, 3)
         and are_keys(args[:1])
@@ -230,15 +230,15 @@ def _fits_set(args: list[Any]) -> bool:
     )
 
 
-def _fits_incr(args: list[Any]) -> bool:
+def _is_valid_incr(args: list[Any]) -> bool:
     return len(args) == 2 and are_keys(args[:1]) and are_integers(args[1:])
 
 
-def _fits_cas(args: list[Any]) -> bool:
+def _is_valid_cas(args: list[Any]) -> bool:
     return len(args) == 3 and are_keys(args[:1]) and are_values(args[1:])
 
 
-def _fits_mset(args: list[Any]) -> bool:
+def _is_valid_mset(args: list[Any]) -> bool:
     return len(args) % 2 == 0 and are_keys(args[::2]) and are_values(args[1::2])
 
 
@@ -246,16 +246,18 @@ def _is_key_with_value(args: list[Any]) -> bool:
     return len(args) == 2 and is_key_with_values(args)
 
 
-def _counter(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+def _define_counter_command(
+    name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]
+) -> Command:
     return Command(CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1, True), prepare)
 
 
 COMMANDS = (
-    _counter("INCR", 2, "Adds one to an integer.", partial(_prepare_step, 1)),
-    _counter("INCRBY", 3, "Adds to an integer.", partial(_prepare_step, 1)),
-    _counter("DECR", 2, "Subtracts one from an integer.", partial(_prepare_step, -1)),
-    _counter("DECRBY", 3, "Subtracts from an integer.", partial(_prepare_step, -1)),
-    _counter("CAS", 4, "Sets a key if its value is the one expected; 1 or 0.", _prepare_cas),
+    _define_counter_command("INCR", 2, "Adds one to an integer.", partial(_prepare_increment, 1)),
+    _define_counter_command("INCRBY", 3, "Adds to an integer.", partial(_prepare_increment, 1)),
+    _define_counter_command("DECR", 2, "Subtracts one from an integer.", partial(_prepare_increment, -1)),
+    _define_counter_command("DECRBY", 3, "Subtracts from an integer.", partial(_prepare_increment, -1)),
+    _define_counter_command("CAS", 4, "Sets a key if its value is the one expected; 1 or 0.", _prepare_cas),
     Command(
         CommandSpec(
             "APPEND", 3, Kind.WRITE, "Appends to a value; returns its length.", WRITE_FLAGS, 1, 1, 1, True
@@ -296,10 +298,10 @@ COMMANDS = (
 )
 
 INSTRUCTIONS = (
-    Instruction(Op.SET, 1, Kind.WRITE, _set, _fits_set),
-    Instruction(Op.INCR, 1, Kind.WRITE, _incr, _fits_incr),
-    Instruction(Op.CAS, 1, Kind.WRITE, _cas, _fits_cas),
-    Instruction(Op.MSET, 1, Kind.WRITE, _mset, _fits_mset, slice(1, None, 2)),
+    Instruction(Op.SET, 1, Kind.WRITE, _set, _is_valid_set),
+    Instruction(Op.INCR, 1, Kind.WRITE, _incr, _is_valid_incr),
+    Instruction(Op.CAS, 1, Kind.WRITE, _cas, _is_valid_cas),
+    Instruction(Op.MSET, 1, Kind.WRITE, _mset, _is_valid_mset, slice(1, None, 2)),
     Instruction(Op.APPEND, 2, Kind.WRITE, _append, _is_key_with_value),
     Instruction(Op.SETNX, 2, Kind.WRITE, _setnx, _is_key_with_value),
     Instruction(Op.GETDEL, 2, Kind.WRITE, _getdel, is_key),

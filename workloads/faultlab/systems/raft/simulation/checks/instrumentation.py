@@ -27,21 +27,21 @@ STATE_STRIDE = 16
 """Entries between two comparisons of the members' whole states."""
 
 
-class WatchedRaft(Raft):
+class InstrumentedRaft(Raft):
     """A core that reports to an observer. Set `observer` and `view` before its first Ready."""
 
     observer: Observer
-    seen: ProcessView
+    view: ProcessView
 
     def step(self, message: Message) -> None:
         kind = type(message)
         if kind is VoteRequest or kind is InstallSnapshot or kind is SnapshotResponse:
-            self.observer.received(self.seen, self, message)
+            self.observer.on_message(self.view, self, message)
         super().step(message)
 
     def ready(self) -> Ready:
         ready = super().ready()
-        self.observer.ready(self.seen, self, ready)
+        self.observer.on_ready(self.view, self, ready)
         return ready
 
 
@@ -49,38 +49,38 @@ class SimEventReporter(EventReporter):
     """Passes snapshots and periodic states to the observer. Keeps events only if `keeps_events` is set."""
 
     observer: Observer
-    seen: ProcessView
+    view: ProcessView
     keeps_events: bool
 
-    def core(self, event: CoreEvent) -> None:
+    def report_core_event(self, event: CoreEvent) -> None:
         """Keeps the event only if `keeps_events` is set. The observer has already seen it in the Ready."""
         if self.keeps_events:
-            super().core(event)
+            super().report_core_event(event)
 
-    def snapshot_taken(self, meta: SnapshotMeta, detail: str) -> None:
+    def report_snapshot(self, meta: SnapshotMeta, detail: str) -> None:
         """Reports a durable snapshot to the observer."""
-        self.observer.snapshot_taken(self.seen, meta.index)
+        self.observer.on_snapshot_taken(self.view, meta.index)
         if self.keeps_events:
-            super().snapshot_taken(meta, detail)
+            super().report_snapshot(meta, detail)
 
-    def checkpoint(self, store: KeyValueStore) -> None:
+    def report_checkpoint(self, store: KeyValueStore) -> None:
         """Has the observer compare the store with other members'.
 
         Called after every STATE_STRIDE-th entry.
         """
-        self.observer.state(self.seen, store)
+        self.observer.check_state(self.view, store)
         if self.keeps_events:
-            super().checkpoint(store)
+            super().report_checkpoint(store)
 
 
-Synced = Callable[[list[Entry], HardState | None, SnapshotMeta | None], None]
+OnSynced = Callable[[list[Entry], HardState | None, SnapshotMeta | None], None]
 """Called after a sync with what became durable: entries, a hard state and an installed snapshot."""
 
 
-class WatchedStorage:
+class InstrumentedStorage:
     """Wraps the member's storage and reports what becomes durable."""
 
-    def __init__(self, storage: Storage, synced: Synced) -> None:
+    def __init__(self, storage: Storage, synced: OnSynced) -> None:
         self._storage = storage
         self._on_synced = synced
         self._entries: list[Entry] = []

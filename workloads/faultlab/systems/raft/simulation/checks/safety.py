@@ -23,11 +23,11 @@ from faultlab.systems.raft.storage.store import Recovered
 WINDOW = 4096
 """The number of entries before a snapshot that are kept for comparison. It bounds the memory of long runs."""
 
-Report = Callable[[str, str], None]
+ReportViolation = Callable[[str, str], None]
 """Called with a member and a description of the invariant that it violated."""
 
 
-class Committed:
+class CommittedEntry:
     """The term of a committed entry, and the term (`by_term`) of the leader that committed it."""
 
     __slots__ = ("by_term", "term")
@@ -79,7 +79,7 @@ class ShadowLog:
         self.base_term = term
 
 
-class Durable:
+class DurableState:
     """The state that one member has made durable and must never lose."""
 
     __slots__ = ("log", "state", "uuid")
@@ -90,24 +90,24 @@ class Durable:
         self.uuid = uuid
 
 
-class Safety:
+class SafetyChecker:
     """Checks Raft's safety properties across the cluster."""
 
-    def __init__(self, report: Report) -> None:
+    def __init__(self, report: ReportViolation) -> None:
         self._report = report
         self._leaders: dict[int, str] = {}
         self._entries: dict[tuple[int, int], tuple[int, bytes, int]] = {}
         """For each (index, term): the previous entry's term, and the entry's data and kind."""
         self._durable: dict[tuple[int, int], dict[str, None]] = {}
         """For each (index, term): the members that have synced the entry."""
-        self._members: dict[str, Durable] = {}
-        self._committed: dict[int, Committed] = {}
+        self._members: dict[str, DurableState] = {}
+        self._committed: dict[int, CommittedEntry] = {}
         self._states: dict[int, str] = {}
         """The fingerprint of the state after each index that was compared."""
         self.commit = 0
         """The highest index that anybody has committed."""
 
-    def elected(self, member: str, term: int, log: ShadowLog) -> None:
+    def check_elected(self, member: str, term: int, log: ShadowLog) -> None:
         """Checks election safety and leader completeness for a member that has won `term`."""
         first = self._leaders.setdefault(term, member)
         if first != member:
@@ -118,17 +118,17 @@ class Safety:
                 self._report(
                     member,
                     f"leader completeness: {member} leads term {term} and has, at index {index},"
-                    f" {_what(log.term(index))}, where one of term {entry.term} was committed in term"
+                    f" {_describe_entry(log.term(index))}, where one of term {entry.term} was committed in term"
                     f" {entry.by_term}",
                 )
                 return
 
-    def written(self, member: str, entries: list[Entry], log: ShadowLog) -> None:
+    def check_written(self, member: str, entries: list[Entry], log: ShadowLog) -> None:
         """Records entries that replace a member's log from the first one's index on, and checks
         log matching."""
         known = self._entries
         if entries[0].index <= log.last:
-            self._replaced(member, entries, log)
+            self._check_overwritten(member, entries, log)
         log.write(entries)
         previous_term = log.term(entries[0].index - 1) or 0
         for entry in entries:
@@ -144,7 +144,7 @@ class Safety:
                 )
             previous_term = term
 
-    def started(self, member: str, recovered: Recovered) -> ShadowLog:
+    def check_started(self, member: str, recovered: Recovered) -> ShadowLog:
         """Checks that a starting member has everything that it synced before, and returns its shadow log.
 
         A member whose data has a different uuid has lost its state. Peers must refuse it; see
@@ -154,21 +154,21 @@ class Safety:
         log = ShadowLog(snapshot.index, snapshot.term, entries)
         durable = self._members.get(member)
         if durable is not None and durable.uuid == recovered.uuid:
-            self._compare(member, durable, log, recovered.hard_state)
+            self._check_durability(member, durable, log, recovered.hard_state)
         shadow = ShadowLog(snapshot.index, snapshot.term, entries)
-        self._members[member] = Durable(shadow, recovered.hard_state, recovered.uuid)
+        self._members[member] = DurableState(shadow, recovered.hard_state, recovered.uuid)
         self._note_durable(member, entries)
         return log
 
-    def left(self, member: str) -> None:
+    def forget_member(self, member: str) -> None:
         """Forgets a member that has left for good."""
         self._members.pop(member, None)
 
-    def revived(self, member: str) -> None:
+    def report_revived(self, member: str) -> None:
         """Reports that peers accepted a member whose data was replaced."""
         self._report(member, f"durability: {member} is back without the data that it had acknowledged")
 
-    def synced(
+    def record_synced(
         self, member: str, entries: list[Entry], state: HardState | None, installed: SnapshotMeta | None
     ) -> None:
         """Records what a member has made durable: an installed snapshot, entries and a hard state."""
@@ -186,12 +186,12 @@ class Safety:
         for entry in entries:
             durable.setdefault((entry.index, entry.term), {})[member] = None
 
-    def _compare(self, member: str, before: Durable, log: ShadowLog, state: HardState) -> None:
+    def _check_durability(self, member: str, durable: DurableState, log: ShadowLog, state: HardState) -> None:
         """Reports a violation if a restarted member has lost a durable term, vote or entry.
 
         A shorter log is legal only if its end was replaced, which shows as a different last term.
         """
-        old = before.state
+        old = durable.state
         if state.term < old.term or (state.term == old.term and old.vote not in (None, state.vote)):
             self._report(
                 member,
@@ -199,15 +199,15 @@ class Safety:
                 f"durable term {old.term}, vote {old.vote}",
             )
         last = log.last
-        is_cut = last < before.log.base or before.log.term(last) == log.term(last)
-        if last < before.log.last and is_cut:
+        is_cut = last < durable.log.base or durable.log.term(last) == log.term(last)
+        if last < durable.log.last and is_cut:
             self._report(
                 member,
                 f"durability: {member} comes back with entries up to {last}, and had made those up to "
-                f"{before.log.last} durable",
+                f"{durable.log.last} durable",
             )
 
-    def committed(
+    def check_committed(
         self, member: str, commit: int, term: int, log: ShadowLog, configurations: tuple[Configuration, ...]
     ) -> None:
         """Checks an advance of a member's commit index in `term`.
@@ -216,7 +216,7 @@ class Safety:
         other member they are empty.
         """
         if commit > self.commit:
-            stored_by = self._holders(commit, log)
+            stored_by = self._find_holders(commit, log)
             if configurations and not any(_is_quorum(stored_by, candidate) for candidate in configurations):
                 holders = ", ".join(sorted(stored_by))
                 self._report(
@@ -234,10 +234,10 @@ class Safety:
             for index in range(self.commit + 1, commit + 1):
                 entry_term = log.term(index)
                 if entry_term is not None:
-                    self._committed[index] = Committed(entry_term, term)
+                    self._committed[index] = CommittedEntry(entry_term, term)
             self.commit = commit
 
-    def installed(self, member: str, snapshot: SnapshotMeta, last_index: int, log: ShadowLog) -> None:
+    def check_installed(self, member: str, snapshot: SnapshotMeta, last_index: int, log: ShadowLog) -> None:
         """Records that a snapshot replaced a member's log, and checks that no old entries remain after it.
 
         `last_index` is where the member's log ends now, without the new entries of the same Ready.
@@ -263,7 +263,7 @@ class Safety:
         self._committed = {index: entry for index, entry in self._committed.items() if index > horizon}
         self._states = {index: state for index, state in self._states.items() if index > horizon}
 
-    def applied(self, member: str, entries: list[Entry]) -> None:
+    def check_applied(self, member: str, entries: list[Entry]) -> None:
         """Checks that the entries that a member applies are the ones that were committed."""
         for entry in entries:
             committed = self._committed.get(entry.index)
@@ -277,7 +277,7 @@ class Safety:
                 )
                 return
 
-    def state(self, member: str, index: int, fingerprint: str) -> None:
+    def check_state(self, member: str, index: int, fingerprint: str) -> None:
         """Checks that every member has the same fingerprint of its state after `index`."""
         if self._states.setdefault(index, fingerprint) != fingerprint:
             self._report(
@@ -286,7 +286,7 @@ class Safety:
                 " though the entries are the same",
             )
 
-    def _replaced(self, member: str, entries: list[Entry], log: ShadowLog) -> None:
+    def _check_overwritten(self, member: str, entries: list[Entry], log: ShadowLog) -> None:
         """Reports a violation if `entries` overwrite or truncate a committed entry in the member's log."""
         new_terms = {entry.index: entry.term for entry in entries}
         for index in range(entries[0].index, log.last + 1):
@@ -298,7 +298,7 @@ class Safety:
                 )
                 return
 
-    def _holders(self, index: int, log: ShadowLog) -> dict[str, None]:
+    def _find_holders(self, index: int, log: ShadowLog) -> dict[str, None]:
         """Returns the members that have synced the entry which `log` has at `index`."""
         term = log.term(index)
         return {} if term is None else self._durable.get((index, term), {})
@@ -312,5 +312,5 @@ def _is_quorum(members: dict[str, None], configuration: Configuration) -> bool:
     return True
 
 
-def _what(term: int | None) -> str:
+def _describe_entry(term: int | None) -> str:
     return "nothing" if term is None else f"an entry of term {term}"

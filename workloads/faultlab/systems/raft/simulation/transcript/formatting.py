@@ -12,7 +12,7 @@ from faultlab.systems.raft.core.ready import CoreEvent
 
 def format_entries(entries: Iterable[Entry]) -> str:
     """Formats entries as `[INDEX@TERM content, ...]`."""
-    return "[" + ", ".join(f"{entry.index}@{entry.term} {_content(entry)}" for entry in entries) + "]"
+    return "[" + ", ".join(f"{entry.index}@{entry.term} {_format_content(entry)}" for entry in entries) + "]"
 
 
 def format_message(message: Message) -> str:
@@ -20,7 +20,7 @@ def format_message(message: Message) -> str:
     kind = type(message).__name__
     if isinstance(message, messages.VoteRequest | messages.VoteResponse) and message.pre_vote:
         kind = f"Pre{kind}"
-    return f"{message.sender} -> {message.to} {kind} term={message.term} {_details(message)}".rstrip()
+    return f"{message.sender} -> {message.to} {kind} term={message.term} {_format_details(message)}".rstrip()
 
 
 def format_event(event: CoreEvent) -> str | None:
@@ -37,13 +37,13 @@ def format_event(event: CoreEvent) -> str | None:
     return None
 
 
-def _content(entry: Entry) -> str:
+def _format_content(entry: Entry) -> str:
     if entry.kind == EntryKind.CONFIGURATION:
         return decode_configuration(entry.data).describe()
     return entry.data.decode() or "no-op"
 
 
-def _details(message: Message) -> str:
+def _format_details(message: Message) -> str:
     match message:
         case messages.VoteRequest():
             text = f"last={message.last_index}@{message.last_term}"

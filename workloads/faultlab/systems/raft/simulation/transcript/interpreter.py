@@ -11,7 +11,7 @@ from faultlab.systems.raft.core.messages import Message
 from faultlab.systems.raft.errors import RaftError
 
 from .formatting import format_message
-from .member import Member
+from .member import TranscriptMember
 
 _ELECTION_TICKS = 10
 _MAX_ROUNDS = 100
@@ -46,7 +46,7 @@ class Interpreter:
     """A cluster of cores, the messages in flight between them, and the commands that drive both."""
 
     def __init__(self) -> None:
-        self._members: dict[str, Member] = {}
+        self._members: dict[str, TranscriptMember] = {}
         self._features: set[str] = set()
         self._in_flight: list[Message] = []
         self._cuts: set[tuple[str, str]] = set()
@@ -57,7 +57,7 @@ class Interpreter:
             "enable": self._enable,
             "cluster": lambda *names: self._start(names, Configuration(names)),
             "start": lambda *names: self._start(names, Configuration()),
-            "restart": lambda name: self._member(name).restart(),
+            "restart": lambda name: self._get_member(name).restart(),
             "timeout": self._timeout,
             "tick": self._tick,
             "wait": self._wait,
@@ -65,12 +65,16 @@ class Interpreter:
             "settle": self._settle,
             "partition": self._partition,
             "heal": lambda: self._partition(*self._members),
-            "propose": lambda name, *values: self._member(name).core.propose(list(map(str.encode, values))),
-            "read": lambda name: self._member(name).core.read_index(next(self._read_ids)),
+            "propose": lambda name, *values: self._get_member(name).core.propose(
+                list(map(str.encode, values))
+            ),
+            "read": lambda name: self._get_member(name).core.read_index(next(self._read_ids)),
             "configure": self._configure,
-            "transfer": lambda name, to: self._member(name).core.transfer(to),
-            "snapshot": lambda name: self._member(name).take_snapshot(),
-            "status": lambda: self._output.extend(member.status() for member in self._members.values()),
+            "transfer": lambda name, to: self._get_member(name).core.transfer_leadership(to),
+            "snapshot": lambda name: self._get_member(name).take_snapshot(),
+            "status": lambda: self._output.extend(
+                member.format_status() for member in self._members.values()
+            ),
         }
 
     def run(self, line: str) -> list[str]:
@@ -96,7 +100,7 @@ class Interpreter:
             raise TranscriptError(str(error)) from error
         self.commands[verb](*args)
 
-    def _member(self, name: str) -> Member:
+    def _get_member(self, name: str) -> TranscriptMember:
         if name not in self._members:
             raise TranscriptError(f"unknown member {name!r}; create it with `cluster` or `start`")
         return self._members[name]
@@ -107,11 +111,11 @@ class Interpreter:
             for output in member.drain():
                 if isinstance(output, str):
                     self._output.append(output)
-                elif self._passes(output):
+                elif self._is_delivered(output):
                     self._output.append(format_message(output))
                     self._in_flight.append(output)
 
-    def _passes(self, message: Message) -> bool:
+    def _is_delivered(self, message: Message) -> bool:
         """Returns whether the network carries the message, and prints it as lost otherwise."""
         lost = (message.sender, message.to) in self._cuts
         if lost:
@@ -123,7 +127,7 @@ class Interpreter:
             raise TranscriptError(f"`enable` goes before `cluster` and takes {', '.join(_FEATURES)}")
         self._features.update(features)
 
-    def _start(self, names: tuple[str, ...], first: Configuration) -> None:
+    def _start(self, names: tuple[str, ...], initial: Configuration) -> None:
         for name in names:
             if name in self._members:
                 raise TranscriptError(f"member {name!r} already exists")
@@ -136,11 +140,11 @@ class Interpreter:
                 lease="lease" in self._features,
                 max_entries_bytes_per_message=1 if "small-appends" in self._features else 1024,
             )
-            self._members[name] = Member(config, first, lambda: self._now_ns)
+            self._members[name] = TranscriptMember(config, initial, lambda: self._now_ns)
 
     def _timeout(self, name: str) -> None:
         """Ticks a member until its election timer fires."""
-        core = self._member(name).core
+        core = self._get_member(name).core
         if core.role == "leader":
             raise TranscriptError(f"{name} leads and has no election timer; use `tick`")
         for _ in range(2 * _ELECTION_TICKS):
@@ -150,16 +154,16 @@ class Interpreter:
         self._output.append(f"{name} does not campaign")
 
     def _tick(self, name: str, count: str = "1") -> None:
-        for _ in range(_number(count)):
-            self._member(name).core.tick()
+        for _ in range(_parse_number(count)):
+            self._get_member(name).core.tick()
             self._drain()
 
     def _wait(self, duration: str) -> None:
-        self._now_ns += _number(duration.removesuffix("ms")) * 1_000_000
+        self._now_ns += _parse_number(duration.removesuffix("ms")) * 1_000_000
 
     def _deliver(self, *names: str) -> None:
         """Delivers the messages in flight among the named members, or among all if none is named."""
-        chosen = {self._member(name).name for name in names or self._members}
+        chosen = {self._get_member(name).name for name in names or self._members}
         due = [message for message in self._in_flight if {message.sender, message.to} <= chosen]
         self._in_flight = [message for message in self._in_flight if message not in due]
         for message in due:
@@ -177,22 +181,22 @@ class Interpreter:
     def _partition(self, *words: str) -> None:
         """Cuts all links between the groups of members, which are separated by `|`."""
         self._cuts = set(itertools.permutations(self._members, 2))
-        for group in map(self._names, " ".join(words).split("|")):
+        for group in map(self._parse_names, " ".join(words).split("|")):
             self._cuts -= set(itertools.permutations(group, 2))
-        self._in_flight = list(filter(self._passes, self._in_flight))
+        self._in_flight = list(filter(self._is_delivered, self._in_flight))
 
     def _configure(self, name: str, *words: str) -> None:
         match = re.fullmatch(r"voters (.+?)(?: learners (.+))?", " ".join(words))
         if match is None:
             raise TranscriptError("expected `configure LEADER voters NAME... [learners NAME...]`")
-        voters, learners = map(self._names, match.groups(""))
-        self._member(name).core.propose_configuration(Configuration(voters, (), learners))
+        voters, learners = map(self._parse_names, match.groups(""))
+        self._get_member(name).core.propose_configuration(Configuration(voters, (), learners))
 
-    def _names(self, text: str) -> tuple[str, ...]:
-        return tuple(self._member(name).name for name in text.split())
+    def _parse_names(self, text: str) -> tuple[str, ...]:
+        return tuple(self._get_member(name).name for name in text.split())
 
 
-def _number(text: str) -> int:
+def _parse_number(text: str) -> int:
     if not re.fullmatch(r"\d{1,4}", text):
         raise TranscriptError(f"expected a number from 0 to 9999, got {text!r}")
     return int(text)

@@ -13,16 +13,16 @@ from faultlab.systems.raft.core.ready import Ready
 from .formatting import format_entries, format_event
 
 
-class Member:
+class TranscriptMember:
     """One core with its durable state and the commands that it has applied."""
 
-    def __init__(self, config: CoreConfig, first: Configuration, clock_ns: Callable[[], int]) -> None:
+    def __init__(self, config: CoreConfig, initial: Configuration, clock_ns: Callable[[], int]) -> None:
         self.name = config.id
         self._config = config
         self._clock_ns = clock_ns
         self._hard_state = HardState()
         self._log: list[Entry] = []
-        self._snapshot = SnapshotMeta(configuration=first)
+        self._snapshot = SnapshotMeta(configuration=initial)
         self._snapshot_files = {0: b""}
         self.restart()
 
@@ -45,7 +45,7 @@ class Member:
             yield from ready.after_persist
             for chunk in ready.chunks:
                 file = self._snapshot_files[chunk.meta.index]
-                yield chunk.message(file[chunk.offset : chunk.offset + chunk.length])
+                yield chunk.build_message(file[chunk.offset : chunk.offset + chunk.length])
 
     def take_snapshot(self) -> None:
         """Replaces all applied entries with a snapshot."""
@@ -55,7 +55,7 @@ class Member:
         self.core.compact(self._snapshot, index)
         self._log = [entry for entry in self._log if entry.index > index]
 
-    def status(self) -> str:
+    def format_status(self) -> str:
         """Describes the role and the durable state in one line."""
         core, meta = self.core, self._snapshot
         snapshot = f"snapshot={meta.index}@{meta.term} " if meta.index else ""

@@ -5,27 +5,27 @@ from types import MappingProxyType
 
 from faultlab.contract.sharding import HotSpotKind, MitigationKind
 
-from .cache import cache
-from .contract import Policy, Proposal
-from .move import move
-from .read_replicas import read_replicas
-from .scatter import scatter
-from .split import split
-from .sub_shard import sub_shard
+from .cache import propose_cache
+from .contract import Proposal, Strategy
+from .move import propose_moves
+from .read_replicas import propose_read_replicas
+from .scatter import propose_scatter
+from .split import propose_split
+from .sub_shard import propose_sub_shards
 
-__all__ = ["CURES", "FOR", "Policy", "Proposal"]
+__all__ = ["MITIGATIONS_BY_CAUSE", "STRATEGIES", "Proposal", "Strategy"]
 
-CURES: Mapping[MitigationKind, Policy] = MappingProxyType(
+STRATEGIES: Mapping[MitigationKind, Strategy] = MappingProxyType(
     {
-        "move": move,
-        "split": split,
-        "cache": cache,
-        "readReplicas": read_replicas,
-        "subShard": sub_shard,
-        "scatter": scatter,
+        "move": propose_moves,
+        "split": propose_split,
+        "cache": propose_cache,
+        "readReplicas": propose_read_replicas,
+        "subShard": propose_sub_shards,
+        "scatter": propose_scatter,
     }
 )
-FOR: Mapping[HotSpotKind, tuple[tuple[MitigationKind, ...], ...]] = MappingProxyType(
+MITIGATIONS_BY_CAUSE: Mapping[HotSpotKind, tuple[tuple[MitigationKind, ...], ...]] = MappingProxyType(
     {
         "node": (("move", "split", "readReplicas"),),
         "range": (("move", "split", "readReplicas"),),

@@ -7,30 +7,30 @@ from faultlab.contract.sharding import Mitigation
 from ...placement.shard_map import Cached
 from .. import words
 from ..contract import HotSpot, SetRule
-from ..picture import Picture
-from .contract import MAX_RULES, Proposal, begins_with
+from ..picture import LoadSnapshot
+from .contract import MAX_RULES, Proposal, has_any_prefix
 
-TO_BE_STALE = 3
+STALE_READS_COST = 3
 
 
-def cache(spot: HotSpot, picture: Picture, settings: Mitigation) -> Iterator[Proposal]:
+def propose_cache(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -> Iterator[Proposal]:
     """Proposes caching the most-read key of the hot node."""
-    if not settings.stale_reads_ms or len(picture.rules) >= MAX_RULES:
+    if not settings.stale_reads_ms or len(snapshot.rules) >= MAX_RULES:
         return
     cacheable = [
         key
-        for key in picture.hot_keys_on(spot.node)
-        if key.reads and not begins_with(key.key, settings.linearizable_keys)
+        for key in snapshot.get_node_hot_keys(spot.node)
+        if key.reads and not has_any_prefix(key.key, settings.linearizable_keys)
     ]
     if not cacheable:
         return
     hot = max(cacheable, key=lambda key: key.reads)
-    share = words.part(hot.reads / picture.seen[spot.node])
+    share = words.format_share(hot.reads / snapshot.measured[spot.node])
     yield Proposal(
-        cure="cache",
+        mitigation="cache",
         action=SetRule(Cached(hot.key, settings.stale_reads_ms)),
-        shift=picture.spread(spot.node, hot.reads),
-        cost=TO_BE_STALE,
-        because=f"{share} of it is reads of {words.key(hot.key)}, so"
+        shift=snapshot.shift_to_all(spot.node, hot.reads),
+        cost=STALE_READS_COST,
+        reason=f"{share} of it is reads of {words.format_key(hot.key)}, so"
         f" any node may answer them from a cache that is at most {settings.stale_reads_ms} ms old",
     )

@@ -10,9 +10,9 @@ from typing import NamedTuple, TypeAlias
 from faultlab.contract.sharding import Mitigation, MitigationKind
 
 from ..contract import Action, HotSpot
-from ..picture import Picture
+from ..picture import LoadSnapshot
 
-KEYS_LIKE_A_LEADER = 10_000
+KEYS_COPIED_PER_COST_UNIT = 10_000
 """Copying this many keys costs as much as one leader change."""
 MAX_RULES = 32
 """The maximum number of key rules in a map: every command is checked against them."""
@@ -23,20 +23,20 @@ MAX_PARTS = 16
 class Proposal(NamedTuple):
     """An action that would relieve a hot node, with its expected effect and its cost."""
 
-    cure: MitigationKind
+    mitigation: MitigationKind
     action: Action
     shift: Mapping[str, float]
     """The expected change of each node's load, in operations per second."""
     cost: float
-    because: str
+    reason: str
     """A clause for users that gives the cause and the action: "half of it is ..., so ..."."""
-    shows_after_s: float = 0.0
+    effect_delay_s: float = 0.0
     """The delay between the action and its effect on the load."""
 
 
-Policy: TypeAlias = Callable[[HotSpot, Picture, Mitigation], Iterable[Proposal]]
+Strategy: TypeAlias = Callable[[HotSpot, LoadSnapshot, Mitigation], Iterable[Proposal]]
 """A function that proposes mitigations of one kind for a hot spot."""
 
 
-def begins_with(key: bytes, beginnings: Iterable[str]) -> bool:
-    return key.startswith(tuple(prefix.encode() for prefix in beginnings))
+def has_any_prefix(key: bytes, prefixes: Iterable[str]) -> bool:
+    return key.startswith(tuple(prefix.encode() for prefix in prefixes))

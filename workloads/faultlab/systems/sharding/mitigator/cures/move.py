@@ -5,59 +5,61 @@ from collections.abc import Iterator
 from faultlab.contract.sharding import Mitigation
 
 from .. import words
-from ..contract import HotSpot, LeadElsewhere, MoveShard, ShardSample
-from ..picture import Picture
-from .contract import KEYS_LIKE_A_LEADER, Proposal
+from ..contract import HotSpot, MoveShard, ShardSample, TransferLeadership
+from ..picture import LoadSnapshot
+from .contract import KEYS_COPIED_PER_COST_UNIT, Proposal
 
-TO_FOUND_A_GROUP = 3
+NEW_GROUP_COST = 3
 """The cost of starting a Raft group on other nodes, without the cost of copying the keys."""
 
 
-def move(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[Proposal]:
+def propose_moves(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation) -> Iterator[Proposal]:
     """Proposes two new leaders for each shard that the hot node leads.
 
     One is the coolest node that already has a replica, and the other is the coolest node that has none.
     """
-    for shard in picture.free(spot.node):
-        placement = picture.map.shards[shard.shard]
-        load = picture.with_leader(shard)
+    for shard in snapshot.get_available_shards(spot.node):
+        placement = snapshot.map.shards[shard.shard]
+        load = snapshot.get_leader_load(shard)
         if load <= 0:
             continue
-        share = words.part(load / picture.seen[spot.node])
+        share = words.format_share(load / snapshot.measured[spot.node])
         followers = [node for node in placement.nodes if node != spot.node]
         if 0 < len(followers) <= placement.readers:
             load = shard.writes  # All replicas serve reads already, so only the writes would move.
-        for node in picture.coolest(followers)[:1]:
+        for node in snapshot.sort_coolest_first(followers)[:1]:
             yield Proposal(
-                cure="move",
-                action=LeadElsewhere(shard.shard, node),
+                mitigation="move",
+                action=TransferLeadership(shard.shard, node),
                 shift={spot.node: -load, node: load},
                 cost=1,
-                because=f"{share} of it is {words.shard(shard.shard)}, so {_who(picture, node)} leads it"
+                reason=f"{share} of it is {words.format_shard(shard.shard)}, so {_describe_node(snapshot, node)} leads it"
                 " from now on",
             )
-        yield from _copied(spot, picture, shard, share)
+        yield from _propose_copy(spot, snapshot, shard, share)
 
 
-def _copied(spot: HotSpot, picture: Picture, shard: ShardSample, share: str) -> Iterator[Proposal]:
+def _propose_copy(
+    spot: HotSpot, snapshot: LoadSnapshot, shard: ShardSample, share: str
+) -> Iterator[Proposal]:
     """Proposes moving the shard to the coolest node without a replica.
 
     `share` is its formatted load share.
     """
-    members = picture.map.shards[shard.shard].nodes
-    outside = picture.coolest(picture.seen.keys() - set(members))
+    members = snapshot.map.shards[shard.shard].nodes
+    outside = snapshot.sort_coolest_first(snapshot.measured.keys() - set(members))
     if not outside:
         return
-    node, load = outside[0], picture.with_leader(shard)
+    node, load = outside[0], snapshot.get_leader_load(shard)
     yield Proposal(
-        cure="move",
+        mitigation="move",
         action=MoveShard(shard.shard, (node, *(member for member in members if member != spot.node))),
         shift={spot.node: -load, node: load},
-        cost=TO_FOUND_A_GROUP + shard.keys / KEYS_LIKE_A_LEADER,
-        because=f"{share} of it is {words.shard(shard.shard)}, so it moves to {_who(picture, node)}, with its"
+        cost=NEW_GROUP_COST + shard.keys / KEYS_COPIED_PER_COST_UNIT,
+        reason=f"{share} of it is {words.format_shard(shard.shard)}, so it moves to {_describe_node(snapshot, node)}, with its"
         f" {shard.keys} keys",
     )
 
 
-def _who(picture: Picture, node: str) -> str:
-    return f"{node} (at {words.heat(picture.heat(node))})"
+def _describe_node(snapshot: LoadSnapshot, node: str) -> str:
+    return f"{node} (at {words.format_heat(snapshot.expected_heat(node))})"

@@ -10,63 +10,65 @@ from typing import TypeAlias
 
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
-from faultlab.systems.sharding.router.continuation import Then, is_error
+from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
 
-MAX_ANSWERS = 256
+MAX_ENTRIES = 256
 """The limit on cached replies. The oldest is evicted first."""
 
-Ask: TypeAlias = Callable[[Slot], None]
+Fetch: TypeAlias = Callable[[Slot], None]
 """Sends the read to its shard, with a slot for the reply."""
-Give: TypeAlias = Callable[[Result, Slot], None]
+ServeCached: TypeAlias = Callable[[Result, Slot], None]
 """Gives a client a cached result, as soon as the node's capacity allows."""
 
 
 class _Entry:
     """The cache entry for one request."""
 
-    __slots__ = ("asked_s", "result", "there", "waiting")
+    __slots__ = ("has_result", "requested_s", "result", "waiting")
 
-    def __init__(self, asked_s: float) -> None:
-        self.asked_s = asked_s
-        self.there = False
+    def __init__(self, requested_s: float) -> None:
+        self.requested_s = requested_s
+        self.has_result = False
         self.result: Result = None
         self.waiting: list[Slot] = []
 
 
-class Cache:
+class HotKeyCache:
     """Caches replies to reads of hot keys on one node."""
 
     def __init__(self, time_s: Callable[[], float]) -> None:
         self._time_s = time_s
         self._entries: dict[bytes, _Entry] = {}
 
-    def read(self, command: bytes, for_s: float, slot: Slot, ask: Ask, give: Give) -> None:
+    def read(
+        self, command: bytes, max_age_s: float, slot: Slot, fetch: Fetch, serve_cached: ServeCached
+    ) -> None:
         """Serves a read from a reply that is at most `max_age_s` old, fetching a new one if necessary."""
         now_s = self._time_s()
         entry = self._entries.get(command)
-        if entry is not None and now_s - entry.asked_s <= for_s:
-            if entry.there:
-                give(entry.result, slot)
+        if entry is not None and now_s - entry.requested_s <= max_age_s:
+            if entry.has_result:
+                serve_cached(entry.result, slot)
             else:
                 entry.waiting.append(slot)
             return
         entry = _Entry(now_s)
         self._entries.pop(command, None)
         self._entries[command] = entry
-        if len(self._entries) > MAX_ANSWERS:
+        if len(self._entries) > MAX_ENTRIES:
             del self._entries[next(iter(self._entries))]
 
         def on_reply(result: Result) -> None:
-            entry.result, entry.there = result, True
+            entry.result, entry.has_result = result, True
             if is_error(result) and self._entries.get(command) is entry:
                 del self._entries[command]
             slot.resolve(result, None, None)
             waiting, entry.waiting = entry.waiting, []
-            is_fresh = self._time_s() - entry.asked_s <= for_s
+            is_fresh = self._time_s() - entry.requested_s <= max_age_s
             for other in waiting:
                 if is_fresh or is_error(result):
-                    give(result, other)
+                    serve_cached(result, other)
                 else:
-                    self.read(command, for_s, other, ask, give)
+                    self.read(command, max_age_s, other, fetch, serve_cached)
 
-        ask(Then(on_reply))
+        fetch(CallbackSlot(on_reply))

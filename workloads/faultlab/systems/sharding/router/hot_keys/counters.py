@@ -22,19 +22,19 @@ from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.kv.data.instruction import Op
 from faultlab.systems.sharding.placement.shard_map import SubSharded
-from faultlab.systems.sharding.placement.space import Space
-from faultlab.systems.sharding.router.by_keys import ByKeys, Shards
-from faultlab.systems.sharding.router.continuation import Then, is_error
-from faultlab.systems.sharding.router.names import counters
-from faultlab.systems.sharding.router.rule_book import IF_KNOWN, KNOWING
+from faultlab.systems.sharding.placement.space import TokenSpace
+from faultlab.systems.sharding.router.by_keys import MultiKeyRequest, RoutingContext
+from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
+from faultlab.systems.sharding.router.names import list_sub_shard_names
+from faultlab.systems.sharding.router.rule_book import IF_RULE_KNOWN, RULE_APPLIED
 
-CONFIRMED_S = 1.0
-MAX_REMEMBERED = 256
+CONFIRMATION_TTL_S = 1.0
+MAX_TRACKED_RULES = 256
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode
 
-_NOT_IN_PARTS = error_line(
+_UNSUPPORTED_COMMAND = error_line(
     "BUSY this counter is kept in parts while it is hot, and takes GET, EXISTS, INCR, DECR, SET and DEL;"
     " nothing happened, try again later"
 )
@@ -53,7 +53,7 @@ def add_up(values: list[Any]) -> bytes | None:
         return first
 
 
-_ANSWERS: Mapping[int, tuple[int, Callable[[Any], Result]]] = {
+_FAN_OUTS: Mapping[int, tuple[int, Callable[[Any], Result]]] = {
     Op.GET: (Op.MGET, add_up),
     Op.MGET: (Op.MGET, lambda values: [add_up(values)]),
     Op.EXISTS: (Op.EXISTS, lambda number: int(number > 0)),
@@ -63,75 +63,77 @@ _ANSWERS: Mapping[int, tuple[int, Callable[[Any], Result]]] = {
 _SETS = frozenset((Op.SET, Op.SET_UNTIL, Op.MSET))
 
 
-class Counters:
+class SubShardedCounters:
     """Serves one node's client requests for sub-sharded counters."""
 
-    def __init__(self, shards: Shards) -> None:
+    def __init__(self, shards: RoutingContext) -> None:
         self._shards = shards
-        self._asked_s: dict[SubSharded, float] = {}
+        self._checked_s: dict[SubSharded, float] = {}
         """When this node last asked the key's servers whether they know each rule."""
-        self._known_s: dict[SubSharded, float] = {}
+        self._confirmed_s: dict[SubSharded, float] = {}
         """When the latest check was sent that all of the key's servers confirmed."""
-        self._turn = 0
+        self._round_robin = 0
 
-    def take(self, space: Space, rule: SubSharded, kind: Kind, command: bytes, slot: Slot) -> None:
+    def handle(self, space: TokenSpace, rule: SubSharded, kind: Kind, command: bytes, slot: Slot) -> None:
         """Executes one command on a sub-sharded counter."""
-        names, args = counters(space, rule), _decode(command)
+        names, args = list_sub_shard_names(space, rule), _decode(command)
         op = args[0]
         if op == Op.INCR:
-            name = self._next(names) if rule.written and self._is_known(rule) else rule.key
+            name = self._choose_sub_shard(names) if rule.written and self._is_confirmed(rule) else rule.key
             self._send(kind, _encode((op, name, args[2])), name, slot)
-        elif op in _ANSWERS:
-            shard_op, make_reply = _ANSWERS[op]
-            self._ask_all(kind, shard_op, names, slot, make_reply)
+        elif op in _FAN_OUTS:
+            shard_op, make_reply = _FAN_OUTS[op]
+            self._fan_out(kind, shard_op, names, slot, make_reply)
         elif op in _SETS:
             self._set(names, command, slot)
         elif kind is Kind.READ:
             self._send(kind, command, rule.key, slot)
         else:
-            slot.resolve(_NOT_IN_PARTS, None, None)
+            slot.resolve(_UNSUPPORTED_COMMAND, None, None)
 
-    def _is_known(self, rule: SubSharded) -> bool:
+    def _is_confirmed(self, rule: SubSharded) -> bool:
         """Returns whether all servers of the key have recently confirmed the rule, and renews that early."""
         now_s = self._shards.time_s()
-        if now_s - self._asked_s.get(rule, -CONFIRMED_S) >= CONFIRMED_S / 4:
-            if len(self._asked_s) > MAX_REMEMBERED:
-                self._asked_s.clear()
-                self._known_s.clear()
-            self._asked_s[rule] = now_s
-            self._ask_whether_known(rule, now_s)
-        return now_s - self._known_s.get(rule, -CONFIRMED_S) < CONFIRMED_S
+        if now_s - self._checked_s.get(rule, -CONFIRMATION_TTL_S) >= CONFIRMATION_TTL_S / 4:
+            if len(self._checked_s) > MAX_TRACKED_RULES:
+                self._checked_s.clear()
+                self._confirmed_s.clear()
+            self._checked_s[rule] = now_s
+            self._request_confirmation(rule, now_s)
+        return now_s - self._confirmed_s.get(rule, -CONFIRMATION_TTL_S) < CONFIRMATION_TTL_S
 
-    def _ask_whether_known(self, rule: SubSharded, now_s: float) -> None:
-        router, question = self._shards.router, IF_KNOWN + _encode((Op.EXISTS, rule.key))
-        servers = router.servers_of(rule.key)
+    def _request_confirmation(self, rule: SubSharded, now_s: float) -> None:
+        router, question = self._shards.router, IF_RULE_KNOWN + _encode((Op.EXISTS, rule.key))
+        servers = router.find_servers(rule.key)
         pending = set(servers)
 
         def on_reply(server: str, result: Result) -> None:
             if not is_error(result):
                 pending.discard(server)
                 if not pending:
-                    self._known_s[rule] = now_s
+                    self._confirmed_s[rule] = now_s
 
         for server in servers:
-            router.ask_node(server, rule.key, question, Then(partial(on_reply, server)))
+            router.read_from_node(server, rule.key, question, CallbackSlot(partial(on_reply, server)))
 
-    def _next(self, names: tuple[bytes, ...]) -> bytes:
-        self._turn += 1
-        return names[self._turn % len(names)]
+    def _choose_sub_shard(self, names: tuple[bytes, ...]) -> bytes:
+        self._round_robin += 1
+        return names[self._round_robin % len(names)]
 
     def _send(self, kind: Kind, command: bytes, name: bytes, slot: Slot) -> None:
-        self._shards.router.submit(kind, KNOWING + command, name, slot)
+        self._shards.router.submit(kind, RULE_APPLIED + command, name, slot)
 
-    def _ask_all(
-        self, kind: Kind, op: int, names: tuple[bytes, ...], slot: Slot, answer: Callable[[Any], Result]
+    def _fan_out(
+        self, kind: Kind, op: int, names: tuple[bytes, ...], slot: Slot, make_reply: Callable[[Any], Result]
     ) -> None:
         """Sends `op` for all sub-shards, and replies with `make_reply` of the merged result."""
 
         def on_reply(result: Result) -> None:
-            slot.resolve(result if is_error(result) else answer(result), None, None)
+            slot.resolve(result if is_error(result) else make_reply(result), None, None)
 
-        ByKeys(self._shards, kind, op, [(name,) for name in names], Then(on_reply), knowing=True).start()
+        MultiKeyRequest(
+            self._shards, kind, op, [(name,) for name in names], CallbackSlot(on_reply), rule_applied=True
+        ).start()
 
     def _set(self, names: tuple[bytes, ...], command: bytes, slot: Slot) -> None:
         """Deletes the other sub-shards, and then runs the SET on the key itself."""
@@ -141,14 +143,16 @@ class Counters:
                 slot.resolve(result, None, None)
                 return
 
-            def on_set(last: Result) -> None:
-                if result and isinstance(last, str) and is_error(last):
-                    last = error_line(
-                        f"UNKNOWN the old value was partly deleted and no new one was set: {last}"
+            def on_set(set_result: Result) -> None:
+                if result and isinstance(set_result, str) and is_error(set_result):
+                    set_result = error_line(
+                        f"UNKNOWN the old value was partly deleted and no new one was set: {set_result}"
                     )
-                slot.resolve(last, None, None)
+                slot.resolve(set_result, None, None)
 
-            self._send(Kind.WRITE, command, names[0], Then(on_set))
+            self._send(Kind.WRITE, command, names[0], CallbackSlot(on_set))
 
         others = [(name,) for name in names[1:]]
-        ByKeys(self._shards, Kind.WRITE, Op.DEL, others, Then(on_deleted), knowing=True).start()
+        MultiKeyRequest(
+            self._shards, Kind.WRITE, Op.DEL, others, CallbackSlot(on_deleted), rule_applied=True
+        ).start()

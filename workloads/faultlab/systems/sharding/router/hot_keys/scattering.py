@@ -15,38 +15,38 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.kv.data.instruction import KEY_TOO_LONG, MAX_KEY_BYTES, Op
 from faultlab.systems.sharding.placement.shard_map import Scattered
-from faultlab.systems.sharding.placement.space import Space
-from faultlab.systems.sharding.router.continuation import Then
-from faultlab.systems.sharding.router.names import scattered
+from faultlab.systems.sharding.placement.space import TokenSpace
+from faultlab.systems.sharding.router.continuation import CallbackSlot
+from faultlab.systems.sharding.router.names import make_scattered_name
 from faultlab.systems.sharding.router.router import Router
-from faultlab.systems.sharding.router.rule_book import KNOWING
+from faultlab.systems.sharding.router.rule_book import RULE_APPLIED
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode
 
 
-def is_missing(result: Result) -> bool:
+def may_be_missing(result: Result) -> bool:
     """Returns whether a command could have returned this result because its key does not exist."""
     if isinstance(result, int):
         return result in (0, -2)
     return result is None or result in ([], [None], {}, "+none")
 
 
-def take(
-    router: Router, space: Space, rule: Scattered, kind: Kind, command: bytes, key: bytes, slot: Slot
+def handle_scattered(
+    router: Router, space: TokenSpace, rule: Scattered, kind: Kind, command: bytes, key: bytes, slot: Slot
 ) -> None:
     """Executes a command under the key's scattered name. A read or DEL falls back to the original key."""
     args: list[Any] = _decode(command)
-    name = args[1] = scattered(space, rule, key)
+    name = args[1] = make_scattered_name(space, rule, key)
     if len(name) > MAX_KEY_BYTES:
         slot.resolve(KEY_TOO_LONG, None, None)
         return
 
     def on_reply(result: Result) -> None:
-        if is_missing(result):
-            router.submit(kind, KNOWING + command, key, slot)
+        if may_be_missing(result):
+            router.submit(kind, RULE_APPLIED + command, key, slot)
         else:
             slot.resolve(result, None, None)
 
     tries_both = kind is Kind.READ or args[0] == Op.DEL
-    router.submit(kind, KNOWING + _encode(args), name, Then(on_reply) if tries_both else slot)
+    router.submit(kind, RULE_APPLIED + _encode(args), name, CallbackSlot(on_reply) if tries_both else slot)

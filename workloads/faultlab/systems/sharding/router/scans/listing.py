@@ -16,43 +16,43 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.raft.kv.data.glob import compile_glob
 from faultlab.systems.raft.kv.data.instruction import MAX_REPLY_BYTES, REPLY_TOO_LONG, Op
 from faultlab.systems.raft.kv.data.key_index import BUCKETS
-from faultlab.systems.sharding.router.names import original
-from faultlab.systems.sharding.router.scans.shard_scan import Answers
+from faultlab.systems.sharding.router.names import to_client_key
+from faultlab.systems.sharding.router.scans.shard_scan import ShardReplies
 
-LEAST_COUNT = 10
+MIN_SCAN_COUNT = 10
 """The minimum number of keys that a scan examines per shard."""
 
 _encode = msgspec.msgpack.Encoder().encode
 
 
-def ask_shard(args: list[Any], shards: int) -> bytes:
+def encode_for_shard(args: list[Any], shards: int) -> bytes:
     """Encodes the command that each shard gets. SCAN's COUNT is divided among the `shards` shards."""
     if args[0] == Op.SCAN:
         _, cursor, pattern, count, kind, prefixes = args
-        count = min(count, max(LEAST_COUNT, 2 * count // max(shards, 1)))
+        count = min(count, max(MIN_SCAN_COUNT, 2 * count // max(shards, 1)))
         args = [Op.SCAN, cursor, pattern, count, kind, prefixes]
     return _encode(args)
 
 
-def _size(answers: Answers) -> Result:
-    return sum(reply for reply in answers.values() if isinstance(reply, int))
+def _merge_sizes(replies: ShardReplies) -> Result:
+    return sum(reply for reply in replies.values() if isinstance(reply, int))
 
 
-def _keys(answers: Answers) -> Result:
+def _merge_keys(replies: ShardReplies) -> Result:
     keys: list[Result] = []
-    for reply in answers.values():
+    for reply in replies.values():
         if isinstance(reply, list):
             keys += reply
     size = sum(len(key) for key in keys if isinstance(key, bytes))
     return keys if size <= MAX_REPLY_BYTES else REPLY_TOO_LONG
 
 
-def _scan(answers: Answers) -> Result:
+def _merge_scans(replies: ShardReplies) -> Result:
     """Returns the lowest of the shards' cursors, and the keys in the buckets before it.
 
     A cursor is a bucket number plus one, and 0 means that the scan is complete.
     """
-    pages: list[Any] = list(answers.values())
+    pages: list[Any] = list(replies.values())
     end = min((int(cursor) or BUCKETS + 1 for cursor, _ in pages), default=BUCKETS + 1)
     complete: list[Result] = []
     for _, keys in pages:
@@ -60,11 +60,15 @@ def _scan(answers: Answers) -> Result:
     return [b"%d" % (end if end <= BUCKETS else 0), complete]
 
 
-SUM_UP: Mapping[int, Callable[[Answers], Result]] = {Op.DBSIZE: _size, Op.KEYS: _keys, Op.SCAN: _scan}
+MERGE_LISTINGS: Mapping[int, Callable[[ShardReplies], Result]] = {
+    Op.DBSIZE: _merge_sizes,
+    Op.KEYS: _merge_keys,
+    Op.SCAN: _merge_scans,
+}
 """The function that merges the shards' replies into the store's reply, by op."""
 
 
-def without_names(args: list[Any]) -> list[Any]:
+def remove_filters(args: list[Any]) -> list[Any]:
     """Returns KEYS or SCAN without its pattern and prefixes, which would not match names that
     rules produced."""
     if args[0] == Op.KEYS:
@@ -72,7 +76,9 @@ def without_names(args: list[Any]) -> list[Any]:
     return [Op.SCAN, args[1], b"*", *args[3:5], None]
 
 
-def renamed(args: list[Any], result: Any, only: Callable[[bytes], bool] = lambda _name: True) -> Result:
+def restore_client_keys(
+    args: list[Any], result: Any, keep_name: Callable[[bytes], bool] = lambda _name: True
+) -> Result:
     """Converts the result of `remove_filters(args)` into the reply to `args`.
 
     Maps the stored names that `keep_name` accepts back to the client's keys, and applies the pattern and
@@ -84,6 +90,6 @@ def renamed(args: list[Any], result: Any, only: Callable[[bytes], bool] = lambda
     matches = compile_glob(pattern).fullmatch
     allowed_prefixes = (b"",) if prefixes is None else tuple(prefixes)
     names = result if args[0] == Op.KEYS else result[1]
-    keys = dict.fromkeys(map(original, filter(only, names)))
+    keys = dict.fromkeys(map(to_client_key, filter(keep_name, names)))
     matching: list[Result] = [key for key in keys if key.startswith(allowed_prefixes) and matches(key)]
     return matching if args[0] == Op.KEYS else [result[0], matching]

@@ -11,21 +11,21 @@ from typing import Any
 from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.kv.data.instruction import Op
-from faultlab.systems.sharding.directory.maps import Maps
+from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.intervals import EVERYTHING
-from faultlab.systems.sharding.router.by_keys import ByKeys, Shards
-from faultlab.systems.sharding.router.continuation import Then, is_error
-from faultlab.systems.sharding.router.names import counters, original
+from faultlab.systems.sharding.router.by_keys import MultiKeyRequest, RoutingContext
+from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
+from faultlab.systems.sharding.router.names import list_sub_shard_names, to_client_key
 from faultlab.systems.sharding.router.router import Router
 from faultlab.systems.sharding.router.scans import listing
-from faultlab.systems.sharding.router.scans.shard_scan import Answers, OwnedRanges, ShardScan
+from faultlab.systems.sharding.router.scans.shard_scan import OwnedRanges, ShardReplies, ShardScan
 from faultlab.systems.sharding.router.topology import Topology
 
 
-class NodeKeys:
+class NodeKeyLister:
     """Lists the keys of one node."""
 
-    def __init__(self, topology: Topology, router: Router, maps: Maps, timer: Timer) -> None:
+    def __init__(self, topology: Topology, router: Router, maps: MapCache, timer: Timer) -> None:
         self._topology = topology
         self._router = router
         self._maps = maps
@@ -34,7 +34,7 @@ class NodeKeys:
 
     def submit(self, args: list[Any], slot: Slot) -> None:
         """Executes a decoded DBSIZE, KEYS or SCAN, and resolves `slot` with the reply."""
-        book = self._router.book
+        book = self._router.rule_book
 
         def reply(result: Any) -> None:
             slot.resolve(result, None, None)
@@ -44,22 +44,22 @@ class NodeKeys:
         elif book.counters or book.scattered:
             # The only existing sub-shard of a counter may be on another node.
             self._read(
-                listing.without_names(args),
-                lambda names: reply(listing.renamed(args, names, self._is_local)),
+                listing.remove_filters(args),
+                lambda names: reply(listing.restore_client_keys(args, names, self._is_local)),
                 all_shards=bool(book.counters),
             )
         else:
             self._read(args, reply)
 
-    def _read(self, args: list[Any], then: Callable[[Any], None], *, all_shards: bool = False) -> None:
+    def _read(self, args: list[Any], on_result: Callable[[Any], None], *, all_shards: bool = False) -> None:
         """Sends the command to the shards that this node leads, or to all, and merges their replies."""
 
-        def on_replies(answers: Answers | str) -> None:
-            then(answers if isinstance(answers, str) else listing.SUM_UP[args[0]](answers))
+        def on_replies(replies: ShardReplies | str) -> None:
+            on_result(replies if isinstance(replies, str) else listing.MERGE_LISTINGS[args[0]](replies))
 
-        group_filter = None if all_shards else self._topology.leads
+        group_filter = None if all_shards else self._topology.is_responsible_for
         groups = list(filter(group_filter, self._owned_ranges.within(EVERYTHING[0])))
-        command = listing.ask_shard(args, len(groups))
+        command = listing.encode_for_shard(args, len(groups))
         ShardScan(
             self._router,
             self._maps,
@@ -69,34 +69,43 @@ class NodeKeys:
             command,
             on_replies,
             group_filter,
-        ).go_on()
+        ).advance()
 
     def _is_local(self, name: bytes) -> bool:
         """Returns whether the client's key behind a stored name belongs to this node."""
-        key = original(name)
-        return self._stores(key if key in self._router.book.counters else name)
+        key = to_client_key(name)
+        return self._leads_shard_of(key if key in self._router.rule_book.counters else name)
 
-    def _stores(self, name: bytes) -> bool:
+    def _leads_shard_of(self, name: bytes) -> bool:
         group = self._maps.group_of(name)
-        return group is not None and self._topology.leads(group)
+        return group is not None and self._topology.is_responsible_for(group)
 
     def _merge_counters(self, size: Any, reply: Callable[[Any], None]) -> None:
         """Corrects a number of stored names so that each sub-sharded counter counts once, and replies with
         it.
         """
-        current, rules = self._maps.current, self._router.book.counters.values()
+        current, rules = self._maps.current, self._router.rule_book.counters.values()
         if is_error(size) or current is None or not rules:
             reply(size)
             return
-        names = list(chain.from_iterable(counters(current.space, rule) for rule in rules))
+        names = list(chain.from_iterable(list_sub_shard_names(current.space, rule) for rule in rules))
 
         def on_values(values: Any) -> None:
             if is_error(values):
                 reply(values)
                 return
             existing = [name for name, value in zip(names, values, strict=True) if value is not None]
-            keys = set(map(original, existing))
-            reply(max(0, size - sum(map(self._stores, existing))) + sum(map(self._stores, keys)))
+            keys = set(map(to_client_key, existing))
+            reply(
+                max(0, size - sum(map(self._leads_shard_of, existing))) + sum(map(self._leads_shard_of, keys))
+            )
 
-        shards = Shards(self._router, self._maps, self._timer.time)
-        ByKeys(shards, Kind.READ, Op.MGET, [(name,) for name in names], Then(on_values), knowing=True).start()
+        shards = RoutingContext(self._router, self._maps, self._timer.time)
+        MultiKeyRequest(
+            shards,
+            Kind.READ,
+            Op.MGET,
+            [(name,) for name in names],
+            CallbackSlot(on_values),
+            rule_applied=True,
+        ).start()

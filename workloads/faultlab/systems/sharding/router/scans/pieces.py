@@ -5,13 +5,13 @@ from typing import Any
 
 from faultlab.systems.sharding.placement.intervals import Interval, difference, union
 from faultlab.systems.sharding.placement.shard_map import Scattered
-from faultlab.systems.sharding.placement.space import Space, behind_all
+from faultlab.systems.sharding.placement.space import TokenSpace, prefix_end
 from faultlab.systems.sharding.router.hot_keys.counters import add_up
-from faultlab.systems.sharding.router.names import counters, lead
+from faultlab.systems.sharding.router.names import list_sub_shard_names, make_prefix
 from faultlab.systems.sharding.router.rule_book import RuleBook
 
 
-def pieces(space: Space, book: RuleBook, start: bytes, end: bytes | None) -> list[Interval]:
+def find_stored_ranges(space: TokenSpace, book: RuleBook, start: bytes, end: bytes | None) -> list[Interval]:
     """Returns the intervals of stored names that contain all keys from `start` up to `end`.
 
     Within each interval, the names are in the order of the client's keys.
@@ -20,37 +20,41 @@ def pieces(space: Space, book: RuleBook, start: bytes, end: bytes | None) -> lis
         return [Interval(start, end)]
     prefixes: set[bytes] = set()
     for rule in book.scattered:
-        prefixes.update(lead(space, index, rule.parts) for index in range(rule.parts))
+        prefixes.update(make_prefix(space, index, rule.parts) for index in range(rule.parts))
     # Prefixed names that happen to sort into the range are read through their rule's intervals instead.
-    hidden = union(Interval(prefix, behind_all(prefix)) for prefix in prefixes)
+    hidden = union(Interval(prefix, prefix_end(prefix)) for prefix in prefixes)
     intervals = list(difference((Interval(start, end),), hidden))
     for rule in book.scattered:
-        intervals += _scattered(space, rule, start, end)
+        intervals += _find_scattered_ranges(space, rule, start, end)
     return intervals
 
 
-def _scattered(space: Space, rule: Scattered, start: bytes, end: bytes | None) -> Iterator[Interval]:
+def _find_scattered_ranges(
+    space: TokenSpace, rule: Scattered, start: bytes, end: bytes | None
+) -> Iterator[Interval]:
     """Yields, for each of the rule's prefixes, the stored names of its keys from `start` up to `end`."""
-    first, last = max(start, rule.first), behind_all(rule.prefix)
+    first, last = max(start, rule.first), prefix_end(rule.prefix)
     if end is not None:
         last = end if last is None else min(end, last)
     for index in range(rule.parts):
-        prefix = lead(space, index, rule.parts)
+        prefix = make_prefix(space, index, rule.parts)
         if last is None or first < last:
-            yield Interval(prefix + first, behind_all(prefix) if last is None else prefix + last)
+            yield Interval(prefix + first, prefix_end(prefix) if last is None else prefix + last)
 
 
-class InParts:
+class CounterCorrections:
     """Corrects range results for sub-sharded counters, given the values of all their sub-shards."""
 
-    def __init__(self, space: Space, book: RuleBook) -> None:
-        self._names = [(key, counters(space, rule)) for key, rule in book.counters.items()]
-        self.words: list[tuple[bytes]] = []
+    def __init__(self, space: TokenSpace, book: RuleBook) -> None:
+        self._names = [(key, list_sub_shard_names(space, rule)) for key, rule in book.counters.items()]
+        self.key_args: list[tuple[bytes]] = []
         """The sub-shards to read, in the form that `MultiKeyRequest` takes."""
         for _, names in self._names:
-            self.words += [(name,) for name in names]
+            self.key_args += [(name,) for name in names]
 
-    def count(self, values: Sequence[Any], start: bytes, end: bytes | None, *, total: bool) -> int:
+    def compute_correction(
+        self, values: Sequence[Any], start: bytes, end: bytes | None, *, total: bool
+    ) -> int:
         """Returns what to add to the count or sum of a range, so that each counter is one key with its total.
 
         `values` are those of `key_args`. `total` selects the sum instead of the count.
@@ -60,12 +64,14 @@ class InParts:
             sub_shard_values = values[offset : offset + len(names)]
             offset += len(names)
             weights = [_weight(value, total=total) for value in sub_shard_values]
-            reported = sum(weight for name, weight in zip(names, weights, strict=True) if inside.holds(name))
+            reported = sum(
+                weight for name, weight in zip(names, weights, strict=True) if inside.contains(name)
+            )
             true_weight = sum(weights) if total else int(any(weights))
-            correction += (true_weight if inside.holds(key) else 0) - reported
+            correction += (true_weight if inside.contains(key) else 0) - reported
         return correction
 
-    def rows(self, values: Sequence[Any]) -> dict[bytes, bytes | None]:
+    def compute_totals(self, values: Sequence[Any]) -> dict[bytes, bytes | None]:
         """Returns each counter's total from the values of `key_args`; None for a counter that does
         not exist."""
         totals: dict[bytes, bytes | None] = {}

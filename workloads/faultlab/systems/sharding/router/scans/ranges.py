@@ -11,26 +11,26 @@ from typing import Any, NamedTuple
 
 from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.raft.kv.data.instruction import MAX_REPLY_BYTES
-from faultlab.systems.sharding.directory.maps import Maps
+from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.intervals import Interval
 from faultlab.systems.sharding.placement.shard_map import GroupId
 
-END = b"0"
+END_CURSOR = b"0"
 """The cursor with which a range read begins, and which it returns when it is complete."""
-_ON = b"+"
+_CURSOR_PREFIX = b"+"
 """The prefix of any other cursor. The key to resume from follows."""
 
 
-def cursor_at(key: bytes) -> bytes:
+def make_cursor(key: bytes) -> bytes:
     """Returns a cursor that continues from `key`."""
-    return _ON + key
+    return _CURSOR_PREFIX + key
 
 
-def start_of(cursor: bytes) -> bytes | None:
+def parse_cursor(cursor: bytes) -> bytes | None:
     """Returns the key at which a cursor resumes; None for an invalid cursor."""
-    if cursor == END:
+    if cursor == END_CURSOR:
         return b""
-    return cursor[1:] if cursor[:1] == _ON else None
+    return cursor[1:] if cursor[:1] == _CURSOR_PREFIX else None
 
 
 class Page(NamedTuple):
@@ -41,23 +41,23 @@ class Page(NamedTuple):
     """The key from which there may be more rows; None if the range is complete."""
 
 
-def rows_of(reply: Any, *, values: bool) -> tuple[list[list[Any]], bool]:
+def parse_rows(reply: Any, *, values: bool) -> tuple[list[list[Any]], bool]:
     """Returns the rows in a shard's reply, and whether the shard may have more."""
     more, flat = reply
     step = 2 if values else 1
     return [flat[offset : offset + step] for offset in range(0, len(flat), step)], bool(more)
 
 
-def page_of(columns: Iterable[tuple[list[list[Any]], bool]], limit: int) -> Page:
+def merge_into_page(sources: Iterable[tuple[list[list[Any]], bool]], limit: int) -> Page:
     """Merges sorted sources of rows, each given as (rows, may have more), into one page.
 
     The page ends no later than any source that may have more, because the rows after that are incomplete.
     """
-    columns = list(columns)
-    horizon = min((rows[-1][0] for rows, more in columns if more), default=None)
+    sources = list(sources)
+    horizon = min((rows[-1][0] for rows, more in sources if more), default=None)
     page: list[list[Any]] = []
     size = 0
-    for row in merge(*(rows for rows, _ in columns), key=lambda row: row[0]):
+    for row in merge(*(rows for rows, _ in sources), key=lambda row: row[0]):
         if horizon is not None and row[0] > horizon:
             break
         if len(page) == limit or size > MAX_REPLY_BYTES:
@@ -67,14 +67,14 @@ def page_of(columns: Iterable[tuple[list[list[Any]], bool]], limit: int) -> Page
     return Page(page, None if horizon is None else horizon + b"\0")
 
 
-def behind(interval: Interval, end: bytes | None) -> bytes | None:
+def find_continuation(interval: Interval, end: bytes | None) -> bytes | None:
     """Returns the key at which a range up to `end` continues after `interval`; None if it ends within it."""
     if interval.end is None or (end is not None and interval.end >= end):
         return None
     return interval.end
 
 
-def with_stats(maps: Maps, result: Result, asked: Collection[GroupId]) -> Result:
+def add_stats(maps: MapCache, result: Result, queried: Collection[GroupId]) -> Result:
     """Returns the result together with the numbers of queried and existing shards."""
     current = maps.current
-    return [result, {"asked": len(asked), "shards": 0 if current is None else len(current.shards)}]
+    return [result, {"asked": len(queried), "shards": 0 if current is None else len(current.shards)}]
