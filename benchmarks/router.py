@@ -14,8 +14,8 @@ from datetime import datetime
 from pathlib import Path
 
 from faultlab.checker.consistency.check import pause_garbage_collector
-from faultlab.maelstrom.options import Options, numbered
-from faultlab.maelstrom.processes import Processes
+from faultlab.maelstrom.options import Options, numbered_nodes
+from faultlab.maelstrom.processes import ProcessHost
 from faultlab.maelstrom.router.journal import MAX_MESSAGES
 from faultlab.maelstrom.router.network import Network
 from faultlab.sim.loop import MS
@@ -41,8 +41,8 @@ while not sys.stdout.flush() and (data := os.read(0, 1 << 16)):
 
 @pause_garbage_collector()  # As in `Run.execute`.
 def routed_per_cpu_second(nodes: int, in_flight: int, latency_ms: int) -> float:
-    options = Options("broadcast", numbered(nodes), latency=latency_ms)
-    with Processes([sys.executable, "-c", RELAY, str(nodes), str(in_flight)], options.nodes) as host:
+    options = Options("broadcast", numbered_nodes(nodes), latency=latency_ms)
+    with ProcessHost([sys.executable, "-c", RELAY, str(nodes), str(in_flight)], options.nodes) as host:
         network = Network(host, options, Streams(0).network)
         for node in options.nodes:
             host.start(node)

@@ -4,7 +4,7 @@ import argparse
 import json
 from pathlib import Path
 
-from faultlab.systems.leaderless.staleness import DEPLOYMENTS, fresh_percent
+from faultlab.systems.leaderless.staleness import DEPLOYMENTS, measure_fresh_percent
 
 AFTER_MS = (0, 10, 100)
 
@@ -21,7 +21,8 @@ def main() -> None:
     print(f"{'% fresh':8}{'paper':>8}" + "".join(f"{f'{ms} ms':>8}" for ms in AFTER_MS))
     for name, deployment in DEPLOYMENTS.items():
         fresh = {
-            ms: fresh_percent(deployment, options.trials, after_ms=ms, seed=options.seed) for ms in AFTER_MS
+            ms: measure_fresh_percent(deployment, options.trials, after_ms=ms, seed=options.seed)
+            for ms in AFTER_MS
         }
         figures[name] = {"publishedPercent": deployment.published_percent, "freshPercentAfterMs": fresh}
         print(

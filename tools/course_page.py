@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.course import catalogue, play
-from faultlab.course.outline import outline
+from faultlab.course.outline import load_outline
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "course.md"
 MARK: Final = "<!-- From here on, `make generate` writes this page from the lessons. -->"
@@ -15,7 +15,7 @@ def coverage() -> dict[str, list[str]]:
     lessons = [catalogue.load(entry.name) for each in play.contents().chapters for entry in each.lessons]
     return {
         heading: [lesson.name for lesson in lessons if heading in lesson.covers]
-        for chapter in outline().chapters
+        for chapter in load_outline().chapters
         for heading in chapter.headings
     }
 
@@ -24,7 +24,7 @@ def page() -> str:
     """The page, with its table up to date."""
     covered = coverage()
     lines = [MARK, "", "| chapter | heading of the guide | lessons |", "|---|---|---|"]
-    for chapter in outline().chapters:
+    for chapter in load_outline().chapters:
         for index, heading in enumerate(chapter.headings):
             names = ", ".join(f"`{name}`" for name in covered[heading])
             lines.append(f"| {'' if index else chapter.title} | {heading} | {names} |")

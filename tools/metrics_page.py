@@ -20,7 +20,7 @@ from faultlab.contract.sharding import NodeSettings, ShardsConfig, StoreSettings
 from faultlab.runtime.hosted.member import HostedMember
 from faultlab.runtime.hosted.protocol import Request
 from faultlab.runtime.hosted.system import HostedSystem
-from faultlab.systems.locks.clients.process import Lockers
+from faultlab.systems.locks.clients.process import LockClientsProcess
 from faultlab.systems.locks.critical_section.system import SYSTEM as GUARD
 from faultlab.systems.paxos.system import SYSTEM as PAXOS
 from faultlab.systems.raft.member import RaftMember
@@ -147,7 +147,7 @@ async def _of_members(folder: Path) -> dict[str, Table]:
         "PaxosGroup": _hosted(PAXOS, folder),
         "guard": guard,
         "ShardedStore": ShardMember(shards, "a", _HOST),
-        "LockComparison": Lockers(clients, _HOST, 0, 0),
+        "LockComparison": LockClientsProcess(clients, _HOST, 0, 0),
     }
     return {section: read(await member.metrics()) for section, member in members.items()}
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from PIL import Image
 
 from faultlab.course.sandbox import Start, link
-from faultlab.course.sandbox.challenges import challenge_named
+from faultlab.course.sandbox.challenges import get_challenge
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser, browser
 from tests.unit.operator.http.student import LEARN, TIMEOUT_S, serving_site
@@ -113,7 +113,7 @@ async def take_all(work: Path, address: str) -> None:
 
 async def show_the_sandbox(work: Path) -> None:
     """Figure 8, at the step in which a leader without the acknowledged write is elected."""
-    challenge = challenge_named("figure-8", "raft")
+    challenge = get_challenge("figure-8", "raft")
     *actions, last = (action for move in challenge.solution[:-1] for action in move.actions)
     assert last == "step"
     start = Start(system="raft", challenge=challenge.name, actions=tuple(actions))

@@ -26,7 +26,7 @@ from faultlab_operator.runs.record import read_record
 
 def lessons(names: Sequence[str]) -> Iterator[Lesson]:
     """Those with these names, or else all that have recordings. Raises CourseError."""
-    for name in names or catalogue.names():
+    for name in names or catalogue.list_lesson_names():
         lesson = catalogue.load(name)
         if lesson.simulated is None:
             yield lesson
@@ -36,7 +36,7 @@ def lessons(names: Sequence[str]) -> Iterator[Lesson]:
 
 def stored_run(lesson: Lesson, settings: Mapping[str, Value], folders: Sequence[Path]) -> Run | None:
     """Raises CourseError if the last one that fits proves nothing."""
-    manifest = manifest_of(lesson.scenario(settings), SCENARIOS.folder)
+    manifest = manifest_of(lesson.build_live_run(settings), SCENARIOS.folder)
     for folder in reversed(folders):
         if is_run_of(read_record(folder), manifest):
             return for_lesson(run_of(folder), lesson, settings)
@@ -64,7 +64,7 @@ def main(arguments: Sequence[str]) -> int:
         parser.error(str(error))
     failed = False
     for lesson in chosen:
-        for settings in recordings.offered(lesson):
+        for settings in recordings.list_setting_combinations(lesson):
             name = recordings.path_of(lesson, settings).name
             try:
                 live = options.folders is None

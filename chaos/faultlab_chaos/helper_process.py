@@ -64,7 +64,7 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         self._pending = bytearray()
         self._silent_since: float | None = None
 
-    def alive(self) -> bool:
+    def is_alive(self) -> bool:
         """Returns whether the process is running and responsive.
 
         Kills a process that is stopped or stuck, because it blocks the traffic that is diverted to it.

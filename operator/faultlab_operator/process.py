@@ -45,7 +45,7 @@ API_TIMEOUT_S: Final = 60.0
 REFILL_S: Final = 60.0
 """The interval between full relists."""
 
-STOPS_WITHIN_S: Final = 1.0
+STOP_TIMEOUT_S: Final = 1.0
 """How long to wait for a cancelled task at shutdown. After that, the process exits without it."""
 
 
@@ -214,12 +214,12 @@ class Operator:
         for signal_number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(signal_number, self._stop.set)
 
-    async def _patiently(self, ask: Callable[[], Awaitable[None]]) -> None:
+    async def _patiently(self, request: Callable[[], Awaitable[None]]) -> None:
         """Retries the request after each KubeError, for up to `API_TIMEOUT_S`."""
         deadline = self._clock.monotonic() + API_TIMEOUT_S
         while True:
             try:
-                await ask()
+                await request()
                 return
             except KubeError as error:
                 if self._clock.monotonic() > deadline:
@@ -251,7 +251,7 @@ async def _end(tasks: Sequence[asyncio.Task[Any]]) -> None:
     for task in tasks:
         task.cancel()
     if tasks:
-        await asyncio.wait(tasks, timeout=STOPS_WITHIN_S)
+        await asyncio.wait(tasks, timeout=STOP_TIMEOUT_S)
 
 
 def _kopf_settings() -> kopf.OperatorSettings:

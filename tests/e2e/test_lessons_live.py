@@ -37,9 +37,9 @@ def test_a_lesson_is_played_live_with_each_answer(
     world_lab: Lab, namespace: str, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lesson = catalogue.load(name)
-    settings = (lesson.resolve(), lesson.other())
+    settings = (lesson.resolve(), lesson.get_comparison_settings())
     for values in settings:
-        skip_if_scenario_cannot_run(Path(lesson.scenario(values).scenario))
+        skip_if_scenario_cannot_run(Path(lesson.build_live_run(values).scenario))
     runs = [live.run_in(world_lab.kube(), namespace, lesson, each) for each in settings]
     assert play.side_by_side(lesson, *runs).problems == ()
     for both in (runs, runs[::-1]):

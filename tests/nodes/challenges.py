@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from faultlab.maelstrom.options import Options, numbered
+from faultlab.maelstrom.options import Options, numbered_nodes
 
 
 class Subjects(NamedTuple):
@@ -16,12 +16,12 @@ class Subjects(NamedTuple):
 
 
 def _partitioned(workload: str) -> Options:
-    return Options(workload, numbered(3), time_limit=20, rate=100, nemesis=("partition",))
+    return Options(workload, numbered_nodes(3), time_limit=20, rate=100, nemesis=("partition",))
 
 
 def _racing(workload: str) -> Options:
     """Latency makes requests overlap, in virtual time too."""
-    return Options(workload, numbered(3), time_limit=10, rate=100, concurrency="2n", latency=5)
+    return Options(workload, numbered_nodes(3), time_limit=10, rate=100, concurrency="2n", latency=5)
 
 
 SUBJECTS: dict[str, Subjects] = {

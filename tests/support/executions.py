@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 from faultlab.contract.clocks import Stamp
-from faultlab.runtime.logical_clocks import Carried, LogicalClocks
+from faultlab.runtime.logical_clocks import CarriedClocks, LogicalClocks
 
 START = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -22,7 +22,7 @@ def execute(seed: int, ahead_ms: int = 0, steps: int = 150) -> Execution:
     rng = random.Random(seed)
     clocks = [LogicalClocks(f"m{member}@000") for member in range(3)]
     known: list[frozenset[int]] = [frozenset()] * 3
-    under_way: list[tuple[Carried, frozenset[int]]] = []
+    under_way: list[tuple[CarriedClocks, frozenset[int]]] = []
     found = Execution([], [])
     for now_ms in range(1, steps):
         member, choice = rng.randrange(3), rng.random()

@@ -33,7 +33,7 @@ def write(out: Path) -> None:
     (out / "exercises.json").write_bytes(msgspec.json.encode(exercises.catalogue()))
     (out / "sandbox.json").write_bytes(msgspec.json.encode(sandbox.contents()))
     (out / "lessons").mkdir()
-    for name in catalogue.names():
+    for name in catalogue.list_lesson_names():
         (out / "lessons" / f"{name}.json").write_bytes(msgspec.json.encode(variants(catalogue.load(name))))
     for name in PYODIDE:
         shutil.copyfile(HERE / "node_modules" / "pyodide" / name, out / "python" / name)

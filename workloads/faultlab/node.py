@@ -174,19 +174,23 @@ def _run_failover_agent(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, GroupConfig, "a ReplicatedStore")
     _require_member(arguments)
     from faultlab.runtime.process import log_to_stderr, run
-    from faultlab.systems.postgres.member import KeeperMember
+    from faultlab.systems.postgres.member import FailoverAgentMember
 
     log_to_stderr()
-    run(lambda: KeeperMember(config, arguments.member, arguments.listen))
+    run(lambda: FailoverAgentMember(config, arguments.member, arguments.listen))
 
 
 def _run_lockers(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, LockersConfig, "clients of a lock")
     from faultlab.runtime.process import log_to_stderr, run
-    from faultlab.systems.locks.clients.process import Lockers
+    from faultlab.systems.locks.clients.process import LockClientsProcess
 
     log_to_stderr()
-    run(lambda: Lockers(config, arguments.listen, arguments.admin_port, arguments.port, arguments.dashboard))
+    run(
+        lambda: LockClientsProcess(
+            config, arguments.listen, arguments.admin_port, arguments.port, arguments.dashboard
+        )
+    )
 
 
 def _run_dashboard(arguments: argparse.Namespace) -> None:

@@ -26,7 +26,7 @@ _HARDWARE_FAULTS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
 class Tracer:
     """Traces one container with ptrace. Only one thread may use it, as ptrace requires."""
 
-    def __init__(self, process: int, started: int, on_moment: Callable[[int], None]) -> None:
+    def __init__(self, process: int, started: int, on_failpoint: Callable[[int], None]) -> None:
         """Attaches to the process and its descendants without stopping them. Raises Refused."""
         try:
             if process in ancestors() or process <= 1:
@@ -43,7 +43,7 @@ class Tracer:
         """
         self.wake_at = math.inf
         """When the next delayed call is due."""
-        self._on_moment = on_moment
+        self._on_moment = on_failpoint
         self._effects: list[Effect] = []
         self._holding = False
         self._intercepted: frozenset[int] = frozenset()

@@ -42,7 +42,7 @@ class _Lease:
     def __init__(self, effect: Effect, request: dict[str, Any]) -> None:
         self.effect = effect
         self.until: float = time.monotonic() + request["lease"]
-        self.moment: str = request["moment"]
+        self.failpoint: str = request["moment"]
         self.nth: int = request["nth"]
         self.reached = 0
         self.reached_unix_ns = 0
@@ -53,7 +53,7 @@ class _Lease:
     def problem(self) -> str:
         if self.active:
             return self.effect.problem
-        return f"it has reached the moment {self.moment} {self.reached} of {self.nth} times"
+        return f"it has reached the moment {self.failpoint} {self.reached} of {self.nth} times"
 
 
 class _Watchdog:
@@ -143,7 +143,7 @@ class Worker:
         lease = _Lease(EFFECTS[request["effect"]](self._tracer.process, **request["settings"]), request)
         if lease.effect.intercepts and UNSUPPORTED:
             raise Refused(f"system calls can only be intercepted {UNSUPPORTED}")
-        if lease.moment:
+        if lease.failpoint:
             self._flags.discover()
         else:
             lease.effect.begin()
@@ -164,11 +164,11 @@ class Worker:
         """Passes the active effects to the tracer, and the awaited failpoints to the program."""
         leases = self._leases.values()
         self._tracer.configure([lease.effect for lease in leases if lease.active])
-        self._flags.write([moments.code_of(lease.moment) for lease in leases if not lease.active])
+        self._flags.write([moments.code_of(lease.failpoint) for lease in leases if not lease.active])
 
     def _on_moment(self, code: int) -> None:
         for name, lease in self._leases.items():
-            if lease.active or moments.code_of(lease.moment) != code:
+            if lease.active or moments.code_of(lease.failpoint) != code:
                 continue
             lease.reached += 1
             if lease.reached == lease.nth:

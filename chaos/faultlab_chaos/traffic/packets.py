@@ -81,15 +81,15 @@ def _with_transport(packet: bytes, layout: Layout, transport: bytes, checksum_at
     if is_ipv4(packet):
         header[2:4] = (len(header) + len(transport)).to_bytes(2)
         header[6:8] = header[10:12] = bytes(2)  # No fragments follow; the checksum is computed anew.
-        header[10:12] = _checksum(bytes(header))
+        header[10:12] = _compute_checksum(bytes(header))
     else:
         header[4:6] = len(transport).to_bytes(2)
     addresses = packet[12:20] if is_ipv4(packet) else packet[8:40]
-    checksum = _checksum(addresses + struct.pack("!HH", layout.protocol, len(transport)) + transport)
+    checksum = _compute_checksum(addresses + struct.pack("!HH", layout.protocol, len(transport)) + transport)
     return bytes(header) + transport[:checksum_at] + checksum + transport[checksum_at + 2 :]
 
 
-def _checksum(data: bytes) -> bytes:
+def _compute_checksum(data: bytes) -> bytes:
     """Computes the checksum of RFC 1071.
 
     The ones' complement sum of 16-bit words is the number modulo 65,535.

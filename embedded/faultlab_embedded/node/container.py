@@ -311,7 +311,7 @@ class ContainerRunner:
             self.state.last = self.state.state
             pod = self._around.pod["metadata"]
             where = f"container={self.state.name} pod={pod['name']}_{pod['namespace']}({pod['uid']})"
-            text = f"back-off {_duration(delay)} restarting failed {where}"
+            text = f"back-off {_format_duration(delay)} restarting failed {where}"
             self.state.state = waiting("CrashLoopBackOff", text)
             self._warn(
                 "BackOff", f"Back-off restarting failed container {self.state.name} in pod {pod['name']}"
@@ -489,6 +489,6 @@ class ContainerRunner:
         self._context.recorder.warning(self._around.pod, reason, message, self._field_path)
 
 
-def _duration(seconds: float) -> str:
+def _format_duration(seconds: float) -> str:
     minutes, rest = divmod(int(seconds), 60)
     return f"{minutes}m{rest}s" if minutes else f"{rest}s"

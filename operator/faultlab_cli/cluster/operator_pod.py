@@ -350,9 +350,9 @@ def _restarts(pod: Document) -> int:
     return sum(int(container.get("restartCount", 0)) for container in statuses)
 
 
-def _or_none(ask: Callable[[], T]) -> T | None:
+def _or_none(request: Callable[[], T]) -> T | None:
     """Makes an optional request that only improves a message. Returns None if the server refuses it."""
     try:
-        return ask()
+        return request()
     except ApiError:
         return None

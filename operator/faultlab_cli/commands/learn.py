@@ -17,7 +17,7 @@ MAX_SEED: Final = 2**32 - 1
 def _complete(incomplete: str) -> list[str]:
     from faultlab.course import catalogue
 
-    return [name for name in catalogue.names() if name.startswith(incomplete)]
+    return [name for name in catalogue.list_lesson_names() if name.startswith(incomplete)]
 
 
 def learn(
@@ -108,7 +108,7 @@ def _list(output: Output) -> None:
 def _is_topic(name: str) -> bool:
     from faultlab.course import catalogue
 
-    return not name.endswith(".toml") and name not in catalogue.names()
+    return not name.endswith(".toml") and name not in catalogue.list_lesson_names()
 
 
 def _search(topic: str, *, has_options: bool) -> None:
@@ -120,7 +120,7 @@ def _search(topic: str, *, has_options: bool) -> None:
         raise CliError(f"{topic} is an exercise: faultlab exercise {topic}")
     lessons = search.lessons_on(topic)
     if not lessons or has_options:
-        raise catalogue.unknown_lesson(topic)
+        raise catalogue.unknown_lesson_error(topic)
     listing.print_matches(
         lessons, progress.done("lessons"), search.exercises_on(topic), progress.done("exercises")
     )
@@ -148,7 +148,7 @@ def _take(name: str, given: dict[str, str], seed: int | None, *, live: bool) -> 
     lesson = catalogue.read(Path(name)) if is_file else catalogue.load(name)
     settings = lesson.resolve(given)
     if live:
-        lesson.scenario(settings)  # refuses now, and not after the prediction
+        lesson.build_live_run(settings)  # refuses now, and not after the prediction
     if seed is not None and (live or lesson.simulated is None):
         raise CliError("--seed applies only to a run in the simulator, and this one is on real processes")
     chosen_seed = lesson.seed if seed is None else seed
@@ -157,7 +157,7 @@ def _take(name: str, given: dict[str, str], seed: int | None, *, live: bool) -> 
         _check_scenario(name, lesson.ending.scenario)
     if is_file and lesson.simulated is not None:
         # Only a run finds every wrong field, and an author should hear of them before any question.
-        for run_settings in (settings, lesson.other(settings)):
+        for run_settings in (settings, lesson.get_comparison_settings(settings)):
             runs.run_of(lesson, run_settings, chosen_seed)
 
     dialogue = Dialogue()

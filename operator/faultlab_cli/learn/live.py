@@ -30,7 +30,7 @@ def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
     if sys.platform != "linux":
         raise CliError("real processes need Linux: leave --live out")
     console = PipedConsole()
-    prefetch(manifest_of(lesson.scenario(settings), SCENARIOS.folder), console)
+    prefetch(manifest_of(lesson.build_live_run(settings), SCENARIOS.folder), console)
     with contexts.held(None, None, None, console) as kube:
         console.print(
             "The lab starts the servers, loads them and injects the fault. That takes a minute or two."
@@ -41,7 +41,7 @@ def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
 
 def run_in(kube: Kube, namespace: str, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
     """Runs the lesson's scenario silently, because its title and its verdict would give the answer away."""
-    manifest = manifest_of(lesson.scenario(settings), SCENARIOS.folder)
+    manifest = manifest_of(lesson.build_live_run(settings), SCENARIOS.folder)
     running = RunningScenario(kube, OperatorPod(kube), manifest, namespace, Console(file=io.StringIO()))
     with tempfile.TemporaryDirectory(prefix="faultlab-lesson-") as folder:
         try:

@@ -23,7 +23,7 @@ from faultlab.course.mechanism import (
     Schedule,
     Table,
     Timeline,
-    row,
+    make_row,
 )
 from faultlab_cli.learn.pictures import STYLES
 
@@ -105,7 +105,9 @@ def _by_index(entries: Sequence[Entry]) -> dict[int, tuple[int | None, bool]]:
 
 
 def _logs(panel: Logs) -> Table:
-    rows = (row(log.name, log.position, " ".join(map(_entry, log.entries)) or "empty") for log in panel.logs)
+    rows = (
+        make_row(log.name, log.position, " ".join(map(_entry, log.entries)) or "empty") for log in panel.logs
+    )
     note = f"{panel.note} Here [ ] stands for solid, and ( ) for dashed.".strip()
     return Table(title=panel.title, note=note, columns=("", "", "entries"), rows=tuple(rows))
 
@@ -130,7 +132,7 @@ def _quorum(quorum: Quorum) -> Row:
         text=f"has {quorum.count}, needs {quorum.needed}",
         tone="good" if quorum.count >= quorum.needed else "warn",
     )
-    return row(quorum.name, count, ", ".join(answers) or "none")
+    return make_row(quorum.name, count, ", ".join(answers) or "none")
 
 
 def _ring(panel: Ring) -> Table:
@@ -139,7 +141,7 @@ def _ring(panel: Ring) -> Table:
         arcs = [arc for arc in panel.arcs if arc.owner == owner]
         share = sum(arc.end - arc.start for arc in arcs)
         gained = sum(arc.end - arc.start for arc in arcs if arc.moved)
-        rows.append(row(owner, f"{share:.0%}", f"{gained:.0%}"))
+        rows.append(make_row(owner, f"{share:.0%}", f"{gained:.0%}"))
     columns = ("", "share of the ring", "taken over from others")
     return Table(title=panel.title, note=panel.note, columns=columns, rows=tuple(rows))
 
@@ -156,13 +158,13 @@ def _schedule(panel: Schedule) -> Table:
         cell = Cell(text="\n".join(filter(None, lines)), tone=statement.tone)
         if side_by_side:
             rows.append(
-                row(
+                make_row(
                     str(number),
                     *(cell if name == statement.transaction else "" for name in panel.transactions),
                 )
             )
         else:
-            rows.append(row(str(number), statement.transaction, cell))
+            rows.append(make_row(str(number), statement.transaction, cell))
     columns = ("", *panel.transactions) if side_by_side else ("", "", "")
     return Table(title=panel.title, note=panel.note, columns=columns, rows=tuple(rows))
 
@@ -171,7 +173,7 @@ def _cycle(panel: Cycle) -> Table:
     successors = (*panel.dependencies[1:], *panel.dependencies[:1])
     pairs = zip(panel.dependencies, successors, strict=True)
     rows = tuple(
-        row(f"{dependency.name} → {successor.name}", dependency.why) for dependency, successor in pairs
+        make_row(f"{dependency.name} → {successor.name}", dependency.why) for dependency, successor in pairs
     )
     return Table(title=panel.title, note=panel.note, columns=("", ""), rows=rows)
 
@@ -184,7 +186,7 @@ def _lane(lane: Lane, panel: Timeline) -> Row:
     for span in lane.spans:
         for index in range(column_at(span.start), column_at(min(span.end, panel.now)) + 1):
             bar[index] = "█"
-    return row(
+    return make_row(
         lane.name, Cell(text="".join(bar), tone=lane.tone, ticking=True), Cell(text=lane.text, tone=lane.tone)
     )
 

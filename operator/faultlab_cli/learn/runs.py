@@ -25,6 +25,6 @@ def run_of(lesson: Lesson, settings: Mapping[str, Value], seed: int, *, live: bo
     from faultlab.course.experiments import ExperimentError, run_experiment
 
     try:
-        return run_experiment(lesson.experiment(settings), seed, lesson.resolve(settings))
+        return run_experiment(lesson.build_experiment(settings), seed, lesson.resolve(settings))
     except ExperimentError as error:
         raise CliError(f"{lesson.name}.toml: {error}") from error

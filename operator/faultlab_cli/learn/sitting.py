@@ -192,7 +192,7 @@ def _steps(labels: Sequence[str], runs: Sequence[Run]) -> Table:
 
 
 def _moment(step: Step | None) -> Text:
-    return Text.assemble((f"{texts.duration(step.at_ms)}: ", "dim"), step.text) if step else Text()
+    return Text.assemble((f"{texts.format_duration(step.at_ms)}: ", "dim"), step.text) if step else Text()
 
 
 def _series(dialogue: Dialogue, labels: Sequence[str], runs: Sequence[Run]) -> None:
@@ -204,9 +204,13 @@ def _series(dialogue: Dialogue, labels: Sequence[str], runs: Sequence[Run]) -> N
         if second is None or not first.points or not second.points:
             continue
         top = max(value for _, value in (*first.points, *second.points))
-        console.print(Text(f"{first.title} (a full bar is {texts.show(top, 'number')})", style="bold"))
+        console.print(
+            Text(f"{first.title} (a full bar is {texts.format_value(top, 'number')})", style="bold")
+        )
         for label, series in zip(labels, (first, second), strict=True):
-            console.print(f"  {label}, over {texts.duration(series.points[-1][0] - series.points[0][0])}")
+            console.print(
+                f"  {label}, over {texts.format_duration(series.points[-1][0] - series.points[0][0])}"
+            )
             chart = bars(series, console.width - 4, top=top, ascii_only=console.options.ascii_only)
             console.print(f"  |{chart}|")
         console.print()

@@ -7,7 +7,7 @@ from rich.console import Console
 from rich.text import Text
 
 from faultlab.course.run import Run, Step
-from faultlab.course.texts import duration
+from faultlab.course.texts import format_duration
 from faultlab_cli.learn.dialogue import Dialogue, reading_console
 from faultlab_cli.learn.mechanism import CHANGED, is_same, state_tables
 from faultlab_cli.learn.pictures import picture
@@ -101,7 +101,9 @@ def _ask_where_to(dialogue: Dialogue, index: int, stops: Sequence[int]) -> tuple
 
 
 def _place(run: Run, index: int) -> str:
-    time = f" at {duration(run.steps[index].at_ms)}" if run.steps[-1].at_ms else ""  # an exercise has none
+    time = (
+        f" at {format_duration(run.steps[index].at_ms)}" if run.steps[-1].at_ms else ""
+    )  # an exercise has none
     return f"[{index + 1}/{len(run.steps)}]{time}  "
 
 

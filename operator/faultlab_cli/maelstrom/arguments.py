@@ -11,8 +11,14 @@ from faultlab.checker.errors import CheckerError
 from faultlab.checker.isolation import get_level
 from faultlab.maelstrom.challenges import CHALLENGES
 from faultlab.maelstrom.errors import OptionError
-from faultlab.maelstrom.options import Options, node_names, numbered, share, validate
-from faultlab.maelstrom.processes import command_of
+from faultlab.maelstrom.options import (
+    Options,
+    numbered_nodes,
+    parse_availability,
+    validate,
+    validate_node_names,
+)
+from faultlab.maelstrom.processes import resolve_command
 from faultlab.maelstrom.workloads import WORKLOADS
 from faultlab.masking import mask_text
 
@@ -68,7 +74,7 @@ def job(
     changes = _read(given)
     words: list[str] = []
     for option_name, value in given.items():
-        words += [_flag(option_name), _text(value)]
+        words += [_flag(option_name), _format_value(value)]
     if challenge is None:
         options = replace(Options(), **changes)
         name, title, runs = options.workload, f"Workload {options.workload}", [options]
@@ -85,7 +91,7 @@ def job(
         )
     if os.name != "posix":
         raise OptionError("nodes need the pipes and signals of Linux or macOS: on Windows, run this in WSL")
-    return Job(name, title, runs, command_of(program, arguments), [program, *arguments], words)
+    return Job(name, title, runs, resolve_command(program, arguments), [program, *arguments], words)
 
 
 def settings(options: Options) -> dict[str, Any]:
@@ -103,11 +109,11 @@ def _read(given: Mapping[str, Any]) -> dict[str, Any]:
     for name in changes.keys() & {"nodes", "nemesis", "consistency_models"}:
         changes[name] = tuple(word.strip() for word in given[name].split(","))
     if "nodes" in changes:
-        changes["nodes"] = node_names(changes["nodes"])
+        changes["nodes"] = validate_node_names(changes["nodes"])
     if "node_count" in changes:
-        changes["nodes"] = numbered(changes.pop("node_count"))
+        changes["nodes"] = numbered_nodes(changes.pop("node_count"))
     if "availability" in changes:
-        changes["availability"] = share(changes["availability"])
+        changes["availability"] = parse_availability(changes["availability"])
     if (workload := changes.get("workload", "lin-kv")) not in WORKLOADS:
         similar = difflib.get_close_matches(workload, WORKLOADS, n=1)
         advice = f"did you mean {similar[0]}?" if similar else f"there are {', '.join(WORKLOADS)}"
@@ -147,5 +153,5 @@ def _flag(name: str) -> str:
     return "--" + name.replace("_", "-")
 
 
-def _text(value: object) -> str:
+def _format_value(value: object) -> str:
     return f"{value:g}" if isinstance(value, float) else str(value)

@@ -14,15 +14,15 @@ from rich.padding import Padding
 from rich.text import Text
 
 from faultlab.contract.run import TableRecord, Verdict
-from faultlab.maelstrom.judge.scene import Scene, scene_of
+from faultlab.maelstrom.judge.scene import Scene, build_scene
 from faultlab.maelstrom.judge.verdict import Judgement, judge
 from faultlab.maelstrom.options import Options
-from faultlab.maelstrom.processes import Processes
+from faultlab.maelstrom.processes import ProcessHost
 from faultlab.maelstrom.router.journal import ARRIVED, Message
-from faultlab.maelstrom.router.nemesis import Fault, plan
+from faultlab.maelstrom.router.nemesis import Fault, plan_faults
 from faultlab.maelstrom.run import Run
-from faultlab.maelstrom.shrinking import fewest_faults
-from faultlab.maelstrom.words import counted, excerpt, listed, seconds
+from faultlab.maelstrom.shrinking import shrink_faults
+from faultlab.maelstrom.words import excerpt, format_count, format_list, format_seconds
 from faultlab_cli.errors import CliError
 from faultlab_cli.maelstrom.arguments import Job
 from faultlab_cli.maelstrom.document import document
@@ -87,8 +87,8 @@ class Campaign:
         return EXIT_CODES[verdict]
 
     def _announce(self, options: Options, seed: int, position: str) -> None:
-        faults = f", with {listed(options.nemesis)}" if options.nemesis else ""
-        nodes = counted(len(options.nodes), "node")
+        faults = f", with {format_list(options.nemesis)}" if options.nemesis else ""
+        nodes = format_count(len(options.nodes), "node")
         self._console.print(f"\n{position}{self._job.title}. {nodes}, seed {seed}{faults}.", style="bold")
 
     def _execute(self, options: Options, faults: Sequence[Fault] | None, folder: Path) -> Result:
@@ -97,7 +97,7 @@ class Campaign:
         `faults` None means the planned faults.
         """
         started = datetime.now(UTC)
-        with Processes(self._job.command, options.nodes) as host:
+        with ProcessHost(self._job.command, options.nodes) as host:
             run = Run(host, options, lambda stage: self._console.print(f"  {stage} ...", style="dim"))
             if self._echo.logs:
                 host.on_log = _show_log
@@ -108,7 +108,7 @@ class Campaign:
             record = run.execute(faults)
         judgement = judge(record)
         decisive = judgement.decisive
-        scene = scene_of(record, decisive) if decisive and decisive.result == "fail" else Scene()
+        scene = build_scene(record, decisive) if decisive and decisive.result == "fail" else Scene()
         tables = tables_of(record, judgement, scene)
         verdict = document(self._job, record, judgement, scene, tables, started)
         result = Result(record, judgement, scene, verdict, tables, self._job.command_line(options.seed))
@@ -147,7 +147,7 @@ class Campaign:
         """Repeats a failed run with fewer faults, and prints the smallest set with which it still fails."""
         options, decisive = failed.record.options, failed.judgement.decisive
         assert decisive
-        if not (planned := plan(options)):
+        if not (planned := plan_faults(options)):
             return
         self._console.print("\nTrying again with fewer faults (--no-shrink skips this).", style="bold")
         numbers = count(1)
@@ -160,7 +160,7 @@ class Campaign:
             self._console.print(f"  {judgement.verdict}")
             return judgement
 
-        fewest = fewest_faults(planned, decisive.check, attempt)
+        fewest = shrink_faults(planned, decisive.check, attempt)
         if not fewest:
             conclusion = "It fails without any fault, so begin there"
         elif len(fewest) < len(planned):
@@ -189,7 +189,7 @@ def _named(faults: Sequence[Fault]) -> str:
         kind, _, _, nth_last = faults[0]
         return f"the last {kind}" + (f" but {nth_last}" if nth_last else "")
     kinds = list(dict.fromkeys(fault.kind for fault in faults))
-    return f"{len(faults)} faults ({listed(kinds)})" if faults else "no fault"
+    return f"{len(faults)} faults ({format_list(kinds)})" if faults else "no fault"
 
 
 def _cut(text: str, style: str = "") -> Text:
@@ -230,4 +230,4 @@ def _show_log(node: str, line: bytes) -> None:
 
 def _show_message(what: str, at_ns: int, message: Message) -> None:
     body = single_line(excerpt(message.body, 1000))
-    typer.echo(f"{seconds(at_ns, 3):>9} {what} {message.origin} -> {message.dest} {body}", err=True)
+    typer.echo(f"{format_seconds(at_ns, 3):>9} {what} {message.origin} -> {message.dest} {body}", err=True)

@@ -14,7 +14,7 @@ from faultlab.maelstrom.judge.scene import Scene
 from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.network import Injection, Traffic
-from faultlab.maelstrom.words import counted, listed, seconds
+from faultlab.maelstrom.words import format_count, format_list, format_seconds
 from faultlab_cli.maelstrom.arguments import Job, settings
 from faultlab_cli.maelstrom.tables import Tables
 
@@ -68,7 +68,9 @@ def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Sum
         fault_kinds = sorted(
             {injection.kind for injection in record.injections if injection.hits or injection.node}
         )
-        happened = f"Every check held, through {listed(fault_kinds)}." if fault_kinds else "Every check held."
+        happened = (
+            f"Every check held, through {format_list(fault_kinds)}." if fault_kinds else "Every check held."
+        )
     else:
         happened = _sentence(decisive.message, record.options.nodes)
         causes = [decisive.advice] if decisive.advice else []
@@ -76,7 +78,7 @@ def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Sum
             causes.append(f"When {scene.stale.dest} asked, {scene.stale.note}.")
             causes.append("It may do that until the node writes something new.")
         if error := scene.logged:
-            remarks.insert(0, f"At {seconds(error.at_ns)}, {error.node} logged `{error.text}`.")
+            remarks.insert(0, f"At {format_seconds(error.at_ns)}, {error.node} logged `{error.text}`.")
     return Summary(
         job.title,
         TONES[judgement.verdict],
@@ -90,15 +92,17 @@ def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Sum
 def _story(record: Record) -> Sequence[str]:
     options = record.options
     sentences = [
-        f"{counted(len(options.nodes), 'node')} got {counted(len(record.operations), 'operation')} of "
-        f"{options.workload} from {counted(options.clients, 'client')}, with seed {options.seed}."
+        f"{format_count(len(options.nodes), 'node')} got {format_count(len(record.operations), 'operation')} of "
+        f"{options.workload} from {format_count(options.clients, 'client')}, with seed {options.seed}."
     ]
     for fault in record.injections[-_MOST_FAULTS_TOLD:]:
-        hits = "" if fault.node else f"; that hit {counted(fault.hits, 'message')}"
+        hits = "" if fault.node else f"; that hit {format_count(fault.hits, 'message')}"
         end_ns = min(fault.end_ns, record.end_ns)
-        sentences.append(f"From {seconds(fault.start_ns)} to {seconds(end_ns)}, {fault.does}{hits}.")
+        sentences.append(
+            f"From {format_seconds(fault.start_ns)} to {format_seconds(end_ns)}, {fault.description}{hits}."
+        )
     if (full_ns := record.journal.full_at_ns) is not None:
-        sentences.append(f"The journal was full at {seconds(full_ns)}: it has no later message.")
+        sentences.append(f"The journal was full at {format_seconds(full_ns)}: it has no later message.")
     return sentences
 
 
@@ -127,7 +131,9 @@ def _totals(traffic: Traffic) -> tuple[Figure, ...]:
 def _fault(injection: Injection, started: datetime) -> FaultRecord:
     began, ended = _wall(started, injection.start_ns), _wall(started, injection.end_ns)
     observed = began if injection.hits or injection.node else None
-    return FaultRecord(injection.kind, injection.kind, began, observed, ended, ended, does=injection.does)
+    return FaultRecord(
+        injection.kind, injection.kind, began, observed, ended, ended, does=injection.description
+    )
 
 
 def _wall(started: datetime, at_ns: int) -> str:

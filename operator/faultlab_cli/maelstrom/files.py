@@ -7,11 +7,11 @@ import msgspec
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.history import write_events
-from faultlab.maelstrom.judge.scene import Scene, drawn, overview
+from faultlab.maelstrom.judge.scene import Scene, build_overview, render_scene
 from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import LogLine, Message
-from faultlab.maelstrom.words import SECOND, excerpt, seconds
+from faultlab.maelstrom.words import SECOND, excerpt, format_seconds
 from faultlab.sim.diagram import Headline
 from faultlab_cli.maelstrom.tables import Tables
 from faultlab_cli.runs.artifacts import HISTORY_FILE, REPORT_FILE, VERDICT_FILE
@@ -46,7 +46,7 @@ class Result(NamedTuple):
 
 def _log_line(line: LogLine) -> str:
     # rich measures a tab as less than it draws, and would then wrap the line.
-    return f"{seconds(line.at_ns, 3):>9}  {excerpt(line.text.rstrip(), 400).expandtabs(4)}"
+    return f"{format_seconds(line.at_ns, 3):>9}  {excerpt(line.text.rstrip(), 400).expandtabs(4)}"
 
 
 def write_files(result: Result, folder: Path) -> None:
@@ -68,7 +68,8 @@ def write_files(result: Result, folder: Path) -> None:
         questions={finding.check.name: finding.check.question for finding in result.judgement.findings},
         operations=record.operations,
         bands=[
-            Band(fault.start_ns / SECOND, fault.end_ns / SECOND, fault.does) for fault in record.injections
+            Band(fault.start_ns / SECOND, fault.end_ns / SECOND, fault.description)
+            for fault in record.injections
         ],
         drawing=result.drawing,
         logs=result.log_excerpts,
@@ -80,13 +81,13 @@ def write_files(result: Result, folder: Path) -> None:
 def _diagram(result: Result) -> str:
     summary, shows_failure = result.verdict.lesson, result.verdict.verdict == "Fail" and result.scene.messages
     assert summary
-    scene = result.scene if shows_failure else overview(result.record)
+    scene = result.scene if shows_failure else build_overview(result.record)
     facts = {
         "drawn": "only the messages that show it" if shows_failure else "the first messages of the load",
         "command": result.command,
     }
     headline = Headline(summary.title, "ok" if result.verdict.verdict == "Pass" else summary.happened, facts)
-    return drawn(result.record, scene, headline)
+    return render_scene(result.record, scene, headline)
 
 
 def _line(message: Message) -> bytes:

@@ -8,7 +8,7 @@ from faultlab.maelstrom.judge.scene import Scene
 from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import Message
-from faultlab.maelstrom.words import excerpt, seconds
+from faultlab.maelstrom.words import excerpt, format_seconds
 
 LONGEST_CELL: Final = 5_000
 """The limit, in characters, for one node's lost values. The evidence in verdict.json has all of them."""
@@ -33,7 +33,13 @@ def tables_of(record: Record, judgement: Judgement, scene: Scene) -> Tables:
 
 def _row(message: Message) -> tuple[str, ...]:
     fate = f"dropped: {message.fate}" if message.dropped else message.fate
-    return (seconds(message.sent_ns, 3), message.origin, message.dest, fate, excerpt(message.body, 160))
+    return (
+        format_seconds(message.sent_ns, 3),
+        message.origin,
+        message.dest,
+        fate,
+        excerpt(message.body, 160),
+    )
 
 
 def _lost(judgement: Judgement) -> TableRecord | None:
@@ -79,7 +85,12 @@ def _totals(record: Record) -> TableRecord:
         ),
     ]
     rows = tuple(
-        (name, f"{sent:,}", f"{received:,}", f"{sent / record.turns:,.1f}" if record.turns else "-")
+        (
+            name,
+            f"{sent:,}",
+            f"{received:,}",
+            f"{sent / record.operation_count:,.1f}" if record.operation_count else "-",
+        )
         for name, sent, received in groups
     )
     return TableRecord("Messages", ("", "sent", "received", "sent per operation"), rows)

@@ -17,7 +17,7 @@ from faultlab_cli.runs.summary import HARM_STYLES, badge
 from faultlab_cli.terminal.browser import browser_at_hand
 from faultlab_cli.terminal.documents import Output, show
 from faultlab_cli.terminal.fitted_table import Cells, fitted_table
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 
 if TYPE_CHECKING:
     from faultlab_operator.report.comparison import Judged
@@ -190,7 +190,9 @@ def _print_lessons(console: Console, runs: "Sequence[Judged]") -> None:
     if not differing and len(runs) > 1:
         console.print("  The runs had the same settings: any difference is due to chance.")
     elif more := len(differing) - len(brief):
-        console.print(f"  The page lists {counted(more, 'more difference')} in their settings.", style="dim")
+        console.print(
+            f"  The page lists {format_count(more, 'more difference')} in their settings.", style="dim"
+        )
 
 
 def _heads(title: str, runs: "Sequence[Judged]") -> Cells:

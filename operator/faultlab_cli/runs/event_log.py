@@ -20,7 +20,7 @@ from faultlab.contract.wording import add_missing_weight
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.in_order import InOrder
-from faultlab_operator.common.formatting import duration, names, number
+from faultlab_operator.common.formatting import format_duration, names, number
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.common.workloads import MAX_NAMED
 
@@ -165,7 +165,7 @@ class _Editor:
             return ""
         if change.by == "machine":
             has_stalled, self._has_stalled = self._has_stalled, True
-            length = duration(change.lasted_ns)
+            length = format_duration(change.lasted_ns)
             return "" if has_stalled else f"This machine is busy: the load stood still for {length}."
         return event.message
 

@@ -71,7 +71,7 @@ def overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
             lines.append(f"| {_text(name)} | {MARKS['unproven']} No verdict | |")
             continue
         summary = lesson_of(upgraded(verdict))
-        happened = _text(_shortened(summary.happened))
+        happened = _text(_shorten(summary.happened))
         lines.append(f"| {_text(name)} | {MARKS[summary.tone]} {verdict.verdict} | {happened} |")
     return "\n".join([*lines, "", ""])
 
@@ -82,7 +82,7 @@ def _lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
     yield from ("", f"**{_text(summary.happened)}**")
     if reasons := [*verdict.reasons, *verdict.substitutions]:
         yield ""
-        yield from (f"- {_text(_shortened(reason))}" for reason in reasons)
+        yield from (f"- {_text(_shorten(reason))}" for reason in reasons)
     if explanation := _text(" ".join([summary.cause, *summary.remarks])):
         yield from ("", explanation)
     if summary.why:
@@ -96,7 +96,7 @@ def _lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
     if verdict.checks:
         yield from ("", "| check | result | what was found |", "|---|---|---|")
     for check in verdict.checks:
-        yield f"| {_text(check.name)} | {RESULTS[check_state(check)]} | {_text(_shortened(check.message))} |"
+        yield f"| {_text(check.name)} | {RESULTS[check_state(check)]} | {_text(_shorten(check.message))} |"
 
 
 def _remedies(lesson: Summary) -> Iterator[str]:
@@ -124,7 +124,7 @@ def _figures(lesson: Summary) -> Iterator[str]:
     yield f"| {' | '.join(values)} |"
 
 
-def _shortened(text: str) -> str:
+def _shorten(text: str) -> str:
     return text if len(text) <= MAX_CELL else f"{text[:MAX_CELL]} …"
 
 

@@ -22,7 +22,7 @@ from faultlab_cli.runs.summary import MARKS, print_verdict
 from faultlab_cli.runs.verdict_line import verdict_line
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.common.presentation import CheckState, check_state
 from faultlab_operator.judge.declared import declaration
 from faultlab_operator.judge.doubts import (
@@ -123,7 +123,7 @@ def _lay_out(sections: Sequence[Sequence[Paragraph]], console: Console, width: i
 
 
 def _describe_left_out(kinds: Counter[str], width: int) -> Text:
-    listed = names([counted(count, kind) for kind, count in kinds.items()])
+    listed = names([format_count(count, kind) for kind, count in kinds.items()])
     line = f"  Not shown: {listed}. See the report, or add --verbose."
     if len(line) > width:
         line = f"  In the report: {listed}."

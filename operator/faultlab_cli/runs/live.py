@@ -18,7 +18,7 @@ from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import CutEdge, LiveView
 from faultlab.masking import mask_text
 from faultlab_cli.terminal.escaping import escape_controls, single_line
-from faultlab_operator.common.formatting import counted, format_progress, milliseconds
+from faultlab_operator.common.formatting import format_count, format_progress, milliseconds
 
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
 HANGING_MS = 1000
@@ -182,7 +182,7 @@ def _load(load: LoadStatus | None, throughput: list[float]) -> RenderableType:
     line.append(f"  {window.info:3d} unknown/s", style="red" if window.info else "dim")
     latency = Text(f"p50 {_ms(window.p50_ms)}   p99 {_ms(window.p99_ms)}", style="cyan")
     operations = load.ok + load.fail + load.info
-    totals = Text(f"{operations} operations by {counted(load.users, 'client')}", style="dim")
+    totals = Text(f"{operations} operations by {format_count(load.users, 'client')}", style="dim")
     return Group(line, latency, Text(_sparkline(throughput), style="green"), totals)
 
 

@@ -16,7 +16,7 @@ from faultlab_cli.runs.load_files.inventory import left_behind
 from faultlab_cli.runs.load_files.parcel import Parcel
 from faultlab_cli.runs.load_files.search import Found, Search
 from faultlab_cli.runs.load_files.settings import Settings, settings_for
-from faultlab_operator.common.formatting import byte_size, counted
+from faultlab_operator.common.formatting import byte_size, format_count
 from faultlab_operator.loads.locustfile import DEFAULT_KEY, LONGEST_INLINE
 
 MOST_LISTED: Final = 20
@@ -48,7 +48,7 @@ def with_locustfile(
     }
     if os.path.isdir(file):
         file /= DEFAULT_KEY
-    text = _read(file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task")
+    text = _read_source(file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task")
     cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
     bundle = Parcel(file, cwd, include, exclude)
     settings = settings_for(file, cwd, bundle.is_excluded)
@@ -90,7 +90,7 @@ def with_client(
     client = {key: value for key, value in _mapping(load.get("client")).items() if key not in _REPLACED}
     if os.path.isdir(file):
         file /= DEFAULT_FILE
-    text = _read(file, "--client", "`class Client` with the workload's methods")
+    text = _read_source(file, "--client", "`class Client` with the workload's methods")
     cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
     bundle, settings, env = Parcel(file, cwd, include, exclude), Settings(), _mapping(client.get("env"))
     fields: dict[str, Any] = {"inline": text}
@@ -114,7 +114,7 @@ def _mapping(value: Any) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def _read(file: Path, option: str, wanted: str) -> str:
+def _read_source(file: Path, option: str, wanted: str) -> str:
     """Returns the text of a Python file. Raises CliError if it is unreadable, too large, invalid or empty."""
     try:
         with file.open("rb") as stream:
@@ -183,7 +183,7 @@ def _report(
     """
     sent = [parcel.shown(path) for path in (file, *sorted(parcel.contents.keys() - {file}))]
     size = f" ({byte_size(sum(map(len, parcel.contents.values())))})" if parcel.contents else ""
-    yield f"Sending {counted(len(sent), 'file')}{size}: {_listed(sent)}"
+    yield f"Sending {format_count(len(sent), 'file')}{size}: {_listed(sent)}"
     if settings.values or settings.env:
         sources = [*map(parcel.shown, settings.sources), *(["the shell"] if settings.env else [])]
         yield f"Sending settings from {', '.join(sources)}: {_listed([*settings.values, *settings.env])}"

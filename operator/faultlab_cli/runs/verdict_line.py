@@ -6,7 +6,7 @@ from faultlab.contract.lesson import Summary
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs.summary import badge
 from faultlab_cli.terminal.escaping import single_line
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.judge.declared import declaration
 from faultlab_operator.judge.lesson.happened import failures, occurred
 from faultlab_operator.judge.steady.catalog import AUDIT
@@ -42,7 +42,7 @@ def _meaning(verdict: VerdictDocument, lesson: Summary) -> tuple[str, list[str]]
             return "The anomaly was prevented", settings
         case "broken":
             failed = failures(checks)
-            return f"{len(failed)} of {counted(len(checks), 'check')} failed", list(
+            return f"{len(failed)} of {format_count(len(checks), 'check')} failed", list(
                 map(_describe_failure, failed)
             )
         case "unproven":

@@ -35,8 +35,8 @@ def unsupported(kind: str, spec: Mapping[str, Any]) -> list[str]:
 class SimulatedFaults:
     """Injects and heals the timeline's faults, and keeps their state by name."""
 
-    def __init__(self, world: RaftSimulation, load_pod: str, now: Callable[[], str]) -> None:
-        self._world = world
+    def __init__(self, simulation: RaftSimulation, load_pod: str, now: Callable[[], str]) -> None:
+        self._simulation = simulation
         self._load_pod = load_pod
         self._now = now
         self._heals: dict[str, Callable[[FaultRecord], FaultRecord]] = {}
@@ -47,9 +47,9 @@ class SimulatedFaults:
 
         Does nothing if its target depends on a leader that is not yet known.
         """
-        leader = self._world.leader()
+        leader = self._simulation.leader()
         leader_name = None if leader is None else leader.machine.name
-        scope = Scope(Key("", "", ""), tuple(self._world.machines), (self._load_pod,), {}, leader_name)
+        scope = Scope(Key("", "", ""), tuple(self._simulation.machines), (self._load_pod,), {}, leader_name)
         duration = str(manifest["spec"]["duration"])
         record = FaultRecord(name, manifest["kind"], None, None, None, None, spec={"duration": duration})
         inject = self._degrade if record.kind == NetworkFault.kind_name else self._cut
@@ -62,7 +62,7 @@ class SimulatedFaults:
             self.seen[name] = FaultSeen(record, over=True, closed=True, refused=str(error))
             return
         self.seen[name] = FaultSeen(structs.replace(record, injected_at=self._now()), selected_at=self._now())
-        self._world.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)
+        self._simulation.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)
 
     def heal(self, name: str) -> None:
         """Ends the fault, unless it is already over."""
@@ -73,7 +73,7 @@ class SimulatedFaults:
 
     def _cut(self, record: FaultRecord, manifest: Mapping[str, Any], scope: Scope, seed: int) -> FaultRecord:
         """Injects a NetworkPartition, and returns its updated record."""
-        spec, links = NetworkPartitionSpec.model_validate(manifest["spec"]), self._world.network
+        spec, links = NetworkPartitionSpec.model_validate(manifest["spec"]), self._simulation.network
         selection = select(spec, scope.roster, scope.load_pods, seed)
 
         def is_cut() -> bool:
@@ -100,7 +100,7 @@ class SimulatedFaults:
         fault = NetworkFault.parse(manifest)
         fault.status.seed = seed
         network.FAULT.choose(fault, scope, ())
-        links = DegradedLinks(self._world.network, fault)
+        links = DegradedLinks(self._simulation.network, fault)
         self._heals[record.name] = lambda record: structs.replace(
             record, measured=links.heal(), heal_verified_at=self._now()
         )

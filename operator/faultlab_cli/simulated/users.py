@@ -34,21 +34,23 @@ POLL_INTERVAL_NS = 250_000_000
 class Users:
     """The load of one scenario, with one greenlet for each user."""
 
-    def __init__(self, world: RaftSimulation, config: LoadConfig, pod: str, now: Callable[[], str]) -> None:
+    def __init__(
+        self, simulation: RaftSimulation, config: LoadConfig, pod: str, now: Callable[[], str]
+    ) -> None:
         """`pod` is the load's name in partitions; `now` returns the wall time of the simulation."""
-        self.world = world
+        self.simulation = simulation
         self.pod = pod
         self._config = config
         self._now = now
         self._hub = getcurrent()
-        self._started_at_ns = world.loop.now
+        self._started_at_ns = simulation.loop.now
         self._worker = StoreWorker(
             config,
             number=0,
             workers=1,
-            start_ns=world.loop.now,
+            start_ns=simulation.loop.now,
             sleep=self.sleep,
-            clock=lambda: world.loop.now,
+            clock=lambda: simulation.loop.now,
             connect=self._connect,
         )
         self._base_rate = config.arrival.rate
@@ -56,28 +58,28 @@ class Users:
         self._begun_at_ns: int | None = None
         self._ended = ""
         self._change_log = ChangeLog(
-            world.loop.now, lambda: world.loop.now, lambda: datetime.fromisoformat(now())
+            simulation.loop.now, lambda: simulation.loop.now, lambda: datetime.fromisoformat(now())
         )
         for _ in range(config.users):
             user = greenlet(self._use, parent=self._hub)
-            world.loop.after(ONE_WAY_NS, user.switch, self._worker.new_client())
+            simulation.loop.after(ONE_WAY_NS, user.switch, self._worker.new_client())
 
     def finish(self) -> None:
         """Simulates `POST /faultlab/finish`: ends the load, does the final reads and closes the history."""
         if self._worker.phase in ("starting", "running") or (self._ended and self._worker.drained):
             ending = greenlet(self._end, parent=self._hub)
-            self.world.loop.after(0, ending.switch)
+            self.simulation.loop.after(0, ending.switch)
 
     def begin(self) -> None:
         """Starts the load's plan: its shape and its stop conditions count from now on."""
         if self._begun_at_ns is None:
-            self._begun_at_ns = self.world.loop.now
+            self._begun_at_ns = self.simulation.loop.now
             self._follow_plan()
 
     def _follow_plan(self) -> None:
         """Follows the load plan as a load pod does."""
         assert self._begun_at_ns is not None
-        worker, loop = self._worker, self.world.loop
+        worker, loop = self._worker, self.simulation.loop
         if worker.phase not in ("starting", "running"):
             return
         at_ms = (loop.now - self._begun_at_ns) / 1e6
@@ -108,7 +110,7 @@ class Users:
             missed=worker.missed,
             users=self._config.users,
             window=worker.window(),
-            monotonic_ns=self.world.loop.now,
+            monotonic_ns=self.simulation.loop.now,
             wall_time=self._now(),
             started_at_monotonic_ns=self._started_at_ns,
             running_since_monotonic_ns=worker.recorder.first_completion_ns,
@@ -126,7 +128,7 @@ class Users:
 
     def sleep(self, duration_s: float) -> None:
         """Suspends the calling greenlet in virtual time."""
-        self.world.loop.after(max(1, int(duration_s * 1e9)), getcurrent().switch)
+        self.simulation.loop.after(max(1, int(duration_s * 1e9)), getcurrent().switch)
         self.put_aside()
 
     def put_aside(self) -> Any:
@@ -160,13 +162,13 @@ class _Waiting:
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Completes the request and sends the reply."""
-        simulation = self._users.world
+        simulation = self._users.simulation
         if simulation.network.hears(self._users.pod, self._member):
             simulation.loop.after(ONE_WAY_NS, self._wake, (result, member, term))
 
     def wait(self, timeout_s: float) -> Any:
         """Waits for the reply. Returns its result, member and term, or None on a timeout."""
-        self._users.world.loop.after(int(timeout_s * 1e9), self._wake, None)
+        self._users.simulation.loop.after(int(timeout_s * 1e9), self._wake, None)
         return self._users.put_aside()
 
     def _wake(self, with_what: Any) -> None:
@@ -184,7 +186,7 @@ class SimConnection:
 
     def open(self, timeout_s: float) -> None:
         """Simulates the handshake. Raises NotSent if the member does not listen, or cannot be reached."""
-        pending, simulation = _Waiting(self._users, self._member), self._users.world
+        pending, simulation = _Waiting(self._users, self._member), self._users.simulation
 
         def arrive() -> None:
             if self._reaches():
@@ -201,7 +203,7 @@ class SimConnection:
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
         """Sends the command once. Raises Indefinite if no reply comes in time."""
         pending = _Waiting(self._users, self._member)
-        self._users.world.loop.after(ONE_WAY_NS, self._arrive, command, pending)
+        self._users.simulation.loop.after(ONE_WAY_NS, self._arrive, command, pending)
         reply = pending.wait(timeout_s)
         if reply is None:
             raise Indefinite("no answer within the operation's timeout")
@@ -220,10 +222,10 @@ class SimConnection:
         if isinstance(prepared, str):
             waiting.resolve(prepared, None, None)
         else:
-            self._users.world.submit(self._member, spec.kind, prepared, waiting)
+            self._users.simulation.submit(self._member, spec.kind, prepared, waiting)
 
     def _reaches(self) -> bool:
-        return self._users.world.network.hears(self._member, self._users.pod)
+        return self._users.simulation.network.hears(self._member, self._users.pod)
 
 
 def _as_parsed(result: Result) -> Any:

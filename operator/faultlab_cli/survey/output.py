@@ -12,7 +12,7 @@ from faultlab_cli.survey.documents import Document
 from faultlab_cli.survey.entrances import Entrance
 from faultlab_cli.survey.inventory import Inventory
 from faultlab_cli.survey.proposals import Plan
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 
 
 class _Dumper(yaml.SafeDumper):
@@ -105,8 +105,8 @@ def _expectation(expect: Document) -> str:
     if (expect["check"], expect.get("atMost")) == ("restarts", "0"):
         return "no restart"
     formatters: dict[str, Callable[[Any], str]] = {
-        "readyEndpoints": lambda bound: f"at least {counted(int(bound), 'ready endpoint')}",
-        "restarts": lambda bound: f"at most {counted(int(bound), 'restart')}",
+        "readyEndpoints": lambda bound: f"at least {format_count(int(bound), 'ready endpoint')}",
+        "restarts": lambda bound: f"at most {format_count(int(bound), 'restart')}",
         "errorRate": lambda bound: f"at most {float(bound):.0%} errors".replace("%", " %"),
         "p99": "99 % of requests within {}".format,
         "recovered": "back to normal within {}".format,

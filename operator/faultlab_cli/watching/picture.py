@@ -9,7 +9,7 @@ from rich.text import Text
 from faultlab.contract.observatory import Fault, Load, Member, Run, Slice, System
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.watching.state import Condition, LabState
-from faultlab_operator.common.formatting import counted, format_progress
+from faultlab_operator.common.formatting import format_count, format_progress
 
 SLOT_MS: Final = 1000
 """The time covered by one column of a lane."""
@@ -98,8 +98,8 @@ def _headline(state: LabState, now_ms: int) -> Text:
     active = sum(fault.phase == "standing" for fault in state.faults.values())
     clock = datetime.fromtimestamp(now_ms / 1000).astimezone().strftime("%H:%M:%S")
     line = Text.assemble(("Faultlab", "bold"), f"  {clock}  {state.world}")
-    line.append(f"  {counted(len(state.systems), 'system')}")
-    return line.append(f"  {counted(active, 'fault')} active", "bold magenta") if active else line
+    line.append(f"  {format_count(len(state.systems), 'system')}")
+    return line.append(f"  {format_count(active, 'fault')} active", "bold magenta") if active else line
 
 
 def _run(run: Run, now_ms: int) -> Text:
@@ -219,7 +219,7 @@ def _load_rows(load: Load, ticks: Iterable[tuple[int, Slice]], window: _Window) 
     failed = _by_slot(((end_ms, counts.fail) for end_ms, counts in recent), window)
     unknown = _by_slot(((end_ms, counts.info) for end_ms, counts in recent), window)
     latest = _last_second(recent) if load.phase == "running" else []
-    name = counted(load.users, "client") if load.users else "load"
+    name = format_count(load.users, "client") if load.users else "load"
     facts = _throughput_facts(latest) if latest else Text(load.phase, "dim")
     yield _Row(name, facts, _throughput_lane(ok))
     if any(failed) or any(unknown):

@@ -21,7 +21,7 @@ from faultlab_cli.witness.kills import LOOK_BACK, Start, pod_killed, without_rep
 from faultlab_cli.witness.links import witness_link
 from faultlab_cli.witness.manifests import Experiment, Selection, Selector
 from faultlab_operator.common.containers import container_names
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodAt, located_network, protection
 
@@ -107,7 +107,7 @@ class Witness:
         minimum, maximum = selection.bounds(len(verdicts), spec.rounds_up)
         expected = f"{minimum}" if minimum == maximum else f"{minimum} to {maximum}"
         confirmed = verdicts.count("confirmed")
-        summary = f"found on {confirmed} of {counted(len(verdicts), 'pod')}, expected on {expected}"
+        summary = f"found on {confirmed} of {format_count(len(verdicts), 'pod')}, expected on {expected}"
         if selection.mode == "random-max-percent" and not confirmed:
             return "inconclusive", f"{summary}, but Chaos Mesh can also draw no pod"
         # An effect in both directions also shows on the pods at the other end.
@@ -198,9 +198,9 @@ class Witness:
             return self._note(Finding(subject, "inconclusive", str(error)))
         return self._note(Finding(subject, result.verdict, result.measured, result.figures or {}))
 
-    async def _links_of(self, pod: Document, at: PodAt) -> Verdict:
+    async def _links_of(self, pod: Document, location: PodAt) -> Verdict:
         spec = self._spec
-        anybody = Selection(Selector(namespaces=(at.ref.namespace,)), "all")
+        anybody = Selection(Selector(namespaces=(location.ref.namespace,)), "all")
         selection = self._narrowed(spec.target, ".Target") if spec.target else anybody
         candidates = self._cluster.select(selection.selector, self._namespace)
         candidates = [
@@ -211,14 +211,18 @@ class Witness:
             key=lambda candidate: candidate["metadata"].get("ownerReferences") != owner
         )  # Its siblings first.
         locations = map(located_network, candidates)
-        peers = [peer for peer in locations if peer and peer.runs and peer.ref.uid != at.ref.uid]
+        peers = [peer for peer in locations if peer and peer.runs and peer.ref.uid != location.ref.uid]
         peers = peers if spec.target else peers[:_SAMPLED_PEERS]
         if not 0 < len(peers) <= MAX_PODS:
             reason = f"{len(peers)} running pods are at the other end; 1 to {MAX_PODS} can be measured"
-            return self._note(Finding(at.ref.name, "inconclusive", reason))
+            return self._note(Finding(location.ref.name, "inconclusive", reason))
 
         async def measure_peer(peer: PodAt) -> Verdict:
-            edges = {"to": [(at, peer)], "from": [(peer, at)], "both": [(at, peer), (peer, at)]}
+            edges = {
+                "to": [(location, peer)],
+                "from": [(peer, location)],
+                "both": [(location, peer), (peer, location)],
+            }
             return all_of(await asyncio.gather(*(self._link(*edge) for edge in edges[spec.direction])))
 
         minimum, _ = selection.bounds(len(peers), spec.rounds_up)

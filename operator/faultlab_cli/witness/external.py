@@ -12,7 +12,7 @@ from faultlab_chaos.contract.traffic import SeenConnection
 from faultlab_cli.witness.claims import LinkClaim
 from faultlab_cli.witness.findings import Result
 from faultlab_cli.witness.manifests import Spec, host_and_port
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.network.figures import TOLERANCE
 from faultlab_operator.faults.pods import PodAt
@@ -69,9 +69,9 @@ def _no_traffic() -> Result:
 
 def _cut(connections: Sequence[SeenConnection]) -> Result:
     if answered := sum(connection.answered for connection in connections):
-        return Result("mismatch", f"the hosts answered on {counted(answered, 'connection')}")
+        return Result("mismatch", f"the hosts answered on {format_count(answered, 'connection')}")
     if stuck := sum(connection.unanswered for connection in connections):
-        return Result("confirmed", f"the hosts did not answer on {counted(stuck, 'connection')}")
+        return Result("confirmed", f"the hosts did not answer on {format_count(stuck, 'connection')}")
     return _no_traffic()
 
 

@@ -22,7 +22,7 @@ def with_containers(pods: Iterable[str], containers: Mapping[str, str]) -> list[
     return [f"{pod} (container {containers[pod]})" if pod in containers else pod for pod in pods]
 
 
-def times(count: int) -> str:
+def format_times(count: int) -> str:
     """Formats how often something happened: `once`, `3 times`."""
     return "once" if count == 1 else f"{count:,} times"
 
@@ -40,7 +40,7 @@ def seconds(time_ns: int) -> str:
     return f"{time_ns / NS_PER_S:.1f} s"
 
 
-def duration(length_ns: int) -> str:
+def format_duration(length_ns: int) -> str:
     """Formats a duration in milliseconds below one second, and otherwise in seconds: `250 ms`, `1.5 s`."""
     return f"{length_ns / NS_PER_MS:.0f} ms" if length_ns < NS_PER_S else f"{length_ns / NS_PER_S:.1f} s"
 
@@ -107,12 +107,12 @@ def quantity(value: float, unit: Unit) -> str:
             assert_never(unit)
 
 
-def counted(count: int, one: str, more: str = "") -> str:
+def format_count(count: int, singular: str, more: str = "") -> str:
     """Formats a count with its noun: `1 write`, `1,200 writes`.
 
     The plural defaults to the singular with an s.
     """
-    return f"{count:,} {one if count == 1 else more or f'{one}s'}"
+    return f"{count:,} {singular if count == 1 else more or f'{singular}s'}"
 
 
 def in_term(term: int | None, before: str = " in ") -> str:

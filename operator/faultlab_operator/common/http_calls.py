@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.http_calls import HttpCounts
 from faultlab_chaos.contract.http import SKIPPED
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 
 _PATH_SYNTAXES: Final = {
     "a regular expression": re.compile(r"/\(?\.[*+]|\\[dw]|\][*+{]|\$$"),
@@ -27,11 +27,11 @@ def why_none_affected(counts: HttpCounts, path: str | None = None) -> str:
         return f"the effect did not apply, because {SKIPPED.get(reason, reason)}; choose another effect"
     if counts.matched:
         return (
-            f"{counted(counts.matched, 'request')} matched, but none was drawn, or none got as far as the "
+            f"{format_count(counts.matched, 'request')} matched, but none was drawn, or none got as far as the "
             "fault's stage; raise `percent`, or let the fault last longer"
         )
     if counts.seen:
-        reason = f"none of the {counted(counts.seen, 'request')} on {port} met `match` and `callers`"
+        reason = f"none of the {format_count(counts.seen, 'request')} on {port} met `match` and `callers`"
         if counts.seen == 1:
             reason = f"the only request on {port} did not meet `match` and `callers`"
         for syntax, pattern in _PATH_SYNTAXES.items():

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator, Sequence
 
-from faultlab.course.mechanism import Cell, Lane, Panel, Table, Timeline, Tone, row
+from faultlab.course.mechanism import Cell, Lane, Panel, Table, Timeline, Tone, make_row
 from faultlab.history.operations import CAS_MISMATCH
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.course.followed_key import is_of_a_store
 from faultlab_operator.judge.lost_writes import check_durability
 from faultlab_operator.systems.course import HEAL_NS, FinishedRun
@@ -37,7 +37,9 @@ class Answers:
         ]
         past = [write for write in writes if ended_ns(write) <= at_ns]
         lanes = [
-            Lane(name="acknowledged", text=counted(len(past), "write"), spans=spans_of(past), tone="main")
+            Lane(
+                name="acknowledged", text=format_count(len(past), "write"), spans=spans_of(past), tone="main"
+            )
         ]
         kills = [fault for fault in run.faults if fault.record.action == "kill" and fault.start_ns <= at_ns]
         for member, restart_ns in dict(self._restarts).items():
@@ -48,7 +50,7 @@ class Answers:
         # Only the final read shows which writes are lost, and the judge's figure decides how many.
         if at_ns >= end_of(run) and (lost := run.figure("writesLost")) is not None:
             gone = check_durability(run.operations).gone if lost else []
-            text = counted(round(lost), "write")
+            text = format_count(round(lost), "write")
             tone: Tone = "bad" if lost else "good"
             lanes.append(Lane(name="acknowledged, but lost", text=text, spans=spans_of(gone), tone=tone))
         return timeline("When the writes were acknowledged", run, at_ns, lanes)
@@ -75,6 +77,6 @@ class Answers:
             writes = sum(operation.is_write for operation in served)
             side = Cell(text="cut off", tone="warn") if member in cut_off else Cell()
             counts = (writes, len(served) - writes, len(member_operations) - len(served))
-            rows.append(row(member, side, *(f"{count:,}" for count in counts)))
+            rows.append(make_row(member, side, *(f"{count:,}" for count in counts)))
         columns = ("sent to", "", "writes OK", "reads OK", "error or timeout")
         return Table(title="Requests during the partition", columns=columns, rows=tuple(rows))

@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from faultlab.course.mechanism import Cell, Panel, Row, Table, row
+from faultlab.course.mechanism import Cell, Panel, Row, Table, make_row
 from faultlab.course.run import Message
-from faultlab.course.texts import duration
+from faultlab.course.texts import format_duration
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.lost_writes import stale_reads
@@ -101,13 +101,13 @@ class FollowedKey:
                 text=f"stale: lacks {lacked}", detail=f"acknowledged {earlier} earlier", tone="bad"
             )
         value = _last_items([self._label(element) for element in _items(read.result)])
-        return row(f"read at {_server(read)}", Cell(text=value, detail=_ago(read, at_ns)), verdict)
+        return make_row(f"read at {_server(read)}", Cell(text=value, detail=_ago(read, at_ns)), verdict)
 
     def _write_row(self, writes: Sequence[Operation], at_ns: int) -> Row:
         last = writes[-1]
         labels = [self._label(_written(write)) for write in writes]
         value = _last_items(labels) if last.f == "append" else labels[-1]
-        return row("written", Cell(text=value, detail=_ago(last, at_ns)), f"OK from {_server(last)}")
+        return make_row("written", Cell(text=value, detail=_ago(last, at_ns)), f"OK from {_server(last)}")
 
     def _label(self, value: str) -> str:
         return f"#{self._numbers[value]}" if value in self._numbers else value
@@ -155,4 +155,4 @@ def _ago(operation: Operation, at_ns: int) -> str:
 
 
 def _length(length_ns: int) -> str:
-    return duration(max(length_ns, 0) / NS_PER_MS)
+    return format_duration(max(length_ns, 0) / NS_PER_MS)

@@ -7,9 +7,9 @@ from typing import Final
 
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.course.run import Message
-from faultlab.course.texts import duration
+from faultlab.course.texts import format_duration
 from faultlab.history.operations import CAS_MISMATCH, Operation
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.course.pictures import Pictures
 from faultlab_operator.judge.causality.account import worst
@@ -83,7 +83,7 @@ def _member_events(run: FinishedRun, teaching: Teaching, pictures: Pictures) -> 
 def _ending(run: FinishedRun, own: Sequence[Moment], end_ns: int) -> Iterator[Moment]:
     """Yields a cue with the final read's result, or else a plain end unless a specific cue ends the run."""
     if (lost := run.figure("writesLost")) is not None:
-        missing = f"{counted(round(lost), 'acknowledged write')} {'is' if lost == 1 else 'are'} missing"
+        missing = f"{format_count(round(lost), 'acknowledged write')} {'is' if lost == 1 else 'are'} missing"
         finding = missing if lost else "no acknowledged write is missing"
         is_of_a_queue = any(operation.f == "dequeue" for operation in run.operations)
         scope = "all remaining messages" if is_of_a_queue else "every key once more"
@@ -175,7 +175,7 @@ def _misleading_timestamp(run: FinishedRun) -> Iterator[Moment]:
             max(cause.event.time_ns or 0, effect.event.time_ns or 0),
             f"“{cause.event.message}” has led to “{effect.event.message}”. Their Lamport times are "
             f"{cause.clocks.lamport:,} and {effect.clocks.lamport:,}. By their wall times, the second came "
-            f"{duration(inversion.gap_ns / NS_PER_MS)} before the first.",
+            f"{format_duration(inversion.gap_ns / NS_PER_MS)} before the first.",
         )
 
 
@@ -207,12 +207,14 @@ def _tally(operations: Sequence[Operation], from_ns: int, until_ns: int) -> Iter
     for member, counts in sorted(served.items()):
         clauses.append(f"{member} says OK to {_counts(counts)}")
         most_telling = max(counts, key=lambda noun: (noun != "read", counts[noun]))
-        label = f"OK: {counted(counts[most_telling], most_telling)}"
+        label = f"OK: {format_count(counts[most_telling], most_telling)}"
         messages.append(Message(source=member, target=CLIENTS, label=label))
     if failed:
         clauses.append(f"{_counts(failed)} {'gets' if failed.total() == 1 else 'get'} an error or no answer")
     text = "; ".join(clauses) or "no request is answered"
-    yield Moment(at_ns, f"In the last {duration((until_ns - from_ns) / NS_PER_MS)}, {text}.", tuple(messages))
+    yield Moment(
+        at_ns, f"In the last {format_duration((until_ns - from_ns) / NS_PER_MS)}, {text}.", tuple(messages)
+    )
 
 
 def _noun(operation: Operation) -> str:
@@ -224,4 +226,4 @@ def _noun(operation: Operation) -> str:
 
 
 def _counts(counts: Counter[str]) -> str:
-    return names([counted(count, noun) for noun, count in counts.most_common()])
+    return names([format_count(count, noun) for noun, count in counts.most_common()])

@@ -49,7 +49,7 @@ def is_run_of(record: RunRecord, manifest: Document) -> bool:
 
 def for_lesson(run: Run, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
     """Returns the run with the lesson's settings, and with the command that runs its scenario alone."""
-    live = lesson.scenario(settings)
+    live = lesson.build_live_run(settings)
     options: list[str] = []
     for setting in live.set:
         options += ["--set", setting]
@@ -68,10 +68,10 @@ def _framed(run: Run, lesson: Lesson) -> tuple[Step, ...]:
     text = f"{_MANY_CLIENTS} {lesson.live.differs if lesson.live else ''}"
     deciding_facts: set[str] = set()
     for answer in lesson.observation.answers:
-        deciding_facts.update(conditions.names_in(answer.when))
+        deciding_facts.update(conditions.find_names(answer.when))
     measured = [
-        f"{fact.title}: {texts.show(run.facts[name], fact.unit)}."
-        for name, fact in facts.declared().items()
+        f"{fact.title}: {texts.format_value(run.facts[name], fact.unit)}."
+        for name, fact in facts.get_declared_facts().items()
         if name in deciding_facts and name in run.facts
     ]
     return (

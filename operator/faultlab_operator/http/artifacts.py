@@ -74,23 +74,23 @@ class Artifacts:
         if not all(is_name(value) for value in (namespace, name) if value):
             raise web.HTTPBadRequest(text="namespace and name are Kubernetes names: a-z, 0-9, '-' and '.'\n")
         stored_runs = await asyncio.to_thread(self._store.runs, namespace or None, name or None)
-        return _json(RunList(tuple(self._now(run) for run in stored_runs)))
+        return _json_response(RunList(tuple(self._now(run) for run in stored_runs)))
 
     async def run(self, request: web.Request) -> web.Response:
         stored = self._find(request)
         if stored is None:
             raise _no_run(request)
-        return _json(self._now(stored))
+        return _json_response(self._now(stored))
 
     async def live(self, request: web.Request) -> web.Response:
         namespace, name = request.match_info["namespace"], request.match_info["name"]
         after = request.query.get("after", "0")
         if not re.fullmatch(r"[0-9]{1,16}", after) or int(after) > MAX_EVENT_ID:
             raise web.HTTPBadRequest(text="after is the id of an event: write a number from 0\n")
-        view = self._live.view(namespace, name, int(after))
+        view = self._live.build_view(namespace, name, int(after))
         if view is None:
             raise web.HTTPNotFound(text=f"there is no scenario {name} in namespace {namespace}\n")
-        return _json(view)
+        return _json_response(view)
 
     async def names(self, request: web.Request) -> web.Response:
         stored = self._find(request)
@@ -164,5 +164,5 @@ def _no_run(request: web.Request) -> web.HTTPNotFound:
     )
 
 
-def _json(document: msgspec.Struct) -> web.Response:
+def _json_response(document: msgspec.Struct) -> web.Response:
     return web.Response(body=msgspec.json.encode(document), content_type="application/json")

@@ -10,7 +10,7 @@ from aiohttp import web
 from pydantic import ValidationError
 
 from faultlab.contract.run import LiveView, RunSummary, find_leader
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
@@ -99,7 +99,7 @@ class Index:
                 scenario = Scenario.parse(obj)
             except ValidationError:
                 continue  # the reconciler logs that; there is nothing to show
-            view = self._live.view(metadata["namespace"], metadata["name"], NO_EVENTS)
+            view = self._live.build_view(metadata["namespace"], metadata["name"], NO_EVENTS)
             if view is not None:
                 masked = await asyncio.shield(self._masked_scenarios.start(scenario))
                 heading = masked.title or scenario.metadata.name
@@ -144,5 +144,5 @@ def _when(run: RunSummary, now: datetime) -> str:
 def _ago(seconds: float) -> str:
     for unit, length in (("day", 86_400), ("hour", 3_600), ("minute", 60)):
         if seconds >= length:
-            return f"{counted(int(seconds // length), unit)} ago"
+            return f"{format_count(int(seconds // length), unit)} ago"
     return "just now"

@@ -34,7 +34,7 @@ class LiveViews:
         self._store = store
         self._tails: dict[Path, _Tail] = {}
 
-    def view(self, namespace: str, name: str, after: int) -> LiveView | None:
+    def build_view(self, namespace: str, name: str, after: int) -> LiveView | None:
         """Builds a scenario's live view with the events after id `after`.
 
         Returns None if it does not exist.

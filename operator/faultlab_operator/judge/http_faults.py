@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.formatting import byte_size, counted, names
+from faultlab_operator.common.formatting import byte_size, format_count, names
 from faultlab_operator.common.http_calls import why_none_affected
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.judge import doubts
@@ -39,7 +39,7 @@ def relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
     broken = [fault_counts.ended_in_use + fault_counts.broken_connections for fault_counts in counts.values()]
     broken += [_broken_under_load(calls, record, timeline) for calls in record.calls]
     if any(broken):
-        yield doubts.RELAY_BROKE_CALLS.about(connections=counted(max(broken), "connection"))
+        yield doubts.RELAY_BROKE_CALLS.about(connections=format_count(max(broken), "connection"))
     for name, fault_counts in counts.items():
         if fault_counts.cpu_percent >= SATURATED_PERCENT:
             yield doubts.RELAY_SATURATED.about(fault=name, percent=fault_counts.cpu_percent)

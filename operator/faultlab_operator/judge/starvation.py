@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord, PeriodCpu
-from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, wall_ns
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
@@ -134,9 +134,9 @@ class Starvation:
         `when` is a phrase such as "after the fault".
         """
         busy_ns, stalled_ns = self.busy_ns(windows), self._stalled_ns(windows)
-        text = f"processes outside the run kept the machine busy for {duration(busy_ns)} {when}"
+        text = f"processes outside the run kept the machine busy for {format_duration(busy_ns)} {when}"
         if stalled_ns > busy_ns:
-            text = f"the machine did not let the load run for {duration(stalled_ns)} {when}"
+            text = f"the machine did not let the load run for {format_duration(stalled_ns)} {when}"
         elif mean := self.summarize("", windows):
             text += f" (CPU pressure {mean.pressure:.0%}; they used {mean.outside_cores:.1f} cores)"
         return f"{text}: close what else runs on the machine, and run it again"

@@ -15,7 +15,7 @@ from faultlab.contract.observatory import Mark
 from faultlab.contract.proofs import CycleStep, Held, OffendingOperation, Proof, Proofs
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, duration
+from faultlab_operator.common.formatting import format_count, format_duration
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.linearizability import MODEL, STALE_MODEL
 from faultlab_operator.judge.steady.evidence import what_happened
@@ -102,7 +102,7 @@ def _reported(one: Operation) -> str:
     if one.outcome != "fail":
         return f"{client} {_did(one)}{key}" + (", but got no answer" if one.outcome == "info" else "")
     request = f"{one.f} {in_words(one.value, of=one.f)}" if one.value else one.f
-    waited = "" if one.end is None else f" after {duration(one.end - one.start)}"
+    waited = "" if one.end is None else f" after {format_duration(one.end - one.start)}"
     reason = f": {one.error}" if one.error else ""
     return f"{client} asked for {request}{key}, which was refused{waited}{reason}"
 
@@ -113,12 +113,12 @@ def _requests(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Pr
         Mark(
             since_ms + request["startNs"] // NS_PER_MS,
             "Request",
-            f"{request['endpoint']}: {what_happened(request)}, {duration(request['latencyNs'])}",
+            f"{request['endpoint']}: {what_happened(request)}, {format_duration(request['latencyNs'])}",
             "alarm",
         )
         for request in found["requests"][:EXAMPLES]
     )
-    why = f"{check.name}: {check.message}. {counted(found['count'], 'request')} in all, beginning with:"
+    why = f"{check.name}: {check.message}. {format_count(found['count'], 'request')} in all, beginning with:"
     return Proof(check.name, why, events=marks)
 
 
@@ -150,7 +150,7 @@ def _two_holders(check: CheckRecord, found: Mapping[str, Any], since_ms: int) ->
     overlap_ns = min(tenure["endNs"] for tenure in holders) - holders[1]["startNs"]
     why = (
         f"{bars[1].member} got the lock {found['key']} while {bars[0].member} still held it under a valid "
-        f"lease. Both relied on it for {duration(overlap_ns)}."
+        f"lease. Both relied on it for {format_duration(overlap_ns)}."
     )
     return Proof(check.name, why, found["key"], tuple(bars), holds=True)
 

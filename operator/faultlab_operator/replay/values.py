@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from faultlab.checker.values import format_json
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 
 MAX_TEXT_LENGTH: Final = 24
 """The most characters of a plain value that are shown."""
@@ -19,12 +19,12 @@ def in_words(value: Any, of: str = "") -> str:
     record's subject and comes first.
     """
     if isinstance(value, Mapping):
-        return _record(value, of)
+        return _format_record(value, of)
     if isinstance(value, list | tuple):
         whole = ", ".join(map(in_words, value))
         if len(whole) <= LONGEST or len(value) == 1:
             return f"[{whole}]"
-        return f"[{counted(len(value), 'item')}, the last {in_words(value[-1])}]"
+        return f"[{format_count(len(value), 'item')}, the last {in_words(value[-1])}]"
     if value is None:
         return "nothing"
     text = value if isinstance(value, str) else format_json(value)
@@ -32,7 +32,7 @@ def in_words(value: Any, of: str = "") -> str:
     return text if len(text) <= MAX_TEXT_LENGTH else f"…{text[1 - MAX_TEXT_LENGTH :]}"
 
 
-def _record(record: Mapping[str, Any], of: str) -> str:
+def _format_record(record: Mapping[str, Any], of: str) -> str:
     subject = next((name for name in (of, "value") if name in record), None)
     fields = [
         f"{name} {in_words(value)}" for name, value in record.items() if name != subject and _is_short(value)
@@ -44,9 +44,9 @@ def _record(record: Mapping[str, Any], of: str) -> str:
     while len(", ".join(fields)) > LONGEST:
         fields.pop()
     if not fields:
-        return f"a record with {counted(len(record), 'entry', 'entries')}"
+        return f"a record with {format_count(len(record), 'entry', 'entries')}"
     more = len(record) - len(fields)
-    return ", ".join(fields) + (f" and {counted(more, 'more entry', 'more entries')}" if more else "")
+    return ", ".join(fields) + (f" and {format_count(more, 'more entry', 'more entries')}" if more else "")
 
 
 def _is_short(value: Any) -> bool:

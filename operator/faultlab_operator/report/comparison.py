@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 from faultlab.contract.lesson import Summary
 from faultlab.contract.observatory import Change
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.common.formatting import duration, milliseconds, number, percent
+from faultlab_operator.common.formatting import format_duration, milliseconds, number, percent
 from faultlab_operator.common.presentation import recovery
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import write_gaps
@@ -123,7 +123,7 @@ def _general_numbers(judged: Judged) -> dict[str, str]:
         texts["unavailability"] = milliseconds(verdict.unavailability_ms)
     lengths = (gap.length_ns for gap in write_gaps(judged.run.operations))
     stalled_ns = sum(length for length in lengths if length >= OUTAGE_MS * NS_PER_MS)
-    texts["total time without a successful write"] = duration(stalled_ns)
+    texts["total time without a successful write"] = format_duration(stalled_ns)
     texts["acknowledged writes lost"] = number(verdict.lost_writes)
     if verdict.leader_before or verdict.leader_after:
         texts[verdict.leader_title] = f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"

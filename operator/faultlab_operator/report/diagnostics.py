@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from markupsafe import Markup
 
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.diagnosis.findings import Findings
 from faultlab_operator.judge.diagnosis.messages import Severity
@@ -83,7 +83,7 @@ def _draw_errors(findings: Findings, time_axis: TimeAxis, zero_ns: int) -> Marku
     for lane, pod in enumerate(pods):
         top = TOP + lane * LANE_HEIGHT
         note = " (its log was cut, so some are missing)" if pod in cut_pods else ""
-        label = f"{pod}: {counted(ticks[pod].total(), 'message')}{note}"
+        label = f"{pod}: {format_count(ticks[pod].total(), 'message')}{note}"
         shapes.append(element("text", label, x=time_axis.left + 4, y=top + 13))
         path = "".join(f"M{x},{top + 18}h{TICK_WIDTH - 1}v12h-{TICK_WIDTH - 1}z" for x in ticks[pod])
         shapes.append(element("path", d=path, class_="logged"))

@@ -7,7 +7,7 @@ from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab_operator.common.edges import Sources, ends, sources_by_target
-from faultlab_operator.common.formatting import counted, seconds
+from faultlab_operator.common.formatting import format_count, seconds
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.common.workloads import MAX_NAMED, NO_WORKLOAD, by_workload
 from faultlab_operator.replay.pods import JOINED, LEFT, absent_at, comings_and_goings, homes
@@ -63,7 +63,7 @@ def _groups(
     for side, inside in ((", cut off", True), ("", False)):
         on_side = (pod for pod in in_workloads if (pod in cut_off) == inside)
         for name, group in by_workload(on_side, kept).items():
-            groups[f"{name}: {counted(len(group), 'pod')}{side}"] = group
+            groups[f"{name}: {format_count(len(group), 'pod')}{side}"] = group
     return groups | {pod: [pod] for pod in pods if pod not in workloads}
 
 

@@ -18,14 +18,14 @@ def element(tag: str, *children: str, **attributes: object) -> Markup:
     """
     inner = "".join(map(escape, children))
     attrs = "".join(
-        f' {name.rstrip("_").replace("_", "-")}="{escape(_text(value))}"'
+        f' {name.rstrip("_").replace("_", "-")}="{escape(_format_value(value))}"'
         for name, value in attributes.items()
         if value is not None
     )
     return Markup(f"<{tag}{attrs}>{inner}</{tag}>" if inner else f"<{tag}{attrs}/>")
 
 
-def _text(value: object) -> str:
+def _format_value(value: object) -> str:
     return f"{value:.2f}".rstrip("0").rstrip(".") if isinstance(value, float) else str(value)
 
 
@@ -57,7 +57,7 @@ def ticks(low: float, high: float, about: int) -> list[float]:
 
 def polyline(points: Sequence[tuple[float, float]], class_: str) -> str:
     """Returns a path through the points, or an empty string without any."""
-    path = " L".join(f"{_text(x)},{_text(y)}" for x, y in points)
+    path = " L".join(f"{_format_value(x)},{_format_value(y)}" for x, y in points)
     return element("path", d=f"M{path}", class_=class_) if points else ""
 
 
@@ -66,5 +66,5 @@ def area(upper: Sequence[tuple[float, float]], lower: Sequence[tuple[float, floa
     points = [*upper, *reversed(lower)]
     if not points:
         return ""
-    path = " L".join(f"{_text(x)},{_text(y)}" for x, y in points)
+    path = " L".join(f"{_format_value(x)},{_format_value(y)}" for x, y in points)
     return element("path", d=f"M{path}Z", class_=class_)

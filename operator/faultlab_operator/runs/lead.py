@@ -7,7 +7,7 @@ import msgspec
 
 from faultlab.contract.labels import DIAGNOSTICS
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.common.formatting import counted, times
+from faultlab_operator.common.formatting import format_count, format_times
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.diagnostics import LEAD_FILE, ErrorResponse, Termination, WithheldReason
 from faultlab_operator.runs.record import replace_file
@@ -136,9 +136,9 @@ def describe_origin(error: LoggedError) -> str:
     """Says which pods logged the error, how often and when."""
     pods = list(error.pods[:1])
     if len(error.pods) > 1:
-        pods.append(counted(len(error.pods) - 1, "other pod"))
+        pods.append(format_count(len(error.pods) - 1, "other pod"))
     bound = "at least " if error.log_was_cut else ""
-    return f"{bound}{times(error.count)} in {' and '.join(pods)}, {_TIMINGS[error.timing]}"
+    return f"{bound}{format_times(error.count)} in {' and '.join(pods)}, {_TIMINGS[error.timing]}"
 
 
 def describe_termination(termination: Termination) -> str:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import CutEdge, FaultRecord
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.systems.contract import SystemRun
 
@@ -87,7 +87,7 @@ class Siblings(NamedTuple):
         if not self.reads:
             return ()
         return (
-            f"Concurrent writes were kept as siblings: {counted(self.reads, 'read')} returned several "
+            f"Concurrent writes were kept as siblings: {format_count(self.reads, 'read')} returned several "
             f"values, up to {self.most:,}, for the client to merge.",
         )
 

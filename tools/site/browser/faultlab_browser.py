@@ -29,7 +29,7 @@ def call(target: str, values: str) -> str:
 
 def simulate(name: str, settings: dict[str, Value], seed: int) -> dict[str, Any]:
     lesson = catalogue.load(name)
-    run = run_experiment(lesson.experiment(settings), seed, lesson.resolve(settings))
+    run = run_experiment(lesson.build_experiment(settings), seed, lesson.resolve(settings))
     return {"run": run, "outcome": play.outcome(lesson, run)}
 
 

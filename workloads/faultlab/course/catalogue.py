@@ -15,7 +15,7 @@ from faultlab.course.lesson import MAX_FILE_BYTES, Lesson
 FOLDER: Final = Path(__file__).with_name("lessons")
 
 
-def names() -> list[str]:
+def list_lesson_names() -> list[str]:
     """Returns the names of all lessons, sorted."""
     return sorted(path.stem for path in FOLDER.glob("*.toml"))
 
@@ -23,14 +23,14 @@ def names() -> list[str]:
 @functools.cache
 def load(name: str) -> Lesson:
     """Loads the lesson of this name. Raises CourseError."""
-    if name not in names():
-        raise unknown_lesson(name)
+    if name not in list_lesson_names():
+        raise unknown_lesson_error(name)
     return read(FOLDER / f"{name}.toml")
 
 
-def unknown_lesson(name: str) -> CourseError:
+def unknown_lesson_error(name: str) -> CourseError:
     """Builds the error for a name that no lesson has, which suggests similar names."""
-    close = difflib.get_close_matches(name, names(), n=3)
+    close = difflib.get_close_matches(name, list_lesson_names(), n=3)
     hint = f"did you mean {' or '.join(close)}?" if close else "`faultlab learn` lists them"
     return CourseError(f"there is no lesson {name!r}; {hint}")
 
@@ -38,7 +38,7 @@ def unknown_lesson(name: str) -> CourseError:
 def read(path: Path) -> Lesson:
     """Reads and validates a lesson file. Raises CourseError, which names the file and each wrong field."""
     lesson = decode(path)
-    if mistakes := validation.mistakes(lesson):
+    if mistakes := validation.find_mistakes(lesson):
         raise CourseError("\n".join(f"{path.name}: {mistake}" for mistake in mistakes))
     return lesson
 

@@ -37,12 +37,12 @@ _OPERATORS: Final[dict[type[ast.AST], Callable[..., Any]]] = {
 _STRUCTURE: Final = (ast.BoolOp, ast.And, ast.Or, ast.BinOp, ast.UnaryOp, ast.Compare, ast.Tuple, ast.Load)
 
 
-def names_in(condition: str) -> set[str]:
+def find_names(condition: str) -> set[str]:
     """Returns the facts and settings that a condition reads. Raises CourseError if it is invalid."""
-    return _names(_parse(condition)) - _CONSTANTS.keys() if condition else set()
+    return _collect_names(_parse(condition)) - _CONSTANTS.keys() if condition else set()
 
 
-def holds(condition: str, values: Mapping[str, Value]) -> bool:
+def is_true(condition: str, values: Mapping[str, Value]) -> bool:
     """Evaluates a condition. An empty condition is true, and one that divides by zero is false.
 
     Raises MissingFact if it reads a name without a value, and CourseError if it mixes text and numbers.
@@ -83,13 +83,13 @@ def _is_allowed(node: ast.AST) -> bool:
     return isinstance(node, _STRUCTURE) or type(node) in _OPERATORS
 
 
-def _names(node: ast.AST) -> set[str]:
+def _collect_names(node: ast.AST) -> set[str]:
     if isinstance(node, ast.Name | ast.Attribute):
         return {ast.unparse(node)}
     children = node.args if isinstance(node, ast.Call) else ast.iter_child_nodes(node)
     names: set[str] = set()
     for child in children:
-        names |= _names(child)
+        names |= _collect_names(child)
     return names
 
 

@@ -6,10 +6,10 @@ from faultlab.course import sandbox
 from faultlab.course.documents import Suggestion
 from faultlab.course.exercises.exercise import definitions
 from faultlab.course.lesson import Ending
-from faultlab.course.sandbox.challenges import challenge_named
+from faultlab.course.sandbox.challenges import get_challenge
 
 
-def suggestions(ending: Ending) -> Iterator[Suggestion]:
+def build_suggestions(ending: Ending) -> Iterator[Suggestion]:
     """Yields a suggestion for each field of the ending that is set. The ending must have been validated."""
     if ending.task:
         yield Suggestion(
@@ -31,7 +31,7 @@ def suggestions(ending: Ending) -> Iterator[Suggestion]:
         yield Suggestion(
             kind="sandbox",
             heading="Cause the faults yourself",
-            text=" ".join(ending.sandbox_task.split()) or _usual_task(ending.sandbox),
+            text=" ".join(ending.sandbox_task.split()) or _default_sandbox_task(ending.sandbox),
             target=sandbox.link(ending.sandbox),
         )
     if ending.scenario:
@@ -51,7 +51,7 @@ def suggestions(ending: Ending) -> Iterator[Suggestion]:
         )
 
 
-def _usual_task(start: sandbox.Start) -> str:
+def _default_sandbox_task(start: sandbox.Start) -> str:
     if start.challenge:
-        return f"Try the challenge “{challenge_named(start.challenge, start.system).title}”."
+        return f"Try the challenge “{get_challenge(start.challenge, start.system).title}”."
     return "In the sandbox, you decide which servers crash and which messages arrive."

@@ -80,16 +80,16 @@ class Setting(_Table, frozen=True, kw_only=True):
     values: Annotated[tuple[Choice, ...], Meta(min_length=2, max_length=6)]
     """The first is the default."""
 
-    def choice(self, value: Value) -> Choice:
+    def get_choice(self, value: Value) -> Choice:
         """Returns the choice with this value, which may be spelled as on a command line.
 
         Raises CourseError.
         """
         for choice in self.values:
-            if spelled(choice.value) == spelled(value):
+            if format_setting_value(choice.value) == format_setting_value(value):
                 return choice
-        offered = ", ".join(spelled(choice.value) for choice in self.values)
-        raise CourseError(f"{self.name} cannot be {spelled(value)!r}; choose one of: {offered}")
+        offered = ", ".join(format_setting_value(choice.value) for choice in self.values)
+        raise CourseError(f"{self.name} cannot be {format_setting_value(value)!r}; choose one of: {offered}")
 
 
 class Answer(_Table, frozen=True, kw_only=True):
@@ -212,9 +212,9 @@ class Lesson(_Table, frozen=True, kw_only=True):
 
     def resolve(self, given: Mapping[str, Value] | None = None) -> dict[str, Value]:
         """Returns a value for each setting: the given one, or else the default. Raises CourseError."""
-        return {name: choice.value for name, choice in self.choices(given).items()}
+        return {name: choice.value for name, choice in self.resolve_choices(given).items()}
 
-    def choices(self, given: Mapping[str, Value] | None = None) -> dict[str, Choice]:
+    def resolve_choices(self, given: Mapping[str, Value] | None = None) -> dict[str, Choice]:
         """Returns the choice for each setting: the given one, or else the default. Raises CourseError."""
         given = given or {}
         names = [setting.name for setting in self.settings]
@@ -222,11 +222,11 @@ class Lesson(_Table, frozen=True, kw_only=True):
             if name not in names:
                 raise CourseError(f"{self.name} has no setting {name!r}; it has: {', '.join(names)}")
         return {
-            setting.name: setting.choice(given.get(setting.name, setting.values[0].value))
+            setting.name: setting.get_choice(given.get(setting.name, setting.values[0].value))
             for setting in self.settings
         }
 
-    def other(self, given: Mapping[str, Value] | None = None) -> dict[str, Value]:
+    def get_comparison_settings(self, given: Mapping[str, Value] | None = None) -> dict[str, Value]:
         """Returns the settings of step 6's run, in which the first setting is changed.
 
         That setting gets its second value if it had the default, and otherwise the default.
@@ -236,49 +236,49 @@ class Lesson(_Table, frozen=True, kw_only=True):
         is_default = settings[changed.name] == changed.values[0].value
         return settings | {changed.name: changed.values[1 if is_default else 0].value}
 
-    def experiment(self, given: Mapping[str, Value] | None = None) -> dict[str, Any]:
+    def build_experiment(self, given: Mapping[str, Value] | None = None) -> dict[str, Any]:
         """Returns the `simulated` table with these settings applied. Raises CourseError."""
         if self.simulated is None:
             raise CourseError(f"{self.name} is about real servers, which the simulator does not have")
         table = self.simulated
-        for choice in self.choices(given).values():
-            table = _merged(table, choice.simulated)
-        return dict(_substituted(table, {f"${name}": value for name, value in self.resolve(given).items()}))
+        for choice in self.resolve_choices(given).values():
+            table = _merge_tables(table, choice.simulated)
+        return dict(_substitute(table, {f"${name}": value for name, value in self.resolve(given).items()}))
 
-    def scenario(self, given: Mapping[str, Value] | None = None) -> Live:
+    def build_live_run(self, given: Mapping[str, Value] | None = None) -> Live:
         """Returns `live` with these settings applied. Raises CourseError."""
         if self.live is None:
             raise CourseError(f"{self.name} runs only in the simulator. {self.not_live}")
         name, changes = self.live.scenario, self.live.set
-        for choice in self.choices(given).values():
+        for choice in self.resolve_choices(given).values():
             if choice.live.scenario:
                 name, changes = choice.live.scenario, ()
             changes += choice.live.set
-        values = {setting: spelled(value) for setting, value in self.resolve(given).items()}
+        values = {setting: format_setting_value(value) for setting, value in self.resolve(given).items()}
         return Live(
             scenario=name, set=tuple(string.Template(change).safe_substitute(values) for change in changes)
         )
 
 
-def spelled(value: Value) -> str:
+def format_setting_value(value: Value) -> str:
     """Formats a setting's value as it is written on a command line and in a link."""
     if isinstance(value, bool):
         return "true" if value else "false"
     return str(value).removesuffix(".0") if isinstance(value, float) else str(value)
 
 
-def _merged(table: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+def _merge_tables(table: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
     merged = dict(table)
     for key, value in changes.items():
         both_are_tables = isinstance(value, dict) and isinstance(table.get(key), dict)
-        merged[key] = _merged(table[key], value) if both_are_tables else value
+        merged[key] = _merge_tables(table[key], value) if both_are_tables else value
     return merged
 
 
-def _substituted(data: Any, values: Mapping[str, Value]) -> Any:
+def _substitute(data: Any, values: Mapping[str, Value]) -> Any:
     """Copies nested tables and lists, and replaces each string that is a key of `values`."""
     if isinstance(data, dict):
-        return {key: _substituted(value, values) for key, value in data.items()}
+        return {key: _substitute(value, values) for key, value in data.items()}
     if isinstance(data, list):
-        return [_substituted(element, values) for element in data]
+        return [_substitute(element, values) for element in data]
     return values.get(data, data) if isinstance(data, str) else data

@@ -14,24 +14,24 @@ import msgspec
 Tone = Literal["plain", "main", "good", "warn", "bad"]
 """A colour. The text must say the same, because not everybody sees it."""
 
-MOST_COLUMNS = 5
+MAX_COLUMNS = 5
 """The limit for logs that are drawn side by side.
 
 More columns do not fit on a phone, and appear only where logs differ.
 """
 
 
-class Part(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
+class RunDocument(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
     """The base class of the structs that make up a run's JSON document."""
 
 
-class _Panel(Part, frozen=True, kw_only=True, tag_field="kind"):
+class _Panel(RunDocument, frozen=True, kw_only=True, tag_field="kind"):
     title: str
     note: str = ""
     """How to read the panel, or what follows from it."""
 
 
-class Cell(Part, frozen=True, kw_only=True):
+class Cell(RunDocument, frozen=True, kw_only=True):
     """One value of a table."""
 
     text: str = ""
@@ -44,7 +44,7 @@ class Cell(Part, frozen=True, kw_only=True):
     """Whether the value changes with time alone, like a timer, so that its changes are not marked."""
 
 
-class Row(Part, frozen=True, kw_only=True):
+class Row(RunDocument, frozen=True, kw_only=True):
     """A member, a key or whatever else a table lists."""
 
     name: str
@@ -59,7 +59,7 @@ class Table(_Panel, frozen=True, kw_only=True, tag="table"):
     rows: tuple[Row, ...]
 
 
-class Entry(Part, frozen=True, kw_only=True):
+class Entry(RunDocument, frozen=True, kw_only=True):
     """An entry of a log, or several consecutive ones that are alike."""
 
     first: int
@@ -70,7 +70,7 @@ class Entry(Part, frozen=True, kw_only=True):
     """Committed, acknowledged or processed, as the panel's note says."""
 
 
-class Log(Part, frozen=True, kw_only=True):
+class Log(RunDocument, frozen=True, kw_only=True):
     """The entries that one member has."""
 
     name: str
@@ -85,7 +85,7 @@ class Logs(_Panel, frozen=True, kw_only=True, tag="logs"):
     logs: tuple[Log, ...]
 
 
-class Vote(Part, frozen=True, kw_only=True):
+class Vote(RunDocument, frozen=True, kw_only=True):
     """One member's answer in a quorum."""
 
     member: str
@@ -94,7 +94,7 @@ class Vote(Part, frozen=True, kw_only=True):
     """What it answered, if that matters."""
 
 
-class Quorum(Part, frozen=True, kw_only=True):
+class Quorum(RunDocument, frozen=True, kw_only=True):
     """The answers that somebody has collected."""
 
     name: str
@@ -113,7 +113,7 @@ class Quorums(_Panel, frozen=True, kw_only=True, tag="quorums"):
     quorums: tuple[Quorum, ...]
 
 
-class Arc(Part, frozen=True, kw_only=True):
+class Arc(RunDocument, frozen=True, kw_only=True):
     """A section of a ring. Positions on the ring go from 0 to 1."""
 
     start: float
@@ -132,7 +132,7 @@ class Ring(_Panel, frozen=True, kw_only=True, tag="ring"):
     """The position of each key on the ring."""
 
 
-class Statement(Part, frozen=True, kw_only=True):
+class Statement(RunDocument, frozen=True, kw_only=True):
     """One statement of a transaction."""
 
     transaction: str
@@ -150,7 +150,7 @@ class Schedule(_Panel, frozen=True, kw_only=True, tag="schedule"):
     statements: tuple[Statement, ...]
 
 
-class Dependency(Part, frozen=True, kw_only=True):
+class Dependency(RunDocument, frozen=True, kw_only=True):
     """A transaction of a cycle, and why it must come before the next."""
 
     name: str
@@ -163,14 +163,14 @@ class Cycle(_Panel, frozen=True, kw_only=True, tag="cycle"):
     dependencies: tuple[Dependency, ...]
 
 
-class Span(Part, frozen=True, kw_only=True):
+class Span(RunDocument, frozen=True, kw_only=True):
     """A stretch of a time line, in seconds from its beginning. An instant has the same start and end."""
 
     start: float
     end: float
 
 
-class Lane(Part, frozen=True, kw_only=True):
+class Lane(RunDocument, frozen=True, kw_only=True):
     """One line of a time line, such as a client's leases."""
 
     name: str
@@ -191,12 +191,12 @@ class Timeline(_Panel, frozen=True, kw_only=True, tag="timeline"):
 Panel = Table | Logs | Quorums | Ring | Schedule | Cycle | Timeline
 
 
-def row(name: str, *cells: Cell | str) -> Row:
+def make_row(name: str, *cells: Cell | str) -> Row:
     """Returns a row in which each string becomes a plain cell."""
     return Row(name=name, cells=tuple(Cell(text=cell) if isinstance(cell, str) else cell for cell in cells))
 
 
-def votes(members: Iterable[str], answers: Mapping[str, bool]) -> tuple[Vote, ...]:
+def make_votes(members: Iterable[str], answers: Mapping[str, bool]) -> tuple[Vote, ...]:
     """Returns a vote for each member, given the answers of those that have answered."""
     result: list[Vote] = []
     for member in members:
@@ -207,7 +207,7 @@ def votes(members: Iterable[str], answers: Mapping[str, bool]) -> tuple[Vote, ..
     return tuple(result)
 
 
-def aligned(logs: Sequence[Log]) -> tuple[Log, ...]:
+def align_logs(logs: Sequence[Log]) -> tuple[Log, ...]:
     """Folds logs of single entries into shared columns, about MAX_COLUMNS of them.
 
     Entries share a column only if no log ends, or changes its term or `settled`, between them. So folding
@@ -224,14 +224,14 @@ def aligned(logs: Sequence[Log]) -> tuple[Log, ...]:
         return tuple(logs)
     indexes = range(min(starts), max(starts))
     # Of a long log only the last entry gets a column of its own: more would show nothing new.
-    for index in reversed(indexes if len(indexes) <= 2 * MOST_COLUMNS else indexes[-1:]):
-        if len(starts) <= MOST_COLUMNS:
+    for index in reversed(indexes if len(indexes) <= 2 * MAX_COLUMNS else indexes[-1:]):
+        if len(starts) <= MAX_COLUMNS:
             starts.add(index)
     spans = [(first, following - 1) for first, following in pairwise(sorted(starts))]
-    return tuple(msgspec.structs.replace(log, entries=_folded(log.entries, spans)) for log in logs)
+    return tuple(msgspec.structs.replace(log, entries=_fold_entries(log.entries, spans)) for log in logs)
 
 
-def _folded(entries: Sequence[Entry], spans: Iterable[tuple[int, int]]) -> tuple[Entry, ...]:
+def _fold_entries(entries: Sequence[Entry], spans: Iterable[tuple[int, int]]) -> tuple[Entry, ...]:
     """Returns one entry for each (first, last) span of indexes that the log has."""
     by_index = {entry.first: entry for entry in entries}
     folded: list[Entry] = []

@@ -23,7 +23,7 @@ class Outline(msgspec.Struct, frozen=True):
 
 
 @functools.cache
-def outline() -> Outline:
+def load_outline() -> Outline:
     """Reads the course's outline, once."""
     text = Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")
     return msgspec.convert(tomllib.loads(text), Outline)

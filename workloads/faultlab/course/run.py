@@ -4,14 +4,14 @@ from typing import Literal
 
 import msgspec
 
-from faultlab.course.mechanism import Panel, Part
+from faultlab.course.mechanism import Panel, RunDocument
 from faultlab.course.mechanism import Tone as Tone
 
 Value = bool | int | float | str
 """The value of a fact or a setting."""
 
 
-class Member(Part, frozen=True, kw_only=True):
+class Member(RunDocument, frozen=True, kw_only=True):
     """A member or a client, as it is after a step."""
 
     name: str
@@ -23,7 +23,7 @@ class Member(Part, frozen=True, kw_only=True):
     state: Literal["up", "paused", "down"] = "up"
 
 
-class Message(Part, frozen=True, kw_only=True):
+class Message(RunDocument, frozen=True, kw_only=True):
     """A message that a step shows as an arrow."""
 
     source: str
@@ -32,7 +32,7 @@ class Message(Part, frozen=True, kw_only=True):
     lost: bool = False
 
 
-class Step(Part, frozen=True, kw_only=True):
+class Step(RunDocument, frozen=True, kw_only=True):
     """One step of a run. It contains the whole state, so a student can step back as well as forward."""
 
     at_ms: float
@@ -48,7 +48,7 @@ class Step(Part, frozen=True, kw_only=True):
     """Whether this happens all the time, like a heartbeat, so that a player may fold it."""
 
 
-class Series(Part, frozen=True, kw_only=True):
+class Series(RunDocument, frozen=True, kw_only=True):
     """A quantity over the run's time, such as the acknowledged writes a second."""
 
     title: str
@@ -56,7 +56,7 @@ class Series(Part, frozen=True, kw_only=True):
     """The points as (milliseconds, value)."""
 
 
-class Run(Part, frozen=True, kw_only=True):
+class Run(RunDocument, frozen=True, kw_only=True):
     """What a lesson shows, and the facts from which it computes which answers are right."""
 
     origin: Literal["simulated", "recorded", "live"]

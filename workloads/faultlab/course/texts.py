@@ -20,7 +20,7 @@ from faultlab.course.run import Value
 _SUFFIXES: Final = {"percent": " %", "per_second": " a second", "times": " times"}
 
 
-def names_in(text: str) -> set[str]:
+def find_names(text: str) -> set[str]:
     """Returns the names of a text's placeholders. Raises CourseError if one is malformed."""
     try:
         segments = list(string.Formatter().parse(text))
@@ -32,7 +32,7 @@ def names_in(text: str) -> set[str]:
     return {name for _, name, _, _ in segments if name}
 
 
-def fill(text: str, values: Mapping[str, Value], shown: Mapping[str, str]) -> str:
+def fill(text: str, values: Mapping[str, Value], formatted: Mapping[str, str]) -> str:
     """Fills a text's placeholders and puts it on one line. Raises MissingFact.
 
     `formatted` has the text for a plain placeholder, and `values` decides between two words.
@@ -44,40 +44,42 @@ def fill(text: str, values: Mapping[str, Value], shown: Mapping[str, str]) -> st
             continue
         if name not in values:
             raise MissingFact(name)
-        filled.append(_with_words(values[name], words) if words else shown[name])
+        filled.append(_choose_word(values[name], words) if words else formatted[name])
     return " ".join("".join(filled).split())
 
 
-def show(value: Value, unit: Unit) -> str:
+def format_value(value: Value, unit: Unit) -> str:
     """Formats a value for a reader, with its unit."""
     if isinstance(value, str):
         return value
     if unit == "flag" or isinstance(value, bool):
         return "yes" if value else "no"
     if unit in ("ms", "s"):
-        return duration(value * 1000 if unit == "s" else value)
+        return format_duration(value * 1000 if unit == "s" else value)
     if unit == "bytes":
         for size, symbol in ((1e6, "MB"), (1e3, "kB")):
             if value >= size:
-                return f"{_number(value / size)} {symbol}"
-        return _with_words(value, "byte/bytes")
+                return f"{_format_number(value / size)} {symbol}"
+        return _choose_word(value, "byte/bytes")
     if unit == "percent" and 99.5 <= value < 100:  # nearly all is not all
         return f"{min(value, 99.9):.1f} %"
-    return _number(value) + _SUFFIXES.get(unit, "")
+    return _format_number(value) + _SUFFIXES.get(unit, "")
 
 
-def duration(ms: float) -> str:
+def format_duration(ms: float) -> str:
     """Formats milliseconds like `40 ms`, or from half a second on like `0.9 s`."""
-    return f"{_number(ms)} ms" if abs(ms) < 500 else f"{ms / 1000:,.1f}".removesuffix(".0") + " s"
+    return f"{_format_number(ms)} ms" if abs(ms) < 500 else f"{ms / 1000:,.1f}".removesuffix(".0") + " s"
 
 
-def _with_words(value: Value, words: str) -> str:
+def _choose_word(value: Value, words: str) -> str:
     """Fills a placeholder such as `write/writes` or `?was/were`. See the module's table."""
     singular, plural = words.removeprefix("?").split("/")
     word = singular if value == 1 else plural
-    return word if isinstance(value, bool) or words.startswith("?") else f"{show(value, 'count')} {word}"
+    return (
+        word if isinstance(value, bool) or words.startswith("?") else f"{format_value(value, 'count')} {word}"
+    )
 
 
-def _number(value: float) -> str:
+def _format_number(value: float) -> str:
     """Formats a number: whole from 10 on, and with two significant digits below, so that little is not 0."""
     return f"{value:,.0f}" if abs(value) >= 10 else f"{value:.2g}"

@@ -9,8 +9,8 @@ from typing import Final
 from faultlab.course import conditions, facts, sandbox, texts
 from faultlab.course.errors import CourseError
 from faultlab.course.exercises.exercise import definitions
-from faultlab.course.lesson import Conditional, Ending, Lesson, Passage, Picture, spelled
-from faultlab.course.outline import outline
+from faultlab.course.lesson import Conditional, Ending, Lesson, Passage, Picture, format_setting_value
+from faultlab.course.outline import load_outline
 
 _Passages = Passage | tuple[Passage, ...]
 
@@ -19,45 +19,47 @@ _SCENARIO_NAME: Final = re.compile(r"[a-z0-9][a-z0-9-]{0,62}")
 _HTTPS_URL: Final = re.compile(r"https://[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?([/?#][!-~]*)?")
 
 
-def mistakes(lesson: Lesson) -> list[str]:
+def find_mistakes(lesson: Lesson) -> list[str]:
     """Returns a lesson's mistakes, each as `field: what is wrong`."""
     return [
-        *_of_place(lesson),
-        *_of_settings(lesson),
-        *_of_picture(lesson),
-        *_of_texts(lesson),
-        *_of_ending(lesson.ending),
+        *_check_outline_and_source(lesson),
+        *_check_settings(lesson),
+        *_check_diagrams(lesson),
+        *_check_texts(lesson),
+        *_check_ending(lesson.ending),
     ]
 
 
-def _of_place(lesson: Lesson) -> Iterator[str]:
-    chapters = outline().chapters
-    yield from _unknown("chapter", [lesson.chapter], [chapter.name for chapter in chapters], "chapter")
+def _check_outline_and_source(lesson: Lesson) -> Iterator[str]:
+    chapters = load_outline().chapters
+    yield from _report_unknown("chapter", [lesson.chapter], [chapter.name for chapter in chapters], "chapter")
     headings = list(chain.from_iterable(chapter.headings for chapter in chapters))
-    yield from _unknown("covers", lesson.covers, headings, "heading in outline.toml")
+    yield from _report_unknown("covers", lesson.covers, headings, "heading in outline.toml")
     if (lesson.live is None) != bool(lesson.not_live):
         yield "live: give either `live` or, in `not_live`, the reason why there is none"
     if lesson.live is None and lesson.simulated is None:
         yield "simulated: a lesson needs `simulated`, `live` or both"
 
 
-def _of_settings(lesson: Lesson) -> Iterator[str]:
-    taken = set(facts.declared())
+def _check_settings(lesson: Lesson) -> Iterator[str]:
+    taken = set(facts.get_declared_facts())
     for index, setting in enumerate(lesson.settings):
         if setting.name in taken:
             yield f"settings[{index}].name: a fact or another setting is called {setting.name} too"
         taken.add(setting.name)
-        if len({spelled(choice.value) for choice in setting.values}) < len(setting.values):
+        if len({format_setting_value(choice.value) for choice in setting.values}) < len(setting.values):
             yield f"settings[{index}].values: a value is listed twice"
 
 
-def _of_picture(lesson: Lesson) -> Iterator[str]:
-    for field, picture in _pictures(lesson):
+def _check_diagrams(lesson: Lesson) -> Iterator[str]:
+    for field, picture in _iter_diagrams(lesson):
         ends = list(chain.from_iterable(picture.cut))
-        yield from _unknown(f"{field}.cut", ends, [member.name for member in picture.members], "member")
+        yield from _report_unknown(
+            f"{field}.cut", ends, [member.name for member in picture.members], "member"
+        )
 
 
-def _pictures(lesson: Lesson) -> Iterator[tuple[str, Picture]]:
+def _iter_diagrams(lesson: Lesson) -> Iterator[tuple[str, Picture]]:
     yield "picture", lesson.picture
     for index, setting in enumerate(lesson.settings):
         for choice_index, choice in enumerate(setting.values):
@@ -65,27 +67,29 @@ def _pictures(lesson: Lesson) -> Iterator[tuple[str, Picture]]:
                 yield f"settings[{index}].values[{choice_index}].picture", choice.picture
 
 
-def _of_texts(lesson: Lesson) -> Iterator[str]:
+def _check_texts(lesson: Lesson) -> Iterator[str]:
     settings = {setting.name for setting in lesson.settings}
-    run_names = settings | facts.declared().keys()
+    run_names = settings | facts.get_declared_facts().keys()
     comparison_names = {f"{run}.{name}" for run, name in product(("first", "second"), run_names)}
-    for field, passages in _before_the_run(lesson):
-        yield from _of_passages(field, passages, settings, "setting (facts come only after the run)")
-    for field, passages in _after_the_run(lesson):
-        yield from _of_passages(field, passages, run_names, "fact or setting")
-    yield from _of_passages(
+    for field, passages in _iter_texts_before_run(lesson):
+        yield from _check_passages(field, passages, settings, "setting (facts come only after the run)")
+    for field, passages in _iter_texts_after_run(lesson):
+        yield from _check_passages(field, passages, run_names, "fact or setting")
+    yield from _check_passages(
         "comparison.texts", lesson.comparison.texts, comparison_names, "first.NAME or second.NAME"
     )
-    yield from _unknown("comparison.facts", lesson.comparison.facts, facts.declared(), "fact")
+    yield from _report_unknown(
+        "comparison.facts", lesson.comparison.facts, facts.get_declared_facts(), "fact"
+    )
 
 
-def _of_ending(ending: Ending) -> Iterator[str]:
+def _check_ending(ending: Ending) -> Iterator[str]:
     if ending.task and not ending.answer.strip():
         yield "ending.task: it needs `ending.answer`, so that students can check their work"
     if ending.answer and not ending.task.strip():
         yield "ending.answer: it needs `ending.task`, the question that it answers"
     if ending.exercise:
-        yield from _unknown("ending.exercise", [ending.exercise], definitions(), "exercise")
+        yield from _report_unknown("ending.exercise", [ending.exercise], definitions(), "exercise")
     if ending.sandbox:
         try:
             sandbox.check(ending.sandbox)
@@ -99,18 +103,18 @@ def _of_ending(ending: Ending) -> Iterator[str]:
         yield "ending.reading.url: give an address like https://HOST/PATH, in ASCII and without spaces"
 
 
-def _before_the_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
+def _iter_texts_before_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
     yield "situation", lesson.situation
     yield "prediction.question", lesson.prediction.question
     for index, answer in enumerate(lesson.prediction.answers):
         yield f"prediction.answers[{index}].text", answer.text
     yield "comparison.invitation", lesson.comparison.invitation
-    for field, picture in _pictures(lesson):
+    for field, picture in _iter_diagrams(lesson):
         for index, member in enumerate(picture.members):
             yield f"{field}.members[{index}].caption", member.caption
 
 
-def _after_the_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
+def _iter_texts_after_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
     for index, expectation in enumerate(lesson.prediction.answers):
         field = f"prediction.answers[{index}]"
         yield field, Conditional(when=expectation.when, text=expectation.expected)
@@ -126,19 +130,21 @@ def _after_the_run(lesson: Lesson) -> Iterator[tuple[str, _Passages]]:
     yield "interview.too_simple", lesson.interview.too_simple
 
 
-def _of_passages(field: str, passages: _Passages, known: Collection[str], kind: str) -> Iterator[str]:
+def _check_passages(field: str, passages: _Passages, known: Collection[str], kind: str) -> Iterator[str]:
     if isinstance(passages, tuple):
         for index, passage in enumerate(passages):
-            yield from _of_passages(f"{field}[{index}]", passage, known, kind)
+            yield from _check_passages(f"{field}[{index}]", passage, known, kind)
         return
     when, text = ("", passages) if isinstance(passages, str) else (passages.when, passages.text)
     try:
-        yield from _unknown(field, sorted(conditions.names_in(when) | texts.names_in(text)), known, kind)
+        yield from _report_unknown(
+            field, sorted(conditions.find_names(when) | texts.find_names(text)), known, kind
+        )
     except CourseError as error:
         yield f"{field}: {error}"
 
 
-def _unknown(field: str, names: Collection[str], known: Collection[str], kind: str) -> Iterator[str]:
+def _report_unknown(field: str, names: Collection[str], known: Collection[str], kind: str) -> Iterator[str]:
     for name in names:
         if name not in known:
             close = difflib.get_close_matches(name, known, n=1)

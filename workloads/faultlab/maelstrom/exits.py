@@ -8,8 +8,8 @@ from typing import Final
 
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.router.journal import Log, LogLine
-from faultlab.maelstrom.tracebacks import LoggedError, logged_errors
-from faultlab.maelstrom.words import SECOND, excerpt, seconds
+from faultlab.maelstrom.tracebacks import LoggedError, find_logged_errors
+from faultlab.maelstrom.words import SECOND, excerpt, format_seconds
 
 _WINDOWS_LINES: Final = "its lines end as on Windows; save it with LF line endings"
 _UTF8_MARK: Final = b"\xef\xbb\xbf"
@@ -30,11 +30,11 @@ _SIGNALS: Final = {
 }
 
 
-def flaw_of_script(program: str) -> str | None:
+def diagnose_script(program: str) -> str | None:
     """Describes an encoding or line ending that keeps a script from starting, with the remedy, or returns
     None.
     """
-    first = _first_line(program)
+    first = _read_first_line(program)
     if first.startswith(_UTF16_SCRIPTS):
         return "it is saved as UTF-16; save it as UTF-8, with LF line endings"
     if first.startswith(_UTF8_MARK + b"#!"):
@@ -46,17 +46,17 @@ def flaw_of_script(program: str) -> str | None:
     return None
 
 
-def why_not_started(program: str, error: OSError) -> str:
+def explain_start_failure(program: str, error: OSError) -> str:
     if error.errno not in (errno.ENOEXEC, errno.ENOENT):
         return f"{error.strerror}; use fewer nodes" if error.errno == errno.EMFILE else str(error.strerror)
-    if not (first := _first_line(program)) and error.errno == errno.ENOENT:
+    if not (first := _read_first_line(program)) and error.errno == errno.ENOENT:
         return str(error.strerror)
     if not first.startswith(b"#!"):
         return "build it for this machine, or begin a script with a line like #!/usr/bin/env python3"
     return f"its first line, `{excerpt(first.strip())}`, names an interpreter that is not installed"
 
 
-def _first_line(program: str) -> bytes:
+def _read_first_line(program: str) -> bytes:
     try:
         with open(program, "rb") as file:
             return file.readline(200)
@@ -64,20 +64,20 @@ def _first_line(program: str) -> bytes:
         return b""
 
 
-def ended(node: str, code: int | None, log: Log, now_ns: int, *, lacks_its_folder: bool) -> NodeError:
+def explain_exit(node: str, code: int | None, log: Log, now_ns: int, *, lacks_its_folder: bool) -> NodeError:
     """Explains the end of a node's stdout, from its exit code and its log.
 
     `code` is negative for a signal, and None if the process still runs. With `lacks_its_folder`, the command
     names the current folder, as `go run .` does, and the node never printed anything.
     """
     last_lines = log.lines(0, now_ns, limit=8)
-    error = _fatal_error(node, log, last_lines, now_ns)
+    error = _find_fatal_error(node, log, last_lines, now_ns)
     if code is None:
-        message = f"{node} closed its stdin or stdout at {seconds(now_ns)}"
+        message = f"{node} closed its stdin or stdout at {format_seconds(now_ns)}"
     elif code >= 0:
-        message = f"{node} exited with code {code} at {seconds(now_ns)}"
+        message = f"{node} exited with code {code} at {format_seconds(now_ns)}"
     else:
-        message = f"{node} was ended by {_signal(-code)} at {seconds(now_ns)}"
+        message = f"{node} was ended by {_describe_signal(-code)} at {format_seconds(now_ns)}"
     advice = ""
     if error:
         message += f", after it logged `{error.text}`"
@@ -97,11 +97,11 @@ def ended(node: str, code: int | None, log: Log, now_ns: int, *, lacks_its_folde
     return NodeError(node, message, advice=advice, logged=error)
 
 
-def _fatal_error(node: str, log: Log, last_lines: Sequence[LogLine], now_ns: int) -> LoggedError | None:
+def _find_fatal_error(node: str, log: Log, last_lines: Sequence[LogLine], now_ns: int) -> LoggedError | None:
     """Returns the logged error that most likely ended the node, or None."""
     recent = [
         error
-        for error in logged_errors(node, log, 0, now_ns)
+        for error in find_logged_errors(node, log, 0, now_ns)
         if error.lines[-1].at_ns >= now_ns - _RECENT_NS or error.lines[-1] == last_lines[-1]
     ]
     # Other threads may go on to log that something failed. A traceback is more likely the cause.
@@ -109,7 +109,7 @@ def _fatal_error(node: str, log: Log, last_lines: Sequence[LogLine], now_ns: int
     return (traced or recent)[-1] if recent else None
 
 
-def _signal(number: int) -> str:
+def _describe_signal(number: int) -> str:
     try:
         name = signal.Signals(number).name
     except ValueError:

@@ -62,12 +62,12 @@ class Options:
         return count * len(self.nodes) if self.concurrency.endswith("n") else count
 
 
-def numbered(count: int) -> tuple[str, ...]:
+def numbered_nodes(count: int) -> tuple[str, ...]:
     """Returns the node names for `--node-count`: n0, n1 and so on."""
     return tuple(f"n{number}" for number in range(count))
 
 
-def node_names(names: Sequence[str]) -> tuple[str, ...]:
+def validate_node_names(names: Sequence[str]) -> tuple[str, ...]:
     """Checks the names of `--nodes`. They become names of files, and go into JSON unescaped."""
     for name in names:
         if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,39}", name):
@@ -79,7 +79,7 @@ def node_names(names: Sequence[str]) -> tuple[str, ...]:
     return tuple(names)
 
 
-def share(text: str) -> float:
+def parse_availability(text: str) -> float:
     """Parses `--availability` as a fraction from 0 to 1. Raises OptionError."""
     if text == "total":
         return 1

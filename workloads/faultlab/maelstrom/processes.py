@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final, Self
 
 from faultlab.maelstrom.errors import NodeError, OptionError
-from faultlab.maelstrom.exits import ended, flaw_of_script, why_not_started
+from faultlab.maelstrom.exits import diagnose_script, explain_exit, explain_start_failure
 from faultlab.maelstrom.reaper import Reaper
 from faultlab.maelstrom.router.journal import MAX_LOG_BYTES, Log
 from faultlab.maelstrom.words import SECOND
@@ -32,7 +32,7 @@ _MAX_LOG_LINE_BYTES: Final = 1 << 20
 """`on_log` gets a longer line in chunks."""
 
 
-def command_of(program: str, arguments: Sequence[str]) -> list[str]:
+def resolve_command(program: str, arguments: Sequence[str]) -> list[str]:
     """Returns a command that starts the node from any folder. Raises OptionError if it cannot work."""
     path = Path(program).expanduser() if program.startswith("~/") else Path(program)
     if not os.path.exists(path):
@@ -47,7 +47,7 @@ def command_of(program: str, arguments: Sequence[str]) -> list[str]:
         raise OptionError(f"--bin {program} is source code: build it, and name the executable")
     if not os.access(path, os.X_OK):
         raise OptionError(f"--bin {program} is not executable: run `chmod +x {program}`")
-    if path.is_file() and (flaw := flaw_of_script(str(path))):
+    if path.is_file() and (flaw := diagnose_script(str(path))):
         raise OptionError(f"--bin {program} cannot be started: {flaw}")
     # Nodes run in a folder of their own, where `--bin python3 node.py` would not find its script.
     absolute_arguments = [
@@ -79,7 +79,7 @@ class _Child:
             os.killpg(self.process.pid, number)
 
 
-class Processes:
+class ProcessHost:
     """A `Host` that runs nodes as child processes. As a context manager, it ends all that it started."""
 
     def __init__(self, command: Sequence[str], nodes: Sequence[str]) -> None:
@@ -122,7 +122,7 @@ class Processes:
             )
         except OSError as error:
             raise OptionError(
-                f"{self._command[0]} cannot be started: {why_not_started(self._command[0], error)}"
+                f"{self._command[0]} cannot be started: {explain_start_failure(self._command[0], error)}"
             ) from None
         child = self._children[node] = _Child(node, process)
         self._reaper.watch(process.pid)
@@ -138,7 +138,7 @@ class Processes:
         self._reaper.forget(child.process.pid)
         child.process.wait()
         self._read_log(child)
-        self._pass_on_rest_of_log(child)
+        self._flush_unfinished_log(child)
         for pipe in child.pipes:
             with contextlib.suppress(KeyError):
                 self._selector.unregister(pipe.fileno())
@@ -186,7 +186,7 @@ class Processes:
         except BlockingIOError:
             pass
         except BrokenPipeError:
-            raise self._ended(child) from None
+            raise self._explain_exit(child) from None
         if child.unread and not child.blocked:
             self._selector.register(child.stdin, selectors.EVENT_WRITE, partial(self._flush, child))
         elif child.blocked and not child.unread:
@@ -207,7 +207,7 @@ class Processes:
             return
         node = child.name
         if not data:
-            raise self._ended(child)
+            raise self._explain_exit(child)
         child.has_printed = True
         *lines, rest = data.split(b"\n")
         if lines and child.unfinished:
@@ -240,18 +240,18 @@ class Processes:
             self.on_log(child.name, line)
         child.unfinished_log += rest
         if len(child.unfinished_log) > _MAX_LOG_LINE_BYTES:
-            self._pass_on_rest_of_log(child)
+            self._flush_unfinished_log(child)
 
-    def _pass_on_rest_of_log(self, child: _Child) -> None:
+    def _flush_unfinished_log(self, child: _Child) -> None:
         if self.on_log and child.unfinished_log:
             self.on_log(child.name, bytes(child.unfinished_log))
             child.unfinished_log.clear()
 
-    def _ended(self, child: _Child) -> NodeError:
+    def _explain_exit(self, child: _Child) -> NodeError:
         with contextlib.suppress(subprocess.TimeoutExpired):
             child.process.wait(1)
         self._read_log(child)
-        return ended(
+        return explain_exit(
             child.name,
             child.process.returncode,
             self.logs[child.name],

@@ -8,10 +8,10 @@ import msgspec
 
 from faultlab.history.limits import TOO_DEEP, is_too_deep
 from faultlab.maelstrom.errors import NodeError
-from faultlab.maelstrom.words import excerpt, listed, shown
+from faultlab.maelstrom.words import excerpt, format_list, format_value
 
 
-class Code(NamedTuple):
+class ErrorCode(NamedTuple):
     """A standard error code."""
 
     name: str
@@ -20,17 +20,17 @@ class Code(NamedTuple):
 
 
 CODES: Final = {
-    0: Code("timeout", False),
-    1: Code("node-not-found", True),
-    10: Code("not-supported", True),
-    11: Code("temporarily-unavailable", True),
-    12: Code("malformed-request", True),
-    13: Code("crash", False),
-    14: Code("abort", True),
-    20: Code("key-does-not-exist", True),
-    21: Code("key-already-exists", True),
-    22: Code("precondition-failed", True),
-    30: Code("txn-conflict", True),
+    0: ErrorCode("timeout", False),
+    1: ErrorCode("node-not-found", True),
+    10: ErrorCode("not-supported", True),
+    11: ErrorCode("temporarily-unavailable", True),
+    12: ErrorCode("malformed-request", True),
+    13: ErrorCode("crash", False),
+    14: ErrorCode("abort", True),
+    20: ErrorCode("key-does-not-exist", True),
+    21: ErrorCode("key-already-exists", True),
+    22: ErrorCode("precondition-failed", True),
+    30: ErrorCode("txn-conflict", True),
 }
 NOT_SUPPORTED, MALFORMED, NO_SUCH_KEY, PRECONDITION_FAILED = 10, 12, 20, 22
 
@@ -47,7 +47,7 @@ class Envelope(msgspec.Struct, forbid_unknown_fields=True, gc=False):
 decode_envelope: Final = msgspec.json.Decoder(Envelope).decode
 
 
-class Answer(NamedTuple):
+class ReplyField(NamedTuple):
     """The one field of a reply."""
 
     name: str
@@ -63,7 +63,7 @@ class Rpc(NamedTuple):
     about: str
     example: Mapping[str, Any]
     """The request's own fields."""
-    answer: Answer | None = None
+    answer: ReplyField | None = None
     changes: bool = True
     """Whether it may have an effect. If not, an unknown outcome counts as a failure."""
 
@@ -92,12 +92,12 @@ class Reply(NamedTuple):
     """False after a timeout, and if the node was down."""
 
 
-def bad_line(node: str, line: bytes) -> NodeError:
+def explain_bad_line(node: str, line: bytes) -> NodeError:
     """Explains why a line is not a message."""
-    return NodeError(node, f"{node} printed `{excerpt(line)}`, {_flaw(line)}")
+    return NodeError(node, f"{node} printed `{excerpt(line)}`, {_describe_flaw(line)}")
 
 
-def _flaw(line: bytes) -> str:
+def _describe_flaw(line: bytes) -> str:
     """Returns a clause that says why a line is not a message, and how to fix it."""
     if line.startswith(codecs.BOM_UTF8):
         return "which begins with a byte order mark: write UTF-8 without one"
@@ -114,9 +114,9 @@ def _flaw(line: bytes) -> str:
     if not isinstance(decoded, dict) or not decoded.keys() & {"src", "dest", "body"}:
         return 'which is not a message: print {"src": ..., "dest": ..., "body": {...}}, and logs to stderr'
     if missing := [key for key in ("src", "dest", "body") if key not in decoded]:
-        return f"which lacks {listed(missing)}: a message has src, dest and body"
-    if extra := [shown(key, 30) for key in decoded if key not in Envelope.__struct_fields__]:
-        return f"which has {listed(extra)} beside src, dest and body: put everything else into the body"
+        return f"which lacks {format_list(missing)}: a message has src, dest and body"
+    if extra := [format_value(key, 30) for key in decoded if key not in Envelope.__struct_fields__]:
+        return f"which has {format_list(extra)} beside src, dest and body: put everything else into the body"
     if not isinstance(decoded["src"], str):
         return "whose src is not a name: use the node_id that init gave it"
     return "which is not a message: dest must be a name, body an object, and id an integer or absent"
@@ -137,23 +137,27 @@ def read_reply(node: str, rpc: Rpc, body: dict[str, Any]) -> Reply:
     """Checks a reply against the kind of its request. Raises NodeError."""
 
     def mismatch_error(why: str) -> NodeError:
-        expected = shown(rpc.example_reply | {"in_reply_to": body["in_reply_to"]})
-        sentence = f"{node} answered {rpc.type} with {shown(body)}, {why}: a reply looks like {expected}"
+        expected = format_value(rpc.example_reply | {"in_reply_to": body["in_reply_to"]})
+        sentence = (
+            f"{node} answered {rpc.type} with {format_value(body)}, {why}: a reply looks like {expected}"
+        )
         return NodeError(node, sentence)
 
     if body.get("type") == "error":
         code = body.get("code")
         if type(code) is not int:
-            raise NodeError(node, f"{node} sent the error {shown(body)}: give it an integer code, such as 11")
-        error_code = CODES.get(code, Code("custom", False))
-        text = f": {shown(body['text'])}" if body.get("text") else ""
+            raise NodeError(
+                node, f"{node} sent the error {format_value(body)}: give it an integer code, such as 11"
+            )
+        error_code = CODES.get(code, ErrorCode("custom", False))
+        text = f": {format_value(body['text'])}" if body.get("text") else ""
         outcome: Literal["fail", "info"] = "fail" if error_code.definite or not rpc.changes else "info"
         return Reply(outcome, None, code, f"error {code} ({error_code.name}){text}")
     if body.get("type") != f"{rpc.type}_ok":
         raise mismatch_error(f"whose type is not {rpc.type}_ok")
     allowed = {"in_reply_to", "msg_id", *rpc.example_reply}
-    if extra := [shown(key, 30) for key in body if key not in allowed]:
-        raise mismatch_error(f"which must not have {listed(extra)}")
+    if extra := [format_value(key, 30) for key in body if key not in allowed]:
+        raise mismatch_error(f"which must not have {format_list(extra)}")
     if rpc.answer is None:
         return Reply("ok")
     if rpc.answer.name not in body:

@@ -16,7 +16,7 @@ from typing import Final
 import psutil
 
 TOKEN: Final = "FAULTLAB_TEST_RUN"
-_MOST_SWEEPS: Final = 20
+_MAX_SWEEPS: Final = 20
 
 
 class Reaper:
@@ -38,17 +38,17 @@ class Reaper:
 
     def watch(self, group: int) -> None:
         """Registers a process group to be killed at the end."""
-        self._tell(group)
+        self._send(group)
 
     def forget(self, group: int) -> None:
         """Unregisters a process group, because its number may soon belong to another process."""
-        self._tell(-group)
+        self._send(-group)
 
     def finish(self) -> None:
         """Returns when no process of the run is left."""
         self._process.communicate()
 
-    def _tell(self, number: int) -> None:
+    def _send(self, number: int) -> None:
         assert self._process.stdin
         with contextlib.suppress(BrokenPipeError):
             self._process.stdin.write(b"%d\n" % number)
@@ -66,7 +66,7 @@ def _reap(token: str, folder: str) -> None:
         with contextlib.suppress(OSError):
             os.killpg(group, signal.SIGKILL)
     # A process may start another while the list is read.
-    for _ in range(_MOST_SWEEPS):
+    for _ in range(_MAX_SWEEPS):
         survivors = [candidate for candidate in psutil.process_iter() if _has_token(candidate, token)]
         if not survivors:
             break

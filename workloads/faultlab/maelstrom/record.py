@@ -12,7 +12,7 @@ from faultlab.maelstrom.router.clients import History
 from faultlab.maelstrom.router.journal import Journal, Log
 from faultlab.maelstrom.router.network import Injection, Traffic
 from faultlab.maelstrom.silence import explain_silence
-from faultlab.maelstrom.words import SECOND, seconds
+from faultlab.maelstrom.words import SECOND, format_seconds
 
 STALL_NS: Final = SECOND
 
@@ -39,7 +39,7 @@ class Record:
     final_ns: int
     """When the final reads began."""
     end_ns: int
-    turns: int
+    operation_count: int
     """The number of operations as Maelstrom counts them: a poll and its commit are one."""
     traffic: Traffic
     peer_messages: int
@@ -55,16 +55,16 @@ class Record:
     @property
     def messages_per_operation(self) -> float:
         """Server messages per operation. As in Maelstrom, replies, dropped and service messages count."""
-        return self.traffic.servers_sent / max(1, self.turns)
+        return self.traffic.servers_sent / max(1, self.operation_count)
 
-    def named(self, f: str) -> list[Operation]:
+    def get_operations(self, f: str) -> list[Operation]:
         """Returns the operations of the kind `f`."""
         return [operation for operation in self.operations if operation.f == f]
 
-    def finals(self, f: str) -> dict[str, list[Operation]]:
+    def get_final_operations(self, f: str) -> dict[str, list[Operation]]:
         """Returns each node's successful final operations of the kind `f`."""
         by_node: dict[str, list[Operation]] = {node: [] for node in self.options.nodes}
-        for operation in self.named(f):
+        for operation in self.get_operations(f):
             if operation.start >= self.final_ns and operation.outcome == "ok" and operation.member:
                 by_node[operation.member].append(operation)
         return by_node
@@ -77,7 +77,7 @@ class Record:
         kills = [fault.start_ns for fault in self.injections if fault.kind == "kill" and fault.node == node]
         return max(kills, default=None)
 
-    def explained(self, finding: Finding) -> Finding:
+    def explain_failure(self, finding: Finding) -> Finding:
         """Completes a failed finding whose one operation may have got no reply.
 
         The finding becomes undecided if the whole machine stalled. Otherwise its advice says what the node
@@ -88,10 +88,10 @@ class Record:
             return finding
         if (stall_ns := self.lateness.max_ns) >= STALL_NS:
             return finding.check.unknown(
-                f"{finding.message}, but the machine stalled for {seconds(stall_ns)}: try again"
+                f"{finding.message}, but the machine stalled for {format_seconds(stall_ns)}: try again"
             )
         exchange, node = self.history.messages.get(operation.index), str(operation.member)
-        if not exchange or self.stopped(operation):
+        if not exchange or self.was_node_stopped(operation):
             return finding._replace(advice=f"A fault had stopped {node} then.")
         given_up_ns = operation.completed or self.end_ns
         unfinished = self.unfinished_lines.get(node, b"")
@@ -100,7 +100,7 @@ class Record:
             advice=silence.advice, messages=silence.messages or None, logged=silence.logged
         )
 
-    def stopped(self, operation: Operation) -> bool:
+    def was_node_stopped(self, operation: Operation) -> bool:
         """Returns whether a fault had paused or killed the operation's node while the operation was open."""
         end_ns = operation.completed or self.end_ns
         return any(

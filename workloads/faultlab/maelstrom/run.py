@@ -9,13 +9,13 @@ from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import INIT
 from faultlab.maelstrom.record import Lateness, Record
-from faultlab.maelstrom.router.clients import Client, History, Request, Turn, Wait
+from faultlab.maelstrom.router.clients import Client, ClientScript, History, Request, Wait
 from faultlab.maelstrom.router.host import Host
-from faultlab.maelstrom.router.nemesis import Fault, Nemesis, plan
+from faultlab.maelstrom.router.nemesis import Fault, Nemesis, plan_faults
 from faultlab.maelstrom.router.network import Network
 from faultlab.maelstrom.router.services import Services
 from faultlab.maelstrom.silence import explain_silence
-from faultlab.maelstrom.words import SECOND, listed, seconds
+from faultlab.maelstrom.words import SECOND, format_list, format_seconds
 from faultlab.maelstrom.workloads import WORKLOADS
 from faultlab.sim.loop import MS
 from faultlab.sim.streams import Streams
@@ -34,11 +34,13 @@ _TICK_NS: Final = 10 * MS
 class Run:
     """Drives the nodes through one test. `execute` may be called only once."""
 
-    def __init__(self, host: Host, options: Options, say: Callable[[str], None] = lambda _: None) -> None:
+    def __init__(
+        self, host: Host, options: Options, report_phase: Callable[[str], None] = lambda _: None
+    ) -> None:
         """`report_phase` is called with a few words whenever a phase begins."""
         streams = Streams(options.seed)
         self.network = Network(host, options, streams.network)
-        self._host, self._loop, self._options, self._say = host, host.loop, options, say
+        self._host, self._loop, self._options, self._report_phase = host, host.loop, options, report_phase
         self._services = Services(self.network, host.loop, streams.stream("services"))
         self._nemesis = Nemesis(host, self.network, options.seed, self._restart)
         self._workload = WORKLOADS[options.workload](options, streams.clients)
@@ -47,7 +49,7 @@ class Run:
         self._clients: list[Client] = []
         for number in range(options.clients):
             self._add_client(options.nodes[number % len(options.nodes)])
-        self._loaded = list(self._clients)
+        self._load_clients = list(self._clients)
         for node in options.nodes[options.clients :]:
             self._add_client(node)  # Only for the final read, which no node may escape.
         self._admins = {
@@ -56,7 +58,7 @@ class Run:
         }
         self._load_ends_ns = self._final_ns = 0
         self._overdue = False
-        self._turns = 0
+        self._operation_count = 0
         self._late_ns: list[int] = []
         self._remarks: list[str] = []
 
@@ -68,7 +70,7 @@ class Run:
         error = None
         try:
             self._start()
-            self._offer_load(plan(self._options) if faults is None else faults)
+            self._offer_load(plan_faults(self._options) if faults is None else faults)
             self._finish()
         except NodeError as node_error:
             error = node_error
@@ -82,7 +84,7 @@ class Run:
             list(dict.fromkeys(kinds)),
             self._final_ns or self._loop.now,
             self._loop.now,
-            self._turns,
+            self._operation_count,
             self.network.traffic,
             sum(self.network.sent_to_peers.values()),
             Lateness(sum(late) // len(late), late[len(late) * 99 // 100], late[-1]),
@@ -109,7 +111,7 @@ class Run:
         self._wait_for(admins)
 
     def _restart(self, node: str) -> None:
-        def reinitialize() -> Turn:
+        def reinitialize() -> ClientScript:
             yield from self._init(admin)
             yield from self._set_up(admin)
             self.network.release(node)
@@ -120,16 +122,16 @@ class Run:
         self._host.start(node)
         admin.start(reinitialize())
 
-    def _init(self, admin: Client) -> Turn:
-        yield from self._demand(
+    def _init(self, admin: Client) -> ClientScript:
+        yield from self._require_success(
             admin, Request(INIT, {"node_id": admin.node, "node_ids": self._options.nodes})
         )
 
-    def _set_up(self, admin: Client) -> Turn:
+    def _set_up(self, admin: Client) -> ClientScript:
         for request in self._workload.setup():
-            yield from self._demand(admin, request)
+            yield from self._require_success(admin, request)
 
-    def _demand(self, admin: Client, request: Request) -> Turn:
+    def _require_success(self, admin: Client, request: Request) -> ClientScript:
         """Sends a set-up request. Raises NodeError unless it succeeds or a fault interrupted it."""
         node, kind = admin.node, request.rpc.type
         began_ns = admin.now
@@ -145,7 +147,7 @@ class Run:
         silence = explain_silence(admin.request, admin.now, self.network.journal, log, unfinished)
         raise NodeError(
             node,
-            f"{node} did not answer {kind} in {seconds(INIT_NS, 0)}",
+            f"{node} did not answer {kind} in {format_seconds(INIT_NS, 0)}",
             advice=silence.advice,
             messages=[admin.request, *silence.messages],
             logged=silence.logged,
@@ -153,11 +155,11 @@ class Run:
 
     def _offer_load(self, faults: Sequence[Fault]) -> None:
         options, loop = self._options, self._loop
-        self._say(f"{options.time_limit:g} s of load")
+        self._report_phase(f"{options.time_limit:g} s of load")
         self._load_ends_ns = loop.now + int(options.time_limit * SECOND)
         self._nemesis.schedule(faults)
-        for client in self._loaded:
-            client.on_free = self._client_is_free
+        for client in self._load_clients:
+            client.on_free = self._on_client_free
         if options.rate:
             self._offer(loop.now)
         self._measure_lateness(loop.now)
@@ -170,14 +172,14 @@ class Run:
         """Gives the next operation to a free client, or else to the first that becomes free."""
         if self._loop.now >= self._load_ends_ns or self._history_is_full():
             return
-        free = [client for client in self._loaded if not client.busy]
+        free = [client for client in self._load_clients if not client.busy]
         self._overdue = not free
         if free:
-            self._begin(client := self._rng.choice(free), self._workload.turn(client))
+            self._begin_operation(client := self._rng.choice(free), self._workload.next_operation(client))
             due_ns += int(min(self._rng.random() * 2 / self._options.rate, 3600) * SECOND)
             self._loop.at(due_ns, self._offer, due_ns)
 
-    def _client_is_free(self, _client: Client) -> None:
+    def _on_client_free(self, _client: Client) -> None:
         if self._overdue:
             self._overdue = False
             self._loop.after(0, self._offer, self._loop.now)
@@ -186,13 +188,13 @@ class Run:
         full = len(self._history.events) >= MAX_EVENTS or self._history.reply_bytes >= MAX_REPLY_BYTES
         if full:
             self._remarks.append(
-                f"The history was full at {seconds(self._loop.now)}, so the load ended then."
+                f"The history was full at {format_seconds(self._loop.now)}, so the load ended then."
             )
         return full
 
-    def _begin(self, client: Client, turn: Turn) -> None:
-        self._turns += 1
-        client.start(turn)
+    def _begin_operation(self, client: Client, script: ClientScript) -> None:
+        self._operation_count += 1
+        client.start(script)
 
     def _measure_lateness(self, due_ns: int) -> None:
         now = self._loop.now
@@ -205,29 +207,31 @@ class Run:
         workload = self._workload
         if not workload.has_final_reads:
             self._final_ns = self._loop.now
-            silent = {client.node: client for client in self._loaded if client.unanswered}
+            silent = {client.node: client for client in self._load_clients if client.unanswered}
             if silent:
-                self._say(f"asking {listed(list(silent))} again, for up to {seconds(TIMEOUT_NS, 0)}")
+                self._report_phase(
+                    f"asking {format_list(list(silent))} again, for up to {format_seconds(TIMEOUT_NS, 0)}"
+                )
             for client in silent.values():
-                client.start(self._ask_until_answered(client))
+                client.start(self._retry_until_answered(client))
         else:
-            if self._options.rate and (last := workload.last_turn()):
-                self._begin(self._clients[0], last)
+            if self._options.rate and (last := workload.last_operation()):
+                self._begin_operation(self._clients[0], last)
                 self._wait_for(self._clients)
-            self._say(f"{seconds(QUIET_NS, 0)} of quiet")
+            self._report_phase(f"{format_seconds(QUIET_NS, 0)} of quiet")
             self._host.advance(self._loop.now + QUIET_NS)
-            self._say("final reads")
+            self._report_phase("final reads")
             self._final_ns = self._loop.now
             self._services.sequential.answer_from_oldest()
             for client in self._clients:
-                self._begin(client, workload.final_turn(client))
+                self._begin_operation(client, workload.final_read(client))
         self._wait_for(self._clients)
 
-    def _ask_until_answered(self, client: Client) -> Turn:
+    def _retry_until_answered(self, client: Client) -> ClientScript:
         """Repeats operations until the node replies, to tell a node that hangs from one that was cut off."""
         while client.unanswered and client.now < self._final_ns + TIMEOUT_NS:
-            self._turns += 1
-            yield from self._workload.turn(client)
+            self._operation_count += 1
+            yield from self._workload.next_operation(client)
             yield Wait(_TICK_NS)
 
     def _wait_for(self, clients: Collection[Client]) -> None:

@@ -7,10 +7,10 @@ from faultlab.maelstrom.findings import Check
 from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.router.nemesis import Fault
 
-MOST_ATTEMPTS: Final = 4
+MAX_ATTEMPTS: Final = 4
 
 
-def fewest_faults(
+def shrink_faults(
     faults: Sequence[Fault], check: Check, attempt: Callable[[Sequence[Fault]], Judgement]
 ) -> Sequence[Fault]:
     """Returns the smallest plan found that fails the same check. Tries no faults first, and then halves."""
@@ -19,7 +19,7 @@ def fewest_faults(
     def fails(fewer: Sequence[Fault]) -> bool:
         nonlocal attempts
         attempts += 1
-        if attempts > MOST_ATTEMPTS:
+        if attempts > MAX_ATTEMPTS:
             return False
         findings = attempt(fewer).findings
         return any(finding.check == check and finding.result == "fail" for finding in findings)
@@ -27,14 +27,14 @@ def fewest_faults(
     if fails([]):
         return []
     while len(faults) > 1:
-        smaller = next((half for half in _halves(faults) if fails(half)), None)
+        smaller = next((half for half in _split_in_halves(faults) if fails(half)), None)
         if smaller is None:
             break
         faults = smaller
     return faults
 
 
-def _halves(faults: Sequence[Fault]) -> tuple[Sequence[Fault], Sequence[Fault]]:
+def _split_in_halves(faults: Sequence[Fault]) -> tuple[Sequence[Fault], Sequence[Fault]]:
     """Splits faults by kind if there are several kinds, or else by time with the later half first."""
     kinds = list(dict.fromkeys(fault.kind for fault in faults))
     if len(kinds) == 1:

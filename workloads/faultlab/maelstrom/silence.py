@@ -8,8 +8,8 @@ import msgspec
 
 from faultlab.maelstrom.protocol import read_body
 from faultlab.maelstrom.router.journal import ARRIVED, Journal, Log, Message
-from faultlab.maelstrom.tracebacks import LoggedError, logged_errors
-from faultlab.maelstrom.words import excerpt, seconds
+from faultlab.maelstrom.tracebacks import LoggedError, find_logged_errors
+from faultlab.maelstrom.words import excerpt, format_seconds
 from faultlab.sim.loop import MS
 
 _MESSAGES_SEARCHED: Final = 100_000
@@ -23,7 +23,7 @@ class _Header(msgspec.Struct):
     in_reply_to: Any = None
 
 
-class Silence(NamedTuple):
+class SilenceExplanation(NamedTuple):
     """The likely reason why a request got no reply."""
 
     advice: str = ""
@@ -35,7 +35,7 @@ class Silence(NamedTuple):
 
 def explain_silence(
     request: Message, given_up_ns: int, journal: Journal, log: Log | None, unfinished: bytes
-) -> Silence:
+) -> SilenceExplanation:
     """Returns the first explanation that fits.
 
     `unfinished` is what the node has printed since its last newline.
@@ -46,67 +46,75 @@ def explain_silence(
     meanwhile = [message for message in later if message.sent_ns < given_up_ns]
     for reply in later[len(meanwhile) :]:
         if reply.dest == request.origin and _in_reply_to(reply) == request_body["msg_id"]:
-            took = seconds(reply.sent_ns - request.sent_ns)
-            return Silence(f"The reply came after {took}, when the client had given up.", [reply])
-    if log and (error := next(logged_errors(node, log, request.sent_ns, given_up_ns), None)):
-        return Silence(f"After it got the {kind}, {node} logged `{error.text}`.", logged=error)
+            took = format_seconds(reply.sent_ns - request.sent_ns)
+            return SilenceExplanation(f"The reply came after {took}, when the client had given up.", [reply])
+    if log and (error := next(find_logged_errors(node, log, request.sent_ns, given_up_ns), None)):
+        return SilenceExplanation(f"After it got the {kind}, {node} logged `{error.text}`.", logged=error)
     earlier = journal.messages[: request.id]
-    if ignored := _ignored(request.origin, request_body["msg_id"], earlier, meanwhile):
-        return Silence(
+    if ignored := _find_ignored_reply(request.origin, request_body["msg_id"], earlier, meanwhile):
+        return SilenceExplanation(
             f"{ignored.origin} sent the client `{excerpt(ignored.body)}`, but a reply has the type "
             f"{kind}_ok, and its in_reply_to must be the request's msg_id, {request_body['msg_id']}.",
             [ignored],
         )
     if unfinished.rstrip().endswith(b"}"):
-        return Silence(f"{node} printed `{excerpt(unfinished)}`, but a message must end with a newline.")
+        return SilenceExplanation(
+            f"{node} printed `{excerpt(unfinished)}`, but a message must end with a newline."
+        )
     if lost := next((message for message in meanwhile if _is_lost_call(node, message)), None):
-        return Silence(
+        return SilenceExplanation(
             f"Meanwhile {node} called another node, and a fault dropped the message from {lost.origin} to "
             f"{lost.dest}. If the reply waits for that call, it needs a timeout.",
             [lost],
         )
     saw_all_messages = journal.full_at_ns is None and len(meanwhile) < _MESSAGES_SEARCHED - 1
-    if saw_all_messages and (explanation := _call_in_vain(request, kind, earlier, meanwhile, journal)):
+    if saw_all_messages and (explanation := _explain_stuck_call(request, kind, earlier, meanwhile, journal)):
         return explanation
     if journal.full_at_ns is not None:
-        return Silence()
-    return _printed_nothing(node, kind, earlier, meanwhile)
+        return SilenceExplanation()
+    return _explain_no_output(node, kind, earlier, meanwhile)
 
 
-def _printed_nothing(
+def _explain_no_output(
     node: str, kind: str, earlier: Sequence[Message], meanwhile: Sequence[Message]
-) -> Silence:
+) -> SilenceExplanation:
     """Returns advice for a node that sent no message while the client waited. It is empty for other nodes."""
     if any(message.origin == node for message in meanwhile):
-        return Silence()
+        return SilenceExplanation()
     if any(message.origin == node for message in earlier):
-        return Silence(
+        return SilenceExplanation(
             f"{node} had answered before, but printed nothing while the client waited. Check that it handles "
             f"{kind}, does not block there, and flushes stdout."
         )
-    return Silence(f"Reply with {kind}_ok to the request's src, and flush stdout after every line.")
+    return SilenceExplanation(
+        f"Reply with {kind}_ok to the request's src, and flush stdout after every line."
+    )
 
 
-def _call_in_vain(
+def _explain_stuck_call(
     request: Message, kind: str, earlier: Sequence[Message], meanwhile: Sequence[Message], journal: Journal
-) -> Silence | None:
+) -> SilenceExplanation | None:
     """Explains a call that followed the request and got no reply, or after which the node fell silent."""
     node = request.dest
     # What went unanswered before, such as a heartbeat with a msg_id, is not expected to be answered.
-    one_way = {str(_header(call).type) for call, reply in _calls(node, earlier, meanwhile) if reply is None}
+    one_way = {
+        str(_parse_header(call).type)
+        for call, reply in _find_calls(node, earlier, meanwhile)
+        if reply is None
+    }
     last = next((message for message in reversed(journal.messages) if message.origin == node), None)
-    for call, reply in _calls(node, meanwhile, ()):
+    for call, reply in _find_calls(node, meanwhile, ()):
         if call.sent_ns > request.sent_ns + _PROMPT_NS:
             break
         called = f"After it got the {kind}, {node} called {call.dest}"
-        if reply is None and str(_header(call).type) not in one_way:
-            return Silence(
+        if reply is None and str(_parse_header(call).type) not in one_way:
+            return SilenceExplanation(
                 f"{called} and got no reply while the client waited. If it waits for one, check that "
                 f"{call.dest} sends it, with in_reply_to, even while it waits for a call of its own.",
                 [call],
             )
         if reply and call is last:
-            return Silence(
+            return SilenceExplanation(
                 f"{called}, which replied, but {node} printed nothing more. Check that it goes on reading "
                 "stdin while it waits for a reply.",
                 [call, reply],
@@ -114,24 +122,24 @@ def _call_in_vain(
     return None
 
 
-def _calls(
+def _find_calls(
     node: str, during: Sequence[Message], after: Sequence[Message]
 ) -> Iterator[tuple[Message, Message | None]]:
     """Yields the node's requests among the messages `during`, each with its reply, which may come `after`."""
     replies = {
-        str(_header(message).in_reply_to): message
+        str(_parse_header(message).in_reply_to): message
         for message in chain(during, after)
         if message.dest == node and message.fate == ARRIVED and b'"in_reply_to"' in message.body
     }
     for message in during:
         if message.origin != node or message.dest.startswith("c") or message.dropped:
             continue
-        header = _header(message)
+        header = _parse_header(message)
         if header.msg_id is not None and header.in_reply_to is None:
             yield message, replies.get(str(header.msg_id))
 
 
-def _header(message: Message) -> _Header:
+def _parse_header(message: Message) -> _Header:
     """Returns a message's type and ids, or an empty header, because any body is allowed between nodes."""
     try:
         return msgspec.json.decode(message.body, type=_Header)
@@ -143,7 +151,7 @@ def _in_reply_to(message: Message) -> object:
     return read_body(message.origin, message.body).get("in_reply_to")
 
 
-def _ignored(
+def _find_ignored_reply(
     client: str, msg_id: int, earlier: Sequence[Message], meanwhile: Sequence[Message]
 ) -> Message | None:
     """Returns the first message to the waiting client that is not a late reply to an earlier request."""

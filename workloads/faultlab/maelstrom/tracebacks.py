@@ -13,11 +13,11 @@ from faultlab.maelstrom.words import excerpt
 
 LINES_SEARCHED: Final = 50_000
 """Only this many of the last lines in a period are searched."""
-_LONGEST_LINE: Final = 400
-_LONGEST_ERROR: Final = 200
-_LONGEST_MESSAGE: Final = 8
+_MAX_LINE_BYTES: Final = 400
+_MAX_ERROR_BYTES: Final = 200
+_MAX_MESSAGE_LINES: Final = 8
 """The lines that an exception's message may take before its first frame."""
-_LINES_BETWEEN: Final = 20
+_MAX_INTERLEAVED_LINES: Final = 20
 """The most lines of other threads that may lie within a traceback of Python."""
 
 _PYTHON_START: Final = re.compile(
@@ -61,16 +61,24 @@ class _Match(NamedTuple):
     """The index of the first line after the traceback."""
 
 
-def logged_errors(node: str, log: Log, from_ns: int, to_ns: int) -> Iterator[LoggedError]:
+def find_logged_errors(node: str, log: Log, from_ns: int, to_ns: int) -> Iterator[LoggedError]:
     """Yields the errors that the node logged between two times, oldest first."""
     lines = log.lines(from_ns, to_ns, LINES_SEARCHED)
-    texts = [line.text[:_LONGEST_LINE].decode(errors="replace").rstrip() for line in lines]
+    texts = [line.text[:_MAX_LINE_BYTES].decode(errors="replace").rstrip() for line in lines]
     start = 0
     while start < len(texts):
-        for matcher in (_python, _python_syntax, _go, _rust, _ruby, _node_js, _exception):
+        for matcher in (
+            _match_python,
+            _match_python_syntax_error,
+            _match_go,
+            _match_rust,
+            _match_ruby,
+            _match_node_js,
+            _match_exception,
+        ):
             if found := matcher(texts, start):
                 yield LoggedError(
-                    node, excerpt(found.text.encode(), _LONGEST_ERROR), lines[start : found.end]
+                    node, excerpt(found.text.encode(), _MAX_ERROR_BYTES), lines[start : found.end]
                 )
                 start = found.end
                 break
@@ -78,14 +86,14 @@ def logged_errors(node: str, log: Log, from_ns: int, to_ns: int) -> Iterator[Log
             start += 1
 
 
-def _end_of(texts: Sequence[str], start: int, frame: re.Pattern[str]) -> int:
+def _skip_frames(texts: Sequence[str], start: int, frame: re.Pattern[str]) -> int:
     """Returns the index of the first line from `start` on that is no frame."""
     while start < len(texts) and frame.match(texts[start]):
         start += 1
     return start
 
 
-def _python(texts: Sequence[str], start: int) -> _Match | None:
+def _match_python(texts: Sequence[str], start: int) -> _Match | None:
     """Matches a Python traceback that begins at `start`.
 
     For an exception group it returns a member's error, since the group's own says only that it is a group.
@@ -102,12 +110,12 @@ def _python(texts: Sequence[str], start: int) -> _Match | None:
             found = _Match(text, index + 1)
             if found.end == len(texts) or not texts[found.end].startswith(_PYTHON_CHAIN):
                 break
-        elif (others := others + 1) > _LINES_BETWEEN:
+        elif (others := others + 1) > _MAX_INTERLEAVED_LINES:
             break
     return found
 
 
-def _python_syntax(texts: Sequence[str], start: int) -> _Match | None:
+def _match_python_syntax_error(texts: Sequence[str], start: int) -> _Match | None:
     """Matches a script's syntax error, which has no traceback: only a location, a line and a caret."""
     if _PYTHON_SOURCE.match(texts[start]):
         for index in range(start + 1, min(len(texts), start + 4)):
@@ -116,28 +124,28 @@ def _python_syntax(texts: Sequence[str], start: int) -> _Match | None:
     return None
 
 
-def _go(texts: Sequence[str], start: int) -> _Match | None:
+def _match_go(texts: Sequence[str], start: int) -> _Match | None:
     if not _GO_START.match(texts[start]):
         return None
-    return _Match(texts[start], _end_of(texts, start + 1, _GO_FRAME))
+    return _Match(texts[start], _skip_frames(texts, start + 1, _GO_FRAME))
 
 
-def _rust(texts: Sequence[str], start: int) -> _Match | None:
+def _match_rust(texts: Sequence[str], start: int) -> _Match | None:
     if not (found := _RUST_START.match(texts[start])):
         return None
     text, end = found["error"], start + 1
     if text.endswith(":") and end < len(texts):  # Since Rust 1.73 the message has a line of its own.
         text, end = f"{text} {texts[end]}", end + 1
-    return _Match(text, _end_of(texts, end, _RUST_FRAME))
+    return _Match(text, _skip_frames(texts, end, _RUST_FRAME))
 
 
-def _ruby(texts: Sequence[str], start: int) -> _Match | None:
+def _match_ruby(texts: Sequence[str], start: int) -> _Match | None:
     if not (found := _RUBY_START.match(texts[start])):
         return None
-    return _Match(found["error"], _end_of(texts, start + 1, re.compile(r"\s")))
+    return _Match(found["error"], _skip_frames(texts, start + 1, re.compile(r"\s")))
 
 
-def _node_js(texts: Sequence[str], start: int) -> _Match | None:
+def _match_node_js(texts: Sequence[str], start: int) -> _Match | None:
     """Matches an uncaught error of Node.js, which may be any value and follows its location, line and a
     caret.
     """
@@ -145,28 +153,28 @@ def _node_js(texts: Sequence[str], start: int) -> _Match | None:
         return None
     if not (_NODE_CARET.match(texts[start + 2]) and _NODE_SOURCE.match(texts[start])):
         return None
-    return _Match(texts[start + 3], _end_of_stack(texts, start + 4))
+    return _Match(texts[start + 3], _find_end_of_stack(texts, start + 4))
 
 
-def _exception(texts: Sequence[str], start: int) -> _Match | None:
+def _match_exception(texts: Sequence[str], start: int) -> _Match | None:
     """Matches a stack trace of Java or JavaScript, or the `Error: ...` that a Rust `main` ends with."""
     text = texts[start]
     if found := _EXCEPTION.match(text):
         text = found["error"]
     elif text[:1].isspace() or start + 1 == len(texts) or not _AT_FRAME.match(texts[start + 1]):
         return None
-    end = _end_of_stack(texts, start + 1)
+    end = _find_end_of_stack(texts, start + 1)
     # Java wraps exceptions, and the innermost says what went wrong.
     causes = [line.removeprefix(_CAUSE) for line in texts[start:end] if line.startswith(_CAUSE)]
     return _Match(causes[-1] if causes else text, end)
 
 
-def _end_of_stack(texts: Sequence[str], start: int) -> int:
+def _find_end_of_stack(texts: Sequence[str], start: int) -> int:
     """Returns the index of the first line after a stack trace, which a long message may precede."""
-    for index in range(start, min(len(texts), start + _LONGEST_MESSAGE)):
+    for index in range(start, min(len(texts), start + _MAX_MESSAGE_LINES)):
         if _AT_FRAME.match(texts[index]):
             start = index
             break
         if _EXCEPTION.match(texts[index]):
             break
-    return _end_of(texts, start, re.compile(r"\s|Caused by:|}$"))
+    return _skip_frames(texts, start, re.compile(r"\s|Caused by:|}$"))

@@ -7,28 +7,28 @@ import msgspec
 
 SECOND: Final = 1_000_000_000
 """One second in nanoseconds, the unit of every time in this package."""
-_MOST_NAMED: Final = 5
+_MAX_LISTED: Final = 5
 
 
-def seconds(at_ns: int, digits: int = 1) -> str:
+def format_seconds(at_ns: int, digits: int = 1) -> str:
     return f"{at_ns / SECOND:.{digits}f} s"
 
 
-def times(count: int) -> str:
+def format_times(count: int) -> str:
     """Formats how often something happened: `once`, `twice`, `3 times`."""
     return {1: "once", 2: "twice"}.get(count, f"{count:,} times")
 
 
-def counted(count: int, noun: str) -> str:
+def format_count(count: int, noun: str) -> str:
     """Formats a count with its noun, in the plural unless the count is 1."""
     return f"{count:,} {noun}{'s' * (count != 1)}"
 
 
-def listed(names: Sequence[object]) -> str:
+def format_list(names: Sequence[object]) -> str:
     """Joins names like `n1, n2 and n3`. A long list is cut to its first few and the number of the rest."""
-    texts = [str(name) for name in names[:_MOST_NAMED]]
-    if len(names) > _MOST_NAMED:
-        texts.append(f"{len(names) - _MOST_NAMED:,} more")
+    texts = [str(name) for name in names[:_MAX_LISTED]]
+    if len(names) > _MAX_LISTED:
+        texts.append(f"{len(names) - _MAX_LISTED:,} more")
     return " and ".join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
 
 
@@ -37,6 +37,6 @@ def excerpt(text: bytes, limit: int = 120) -> str:
     return text[:limit].decode(errors="replace") + "..." * (len(text) > limit)
 
 
-def shown(value: Any, limit: int = 120) -> str:
+def format_value(value: Any, limit: int = 120) -> str:
     """Formats a value as JSON, cut to `limit` bytes."""
     return excerpt(msgspec.json.encode(value), limit)

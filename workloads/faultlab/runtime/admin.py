@@ -35,7 +35,7 @@ Action = Callable[[bytes], Awaitable[tuple[int, msgspec.Struct]]]
 _RequestHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
-class Observed(Protocol[EventT]):
+class ObservableMember(Protocol[EventT]):
     """The interface that a member exposes on its admin port."""
 
     incarnation: str
@@ -61,22 +61,22 @@ class Observed(Protocol[EventT]):
 class AdminServer(Generic[EventT]):
     """The HTTP server of one member's admin port."""
 
-    def __init__(self, observed: "Observed[EventT]") -> None:
-        self._observed = observed
+    def __init__(self, member: "ObservableMember[EventT]") -> None:
+        self._member = member
         self._watchers = 0
         self._stopping = asyncio.Event()
         self._runner: web.AppRunner | None = None
 
     async def start(self, host: str, port: int) -> None:
         """Starts listening. Raises ListenError if the port cannot be opened."""
-        app = web.Application(middlewares=[_answer_in_json], client_max_size=MAX_BODY_BYTES)
+        app = web.Application(middlewares=[_json_error_middleware], client_max_size=MAX_BODY_BYTES)
         app.router.add_get("/healthz", self._healthz)
         app.router.add_get("/readyz", self._readyz)
         app.router.add_get("/status", self._status)
         app.router.add_get("/events", self._events)
         app.router.add_get("/metrics", self._metrics)
-        for path, action in self._observed.actions.items():
-            app.router.add_post(path, self._acting(action))
+        for path, action in self._member.actions.items():
+            app.router.add_post(path, self._make_action_handler(action))
         self._runner = web.AppRunner(app, access_log=None, handle_signals=False, shutdown_timeout=_SHUTDOWN_S)
         await self._runner.setup()
         try:
@@ -96,23 +96,23 @@ class AdminServer(Generic[EventT]):
         return web.Response(text="ok\n")
 
     async def _readyz(self, _request: web.Request) -> web.Response:
-        reason = self._observed.not_ready()
+        reason = self._member.not_ready()
         return web.Response(text="ok\n") if reason is None else web.Response(status=503, text=f"{reason}\n")
 
     async def _status(self, _request: web.Request) -> web.Response:
-        return _json(self._observed.status())
+        return _json_response(self._member.status())
 
     async def _metrics(self, _request: web.Request) -> web.Response:
         return web.Response(
-            body=await self._observed.metrics(),
+            body=await self._member.metrics(),
             headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"},
         )
 
-    def _acting(self, action: Action) -> _RequestHandler:
+    def _make_action_handler(self, action: Action) -> _RequestHandler:
         """Wraps an action in a handler that checks the key's proof and turns ValueError into status 400."""
 
         async def act(request: web.Request) -> web.Response:
-            proof = self._observed.proof
+            proof = self._member.proof
             given_proof = request.headers.get(KEY_HEADER, "")
             if proof is not None and not hmac.compare_digest(
                 proof.encode(), given_proof.encode("utf-8", "surrogateescape")
@@ -125,12 +125,12 @@ class AdminServer(Generic[EventT]):
                 status, document = await action(await request.read())
             except ValueError as error:
                 raise web.HTTPBadRequest(text=str(error)) from error
-            return _json(document, status)
+            return _json_response(document, status)
 
         return act
 
     async def _events(self, request: web.Request) -> web.StreamResponse:
-        after = self._resume_after(request)
+        after = self._parse_resume_id(request)
         if self._watchers >= MAX_WATCHERS:
             raise web.HTTPServiceUnavailable(text=f"{MAX_WATCHERS} streams are open; close one first")
         self._watchers += 1
@@ -145,7 +145,7 @@ class AdminServer(Generic[EventT]):
         finally:
             self._watchers -= 1
 
-    def _resume_after(self, request: web.Request) -> int:
+    def _parse_resume_id(self, request: web.Request) -> int:
         """Returns the id of the last event that the client has, or 0 if its stream has to start over."""
         id_text = request.query.get("after") or request.headers.get("Last-Event-ID") or "0"
         if not (id_text.isascii() and id_text.isdigit() and len(id_text) < 20):
@@ -153,13 +153,13 @@ class AdminServer(Generic[EventT]):
                 text=f"after={id_text[:32]!r} is not an event id; give the last id seen, or 0"
             )
         after = int(id_text)
-        incarnation = request.query.get("incarnation", self._observed.incarnation)
-        if incarnation != self._observed.incarnation or after > self._observed.events.last_id:
+        incarnation = request.query.get("incarnation", self._member.incarnation)
+        if incarnation != self._member.incarnation or after > self._member.events.last_id:
             return 0
         return after
 
     async def _stream(self, response: web.StreamResponse, after: int) -> None:
-        events = self._observed.events
+        events = self._member.events
         encode = msgspec.json.Encoder().encode
         stopping: asyncio.Future[Any] = asyncio.ensure_future(self._stopping.wait())
         try:
@@ -198,16 +198,16 @@ class AdminServer(Generic[EventT]):
             await response.write(b": still here\n\n")
 
 
-def _json(document: object, status: int = 200) -> web.Response:
+def _json_response(document: object, status: int = 200) -> web.Response:
     return web.Response(status=status, body=msgspec.json.encode(document), content_type="application/json")
 
 
 @web.middleware
-async def _answer_in_json(request: web.Request, handler: _RequestHandler) -> web.StreamResponse:
+async def _json_error_middleware(request: web.Request, handler: _RequestHandler) -> web.StreamResponse:
     """Turns HTTP errors into JSON documents with a message, in place of aiohttp's error pages."""
     try:
         return await handler(request)
     except web.HTTPException as error:
         if error.status < 400:
             raise
-        return _json({"error": error.text or error.reason}, error.status)
+        return _json_response({"error": error.text or error.reason}, error.status)

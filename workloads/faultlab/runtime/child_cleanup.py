@@ -16,16 +16,16 @@ from pathlib import Path
 
 _MARK = "FAULTLAB_STARTED_BY"
 _PAUSE_S = 0.02
-_SWEEPS = 500
+_MAX_SWEEPS = 500
 """The limit on sweeps, in case a process cannot be killed."""
 
-_guarded: set[int] = set()
+_guarded_pids: set[int] = set()
 """Holds this process's id once its watchdog runs."""
 
 
 def end_descendants_with_me() -> None:
     """Makes all descendants end with this process; call it before starting any (idempotent)."""
-    if sys.platform != "linux" or os.getpid() in _guarded:
+    if sys.platform != "linux" or os.getpid() in _guarded_pids:
         return
     # Imported here, because the watchdog runs this file with nothing but the standard library.
     from faultlab.linux_calls import pidfd_open
@@ -47,14 +47,14 @@ def end_descendants_with_me() -> None:
         os.close(own_pidfd)
     watchdog.returncode = 0  # It outlives this process, so `subprocess` must not warn that it still runs.
     os.environ[_MARK] = mark
-    _guarded.add(os.getpid())
+    _guarded_pids.add(os.getpid())
 
 
 def _sweep(mark: str) -> None:
     """Kills every process that has the marker in its environment, and repeats until none is left."""
     entry = f"{_MARK}={mark}".encode()
-    for _ in range(_SWEEPS):
-        marked_pids = [process for process in _processes() if entry in _environment(process)]
+    for _ in range(_MAX_SWEEPS):
+        marked_pids = [process for process in _list_pids() if entry in _read_environment(process)]
         if not marked_pids:
             return
         for process in marked_pids:
@@ -65,11 +65,11 @@ def _sweep(mark: str) -> None:
         time.sleep(_PAUSE_S)
 
 
-def _processes() -> list[int]:
+def _list_pids() -> list[int]:
     return [int(path.name) for path in Path("/proc").iterdir() if path.name.isdigit()]
 
 
-def _environment(process: int) -> list[bytes]:
+def _read_environment(process: int) -> list[bytes]:
     """Returns a process's environment; empty if it has exited or is not ours."""
     try:
         return Path(f"/proc/{process}/environ").read_bytes().split(b"\0")

@@ -21,7 +21,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import NoReturn, Protocol
 
-from .durations import Durations
+from .durations import DurationHistogram
 
 log = logging.getLogger("faultlab.disk")
 
@@ -58,12 +58,12 @@ class DiskThread:
         After a failed job the thread calls `on_failure` and then ends. Neither that job nor any later one
         gets its callback.
         """
-        self.durations = Durations()
+        self.durations = DurationHistogram()
         """The durations of the jobs."""
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
         self._jobs: deque[tuple[Callable[[], None], Callable[[], None]] | None] = deque()
-        self._waiting = os.eventfd(0, os.EFD_SEMAPHORE | os.EFD_CLOEXEC)
+        self._pending_eventfd = os.eventfd(0, os.EFD_SEMAPHORE | os.EFD_CLOEXEC)
         self._thread = threading.Thread(target=self._work, name="disk", daemon=True)
         self._thread.start()
 
@@ -73,32 +73,32 @@ class DiskThread:
         The owner bounds what waits here: one group of the log at a time, one slice of a snapshot, and
         the chunks that a leader may have in flight.
         """
-        self._hand_over((job, done))
+        self._enqueue((job, done))
 
     def close(self, timeout_s: float) -> bool:
         """Stops the thread after the queued jobs. Returns False if that took longer than `timeout_s`."""
-        self._hand_over(None)
+        self._enqueue(None)
         self._thread.join(timeout_s)
         if self._thread.is_alive():
             return False
-        os.close(self._waiting)
-        self._waiting = -1  # the descriptor may be reused
+        os.close(self._pending_eventfd)
+        self._pending_eventfd = -1  # the descriptor may be reused
         return True
 
-    def _hand_over(self, job: tuple[Callable[[], None], Callable[[], None]] | None) -> None:
+    def _enqueue(self, job: tuple[Callable[[], None], Callable[[], None]] | None) -> None:
         self._jobs.append(job)
-        os.eventfd_write(self._waiting, 1)
+        os.eventfd_write(self._pending_eventfd, 1)
 
-    def _next(self) -> tuple[Callable[[], None], Callable[[], None]] | None:
+    def _take_job(self) -> tuple[Callable[[], None], Callable[[], None]] | None:
         """Blocks until a job is queued, and returns it with its callback.
 
         None means that the thread should end.
         """
-        os.eventfd_read(self._waiting)
+        os.eventfd_read(self._pending_eventfd)
         return self._jobs.popleft()
 
     def _work(self) -> None:
-        while (queued := self._next()) is not None:
+        while (queued := self._take_job()) is not None:
             job, done = queued
             began_s = time.perf_counter()
             try:
@@ -110,7 +110,7 @@ class DiskThread:
                 log.exception("a job for the disk is broken")
                 self._on_failure(OSError(errno.EIO, f"broken: {error!r}"))
                 return
-            self.durations.took(time.perf_counter() - began_s)
+            self.durations.observe(time.perf_counter() - began_s)
             try:
                 self._loop.call_soon_threadsafe(done)
             except RuntimeError:

@@ -9,7 +9,7 @@ BOUNDS_S: Final = (
 """Bucket bounds, ranging from a fast disk sync to waiting out an election."""
 
 
-class Durations:
+class DurationHistogram:
     """A histogram with fixed bounds. Written by one thread; others may read, a step behind at most."""
 
     __slots__ = ("counts", "sum_s")
@@ -19,6 +19,6 @@ class Durations:
         """The count per bucket, not cumulative; the last bucket exceeds all bounds."""
         self.sum_s = 0.0
 
-    def took(self, seconds: float) -> None:
+    def observe(self, seconds: float) -> None:
         self.counts[bisect_left(BOUNDS_S, seconds)] += 1
         self.sum_s += seconds

@@ -20,7 +20,7 @@ class EventRing(Generic[EventT]):
     def __init__(self, capacity: int = RING_EVENTS) -> None:
         self._events: deque[tuple[int, EventT]] = deque(maxlen=capacity)
         self._last_id = 0
-        self._changed: set[asyncio.Event] = set()
+        self._watchers: set[asyncio.Event] = set()
         self._stamp: Callable[[EventT], EventT] | None = None
 
     @property
@@ -44,7 +44,7 @@ class EventRing(Generic[EventT]):
             event = self._stamp(event)
         self._last_id += 1
         self._events.append((self._last_id, event))
-        for watcher in self._changed:
+        for watcher in self._watchers:
             watcher.set()
 
     def after(self, event_id: int, limit: int) -> list[tuple[int, EventT]]:
@@ -57,7 +57,7 @@ class EventRing(Generic[EventT]):
 
     def watch(self) -> "EventWatch":
         """Returns a context manager whose `asyncio.Event` is set whenever an event is added."""
-        return EventWatch(self._changed)
+        return EventWatch(self._watchers)
 
     def __iter__(self) -> Iterator[EventT]:
         return (event for _, event in self._events)

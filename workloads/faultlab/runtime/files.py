@@ -120,18 +120,18 @@ class RealFile:
         """Takes ownership of the descriptor."""
         self._path = path
         self._descriptor = descriptor
-        self._named = _Named(path)
+        self._path_in_errors = _PathInErrors(path)
 
     def write_at(self, offset: int, data: bytes) -> None:
-        with self._named:
+        with self._path_in_errors:
             written = os.pwrite(self._descriptor, data, offset)
-        self._require(written, offset, data)
+        self._check_write_complete(written, offset, data)
 
     def write_synced(self, offset: int, data: bytes) -> None:
         """Writes and syncs in one system call (RWF_DSYNC), because each call releases the interpreter lock
         and has to wait for it again. Where Python or the file system lacks the flag, makes two calls."""
         try:
-            with self._named:
+            with self._path_in_errors:
                 written = os.pwritev(self._descriptor, (data,), offset, RWF_DSYNC)
         except (OSError, NotImplementedError) as error:
             if isinstance(error, OSError) and error.errno != errno.EOPNOTSUPP:
@@ -139,12 +139,12 @@ class RealFile:
             self.write_at(offset, data)
             self.sync()
         else:
-            self._require(written, offset, data)
+            self._check_write_complete(written, offset, data)
 
     def read_at(self, offset: int, count: int) -> bytes:
         """Reads `count` bytes; fewer only at the end of the file."""
         chunks = []
-        with self._named:
+        with self._path_in_errors:
             while count and (chunk := os.pread(self._descriptor, count, offset)):
                 chunks.append(chunk)
                 offset += len(chunk)
@@ -153,7 +153,7 @@ class RealFile:
 
     def sync(self) -> None:
         """Makes earlier writes durable."""
-        with self._named:
+        with self._path_in_errors:
             if hasattr(os, "fdatasync"):
                 os.fdatasync(self._descriptor)
             else:  # macOS, where only tests use real files.
@@ -161,12 +161,12 @@ class RealFile:
 
     def truncate(self, size: int) -> None:
         """Sets the file's length."""
-        with self._named:
+        with self._path_in_errors:
             os.ftruncate(self._descriptor, size)
 
     def preallocate(self, size: int) -> None:
         """Reserves disk space for the file. On macOS the file only grows."""
-        with self._named:
+        with self._path_in_errors:
             if hasattr(os, "posix_fallocate"):
                 os.posix_fallocate(self._descriptor, 0, size)
             elif size > self.size():
@@ -174,18 +174,16 @@ class RealFile:
 
     def size(self) -> int:
         """Returns the size in bytes."""
-        with self._named:
+        with self._path_in_errors:
             return os.fstat(self._descriptor).st_size
 
     def close(self) -> None:
-        with self._named:
+        with self._path_in_errors:
             os.close(self._descriptor)
 
-    def _require(self, written: int, offset: int, data: bytes) -> None:
-        if written != len(data):
-            message = (
-                f"a short write: {written} of {len(data)} bytes at byte {offset}; the volume may be full"
-            )
+    def _check_write_complete(self, written_bytes: int, offset: int, data: bytes) -> None:
+        if written_bytes != len(data):
+            message = f"a short write: {written_bytes} of {len(data)} bytes at byte {offset}; the volume may be full"
             raise OSError(errno.EIO, message, str(self._path))
 
 
@@ -241,7 +239,7 @@ class RealFiles:
         """Makes a directory's entries durable."""
         descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
-            with _Named(path):
+            with _PathInErrors(path):
                 os.fsync(descriptor)
         finally:
             os.close(descriptor)
@@ -263,7 +261,7 @@ class RealFiles:
         return RealLock(descriptor)
 
 
-class _Named:
+class _PathInErrors:
     """Adds the path to errors raised by calls on a file descriptor."""
 
     def __init__(self, path: Path) -> None:

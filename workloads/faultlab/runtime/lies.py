@@ -16,7 +16,7 @@ from faultlab.linux_calls import memfd_create
 
 _PAGE_BYTES: Final = 4096
 _NUMBER: Final = struct.Struct("=Q")
-_UNTIL_MS, _TOLD, _LYING, _OFFERED, _ORDER = 0, 8, 16, 64, 256
+_UNTIL_MS, _LIE_COUNT, _LYING, _OFFERED, _ORDER = 0, 8, 16, 64, 256
 """Offsets in the page. The agent writes the first and the last, and the member writes the others."""
 
 
@@ -28,7 +28,7 @@ class Lie(NamedTuple):
     """All members with this order, so that their lies can agree."""
 
 
-def forged(value: bytes) -> bytes:
+def forge_value(value: bytes) -> bytes:
     """Returns the value that liars report instead of `value`."""
     return b"forged-" + value
 
@@ -42,22 +42,22 @@ class LieSwitch:
         Without any, no page is shared with the agent.
         """
         self._offered = tuple(offered)
-        self._page = _shared_page() if self._offered else bytearray(_PAGE_BYTES)
+        self._page = _create_shared_page() if self._offered else bytearray(_PAGE_BYTES)
         names = ",".join(self._offered).encode()
         self._page[_OFFERED : _OFFERED + len(names)] = names
 
     def current(self) -> Lie | None:
         """Returns the order in force, and lets the agent know whether there is one."""
         (until_ms,) = _NUMBER.unpack_from(self._page, _UNTIL_MS)
-        lie = self._order() if until_ms and os.times().elapsed * 1000 < until_ms else None
+        lie = self._read_order() if until_ms and os.times().elapsed * 1000 < until_ms else None
         self._page[_LYING] = lie is not None
         return lie
 
-    def told(self) -> None:
+    def count_lie(self) -> None:
         """Counts a message that was forged or withheld."""
-        _NUMBER.pack_into(self._page, _TOLD, _NUMBER.unpack_from(self._page, _TOLD)[0] + 1)
+        _NUMBER.pack_into(self._page, _LIE_COUNT, _NUMBER.unpack_from(self._page, _LIE_COUNT)[0] + 1)
 
-    def _order(self) -> Lie | None:
+    def _read_order(self) -> Lie | None:
         """Returns the order in the page, or None if it is incomplete or names a lie that is not offered."""
         try:
             order = json.loads(self._page[_ORDER:].partition(b"\0")[0])
@@ -66,7 +66,7 @@ class LieSwitch:
             return None
 
 
-def _shared_page() -> mmap.mmap | bytearray:
+def _create_shared_page() -> mmap.mmap | bytearray:
     try:
         with open(memfd_create("faultlab-lies"), "r+b") as page:
             page.truncate(_PAGE_BYTES)

@@ -20,7 +20,7 @@ MAX_HOSTS = 128
 """Beyond this, a vector forgets the oldest processes that have a successor. Their events then seem concurrent
 with later ones; no order is ever claimed that did not exist."""
 
-Carried = tuple[int, dict[str, int]]
+CarriedClocks = tuple[int, dict[str, int]]
 """The Lamport time and the vector that travel with a message."""
 
 _Count = Annotated[int, msgspec.Meta(ge=0, lt=2**53)]
@@ -44,13 +44,13 @@ class LogicalClocks:
         self._lamport = 0
         self._vector = {host: 0}
 
-    def tick(self) -> Carried:
+    def tick(self) -> CarriedClocks:
         """Takes a step for an event or a send, and returns the clocks after it."""
         self._lamport += 1
         self._vector[self.host] += 1
         return self._lamport, self._vector.copy()
 
-    def receive(self, carried: Carried) -> None:
+    def receive(self, carried: CarriedClocks) -> None:
         """Takes the step of receiving a message."""
         lamport, sender_vector = carried
         vector = self._vector
@@ -92,15 +92,15 @@ def start_clocks(member: str, events: EventRing[MemberEvent]) -> LogicalClocks:
     return clocks
 
 
-def encode_clocks(carried: Carried) -> bytes:
+def encode_clocks(carried: CarriedClocks) -> bytes:
     """Encodes the payload of a CLOCKS frame."""
     return msgspec.msgpack.encode(carried)
 
 
-def decode_clocks(payload: bytes) -> Carried:
+def decode_clocks(payload: bytes) -> CarriedClocks:
     """Decodes the payload of a CLOCKS frame. Raises ProtocolError if it is malformed."""
     try:
-        carried: Carried = _decode(payload)
+        carried: CarriedClocks = _decode(payload)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         raise ProtocolError(f"not logical clocks: {error}") from error
     return carried

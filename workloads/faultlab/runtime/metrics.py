@@ -9,7 +9,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.utils import floatToGoString
 
 from .disk import DiskThread
-from .durations import BOUNDS_S, Durations
+from .durations import BOUNDS_S, DurationHistogram
 from .resp.handler import Kind
 from .resp.server import RespServer
 
@@ -17,7 +17,7 @@ Numbers = Mapping[str, tuple[str, float]]
 """Maps a metric's name to its help text and value."""
 LabelledNumbers = Mapping[str, tuple[str, str, Mapping[Any, int]]]
 """Maps a metric's name to its help text, its label's name, and the number for each label value."""
-Histograms = Mapping[str, tuple[str, str, Mapping[str, list[Durations]]]]
+Histograms = Mapping[str, tuple[str, str, Mapping[str, list[DurationHistogram]]]]
 """Maps a metric's name to its help text, its label's name ("" for none), and the histograms to sum for each
 label value.
 """
@@ -25,7 +25,7 @@ label value.
 
 def histograms_of(disk: DiskThread, *servers: RespServer) -> Histograms:
     """Returns the histograms that all members have."""
-    request_durations: dict[str, list[Durations]] = {}
+    request_durations: dict[str, list[DurationHistogram]] = {}
     for kind in (Kind.READ, Kind.WRITE):
         request_durations[kind.name.lower()] = [server.durations[kind] for server in servers]
     return {
@@ -52,30 +52,32 @@ class _Collector:
         self._histograms = histograms
 
     def collect(self) -> Iterator[Metric]:
-        yield from (_family(GaugeMetricFamily, gauge) for gauge in self._gauges.items())
-        yield from (_family(CounterMetricFamily, counter) for counter in self._counters.items())
+        yield from (_build_family(GaugeMetricFamily, gauge) for gauge in self._gauges.items())
+        yield from (_build_family(CounterMetricFamily, counter) for counter in self._counters.items())
         for name, (documentation, label, values) in self._labelled.items():
             family = CounterMetricFamily(f"faultlab_{name}", documentation, labels=[label])
             for label_value, value in values.items():
                 family.add_metric([label_value], value)
             yield family
-        yield from (_histogram(name, *histogram) for name, histogram in self._histograms.items())
+        yield from (_build_histogram(name, *histogram) for name, histogram in self._histograms.items())
 
     def describe(self) -> Iterable[Metric]:
         return ()
 
 
-def _family(
-    kind: type[GaugeMetricFamily] | type[CounterMetricFamily], item: tuple[str, tuple[str, float]]
+def _build_family(
+    kind: type[GaugeMetricFamily] | type[CounterMetricFamily], metric: tuple[str, tuple[str, float]]
 ) -> Metric:
-    name, (documentation, value) = item
+    name, (documentation, value) = metric
     return kind(f"faultlab_{name}", documentation, value=value)
 
 
-def _histogram(name: str, documentation: str, label: str, parts_of: Mapping[str, list[Durations]]) -> Metric:
+def _build_histogram(
+    name: str, documentation: str, label: str, histograms_by_label: Mapping[str, list[DurationHistogram]]
+) -> Metric:
     family = HistogramMetricFamily(f"faultlab_{name}", documentation, labels=[label] if label else [])
     bounds = [*map(floatToGoString, BOUNDS_S), "+Inf"]
-    for label_value, histograms in parts_of.items():
+    for label_value, histograms in histograms_by_label.items():
         counts = accumulate(map(sum, zip(*(histogram.counts for histogram in histograms), strict=True)))
         buckets = list(zip(bounds, counts, strict=True))
         family.add_metric(

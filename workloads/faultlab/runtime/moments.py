@@ -17,7 +17,7 @@ _FLAG_BYTES: Final = 4096
 _ACKNOWLEDGED: Final = 1
 
 
-def _shared_flags() -> mmap.mmap | bytearray:
+def _create_shared_flags() -> mmap.mmap | bytearray:
     try:
         with open(memfd_create("faultlab-moments"), "r+b") as page:
             page.truncate(_FLAG_BYTES)
@@ -26,7 +26,7 @@ def _shared_flags() -> mmap.mmap | bytearray:
         return bytearray(_FLAG_BYTES)
 
 
-_flags: Final = _shared_flags()
+_flags: Final = _create_shared_flags()
 """Byte 0 is set while a fault waits for any failpoint.
 
 From byte 2 on, a byte is set while a fault waits for a failpoint whose name hashes to that byte.

@@ -24,14 +24,14 @@ EXIT_BROKEN = 70
 """EX_SOFTWARE of sysexits.h: the process is in a state from which it must not continue."""
 
 
-def end_broken(log: logging.Logger, error: BaseException, code: int = EXIT_BROKEN) -> NoReturn:
+def exit_broken(log: logging.Logger, error: BaseException, code: int = EXIT_BROKEN) -> NoReturn:
     """Exits at once, because a member that has failed half-way through a step must not answer again."""
     log.critical("broken, ending now: %s", error, exc_info=error)
     sys.stderr.flush()
     os._exit(code)
 
 
-def end_refused(log: logging.Logger, message: str) -> NoReturn:
+def exit_refused(log: logging.Logger, message: str) -> NoReturn:
     """Ends the process now: a member that has lost acknowledged state must not continue under its name."""
     log.critical("refused by a peer, ending now: %s", message)
     sys.stderr.flush()
@@ -94,10 +94,10 @@ async def _run(make: Callable[[], Member]) -> None:
         logging.getLogger("faultlab").info("stopping")
         await member.hand_over()
     finally:
-        await _within(SHUTDOWN_S, member.stop())
+        await _close_within(SHUTDOWN_S, member.stop())
 
 
-async def _within(seconds: float, closing: Awaitable[None]) -> None:
+async def _close_within(seconds: float, closing: Awaitable[None]) -> None:
     try:
         async with asyncio.timeout(seconds):
             await closing

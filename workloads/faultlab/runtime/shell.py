@@ -106,7 +106,7 @@ class MemberShell(ABC):
         }
         counters = {
             **counters,
-            "ticks_forgotten": ("Ticks missed because the process stalled.", components.ticker.forgotten),
+            "ticks_forgotten": ("Ticks missed because the process stalled.", components.ticker.missed_ticks),
             "frames_dropped": (
                 "Frames to peers that could not be sent.",
                 sum(link.dropped_frames for link in links),

@@ -24,7 +24,7 @@ class Ticker:
         self._on_ticks = on_ticks
         self._next_at = 0.0
         self._handle: asyncio.TimerHandle | None = None
-        self.forgotten = 0
+        self.missed_ticks = 0
         """The number of ticks that were skipped because of stalls."""
 
     def start(self) -> None:
@@ -41,12 +41,12 @@ class Ticker:
 
     def _fire(self, loop: asyncio.AbstractEventLoop) -> None:
         now_s = loop.time()
-        count = self.due(now_s)
+        count = self.take_due_ticks(now_s)
         self._handle = loop.call_at(max(self._next_at, now_s + _EARLY_S), self._fire, loop)
         if count:
             self._on_ticks(count)
 
-    def due(self, now_s: float) -> int:
+    def take_due_ticks(self, now_s: float) -> int:
         """Returns how many ticks to deliver at `now_s` on the loop's clock, and advances the schedule."""
         late_s = now_s - self._next_at
         if late_s < -min(_EARLY_S, self._tick_s / 2):
@@ -54,5 +54,5 @@ class Ticker:
         passed = 1 + int(max(late_s, 0.0) / self._tick_s)
         self._next_at += passed * self._tick_s
         count = min(passed, self._max_catch_up)
-        self.forgotten += passed - count
+        self.missed_ticks += passed - count
         return count

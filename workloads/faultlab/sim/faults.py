@@ -15,14 +15,14 @@ Undo = Callable[[], None]
 class Faults:
     """Schedules a plan's actions in a simulation, and injects and undoes them."""
 
-    def __init__(self, world: World[Any], plan: Iterable[Action]) -> None:
-        self._world = world
-        self._rng: Random = world.streams.crashes
+    def __init__(self, simulation: World[Any], plan: Iterable[Action]) -> None:
+        self._simulation = simulation
+        self._rng: Random = simulation.streams.crashes
         self.active: dict[int, Undo] = {}
         """The undo function of each active action, by id."""
         self.over = False
         for action in plan:
-            world.loop.at(action.at_ns, self._begin, action)
+            simulation.loop.at(action.at_ns, self._begin, action)
 
     def end_all(self) -> None:
         """Heals all active faults, and starts no new ones."""
@@ -36,24 +36,24 @@ class Faults:
         name = self._target(action)
         undo = self.kinds[action.kind](self, action, name)
         if undo is None:
-            self._world.recorder.record(
+            self._simulation.recorder.record(
                 "action", name, number=action.id, text=f"skipped: {action.describe()}"
             )
             return
-        self._world.recorder.record("action", name, number=action.id, text=action.describe())
+        self._simulation.recorder.record("action", name, number=action.id, text=action.describe())
         if action.lasts_ns:
             self.active[action.id] = undo
-            self._world.loop.after(action.lasts_ns, self._undo, action.id)
+            self._simulation.loop.after(action.lasts_ns, self._undo, action.id)
 
     def _undo(self, action_id: int) -> None:
         undo = self.active.pop(action_id, None)
         if undo is not None:
-            self._world.recorder.record("undone", number=action_id)
+            self._simulation.recorder.record("undone", number=action_id)
             undo()
 
     def _target(self, action: Action) -> str:
         """Resolves an action's target to a machine's name. Returns "" if the action applies to all."""
-        simulation = self._world
+        simulation = self._simulation
         if action.target not in ("leader", "follower"):
             return action.target
         leader = simulation.leader()
@@ -66,12 +66,12 @@ class Faults:
 
     def stop(self, action: Action, name: str, power: bool) -> Undo | None:
         """Ends the process on a machine, with a power cut if `power`. Undoing the action restarts it."""
-        machine = self._world.machines[name]
+        machine = self._simulation.machines[name]
         if machine.process is None:
             return None
         reason = f"action {action.id}"
         machine.held[reason] = None
-        self._world.end(name, power=power, reason=action.kind)
+        self._simulation.end(name, power=power, reason=action.kind)
 
         def restart() -> None:
             machine.held.pop(reason, None)
@@ -80,9 +80,9 @@ class Faults:
         return restart
 
     def _start_again(self, name: str) -> None:
-        machine = self._world.machines[name]
-        if not machine.held and not self._world.start(name):
-            self._world.on_ended(name)
+        machine = self._simulation.machines[name]
+        if not machine.held and not self._simulation.start(name):
+            self._simulation.on_ended(name)
 
     def crash(self, action: Action, name: str) -> Undo | None:
         """Crashes the process. The kernel keeps what it had written."""
@@ -90,7 +90,7 @@ class Faults:
 
     def power(self, action: Action, name: str) -> Undo | None:
         """Cuts the machine's power, now or in the middle of its next disk write."""
-        process = self._world.machines[name].process
+        process = self._simulation.machines[name].process
         if action.detail != "writing" or process is None:
             return self.stop(action, name, power=True)
         undos: list[Undo] = []
@@ -110,8 +110,10 @@ class Faults:
 
     def power_all(self, action: Action, _name: str) -> Undo | None:
         """Cuts the power of all running machines at once."""
-        undos = [self.stop(action, process.machine.name, power=True) for process in self._world.processes()]
-        self._world.marks.reach("power lost by all")
+        undos = [
+            self.stop(action, process.machine.name, power=True) for process in self._simulation.processes()
+        ]
+        self._simulation.marks.reach("power lost by all")
 
         def restart() -> None:
             for undo in undos:
@@ -122,16 +124,16 @@ class Faults:
 
     def pause(self, _action: Action, name: str) -> Undo | None:
         """Pauses the process, and later resumes it."""
-        machine = self._world.machines[name]
+        machine = self._simulation.machines[name]
         process = machine.process
         if process is None or machine.paused:
             return None
         machine.pause()
-        self._world.recorder.record("paused", name)
+        self._simulation.recorder.record("paused", name)
 
         def resume() -> None:
             if not process.ended:
-                self._world.recorder.record("resumed", name)
+                self._simulation.recorder.record("resumed", name)
                 machine.resume()
 
         return resume
@@ -144,30 +146,30 @@ class Faults:
         if not action.cut:
             return None
         grudge = _exchanged(action.cut, action.pivot, name) if name else action.cut
-        network = self._world.network
+        network = self._simulation.network
         network.cut(grudge)
         return lambda: network.repair(grudge)
 
     def clog(self, action: Action, name: str) -> Undo | None:
         """Holds all traffic between two machines, then delivers it at once."""
-        others = [other for other in self._world.machines if other != name]
+        others = [other for other in self._simulation.machines if other != name]
         if not others:
             return None
         other = others[action.pick % len(others)]
-        until = self._world.loop.now + action.lasts_ns
+        until = self._simulation.loop.now + action.lasts_ns
         for source, target in ((name, other), (other, name)):
-            self._world.network.channel(source, target).clogged_until = until
+            self._simulation.network.channel(source, target).clogged_until = until
         return nothing
 
     def loss(self, action: Action, _name: str) -> Undo | None:
         """Raises the network's loss rate to the action's amount."""
-        network = self._world.network
+        network = self._simulation.network
         network.loss = action.amount
         return network.lose_as_usual
 
     def slow(self, action: Action, name: str) -> Undo | None:
         """Multiplies the delay of all of a machine's links by the action's amount."""
-        channels = self._world.network.channels_of(name)
+        channels = self._simulation.network.channels_of(name)
         for channel in channels:
             channel.slowed = action.amount
 
@@ -179,17 +181,17 @@ class Faults:
 
     def drift(self, action: Action, name: str) -> Undo | None:
         """Sets the rate of a machine's clock to the action's amount."""
-        self._world.machines[name].clock.drift(action.amount)
+        self._simulation.machines[name].clock.drift(action.amount)
         return nothing
 
     def jump(self, action: Action, name: str) -> Undo | None:
         """Moves a machine's wall clock by the action's amount, in ms."""
-        self._world.machines[name].clock.jump(int(action.amount * MS))
+        self._simulation.machines[name].clock.jump(int(action.amount * MS))
         return nothing
 
     def slow_disk(self, action: Action, name: str) -> Undo | None:
         """Multiplies the latency of a machine's disk by the action's amount."""
-        machine = self._world.machines[name]
+        machine = self._simulation.machines[name]
         machine.slowed = action.amount
 
         def undo() -> None:
@@ -199,7 +201,7 @@ class Faults:
 
     def full(self, _action: Action, name: str) -> Undo | None:
         """Makes a machine's disk writes fail with ENOSPC."""
-        files = self._world.machines[name].files
+        files = self._simulation.machines[name].files
         files.full = True
 
         def undo() -> None:
@@ -209,12 +211,12 @@ class Faults:
 
     def eio(self, _action: Action, name: str) -> Undo | None:
         """Makes a machine's next disk write fail with EIO."""
-        self._world.machines[name].files.write_fails = 1
+        self._simulation.machines[name].files.write_fails = 1
         return nothing
 
     def fsync(self, _action: Action, name: str) -> Undo | None:
         """Makes a machine's next sync fail, which may lose the data that it should have made durable."""
-        self._world.machines[name].files.sync_fails = 1
+        self._simulation.machines[name].files.sync_fails = 1
         return nothing
 
     kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {

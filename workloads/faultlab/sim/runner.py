@@ -12,7 +12,7 @@ from .world import World
 
 
 def run_phases(
-    world: World[Any],
+    simulation: World[Any],
     *,
     start: Callable[[], None],
     chaos_ns: int,
@@ -26,25 +26,25 @@ def run_phases(
     `start` starts members and clients. `after_chaos` are the later phases, such as recovery and a check of
     the history; a violation skips the remaining ones. `history` is the list that the clients fill.
     """
-    world.transport.steps_clocks = world.recorder.has_sink  # Only a trace shows the logical clocks.
-    world.recorder.record("phase", text="chaos")
+    simulation.transport.steps_clocks = simulation.recorder.has_sink  # Only a trace shows the logical clocks.
+    simulation.recorder.record("phase", text="chaos")
     start()
-    world.loop.run(chaos_ns)
+    simulation.loop.run(chaos_ns)
     for phase in after_chaos:
         if violation() is None:
             phase()
     outcome = SimulationOutcome(
-        seed=world.streams.seed,
+        seed=simulation.streams.seed,
         ok=violation() is None,
         violation=violation(),
-        hash=world.recorder.digest(),
-        marks=world.marks.counts(),
-        virtual_s=world.loop.now / 1e9,
-        steps=world.loop.steps,
+        hash=simulation.recorder.digest(),
+        marks=simulation.marks.counts(),
+        virtual_s=simulation.loop.now / 1e9,
+        steps=simulation.loop.steps,
         operations=operations(),
         history=tuple(history),
     )
-    world.close()
+    simulation.close()
     return outcome
 
 

@@ -23,7 +23,7 @@ class TraceFormatter(NamedTuple):
     """The role in which a process starts."""
 
 
-def seconds(at_ns: int) -> str:
+def format_seconds(at_ns: int) -> str:
     """Formats a time of the run in seconds: `1.234567`."""
     return f"{at_ns / 1e9:.6f}"
 
@@ -83,4 +83,4 @@ def lines(events: Iterable[TraceEvent], formatter: TraceFormatter, *, routine: b
             left_out.add(event.number)
         if event.kind in _FRAMES and event.number in left_out:
             continue
-        yield f"{seconds(event.at_ns):>12}  {in_words(event, formatter)}"
+        yield f"{format_seconds(event.at_ns):>12}  {in_words(event, formatter)}"

@@ -66,7 +66,7 @@ class World(Generic[NodeT]):
         """Returns the leader: the latest of the processes that believe they lead, or None."""
         raise NotImplementedError
 
-    def report_violation(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, violation: str) -> None:
         """Records that an invariant was violated, and ends the run."""
         raise NotImplementedError
 

@@ -25,10 +25,10 @@ def package_of(system: str) -> str:
     """Returns the import path of a system's package."""
     here, earlier = f"{__name__}.{system}", f"faultlab.{system}"
     # The guides of earlier releases had users put their system directly into `faultlab`.
-    return earlier if not _exists(here) and _exists(earlier) else here
+    return earlier if not _is_package(here) and _is_package(earlier) else here
 
 
-def _exists(package: str) -> bool:
+def _is_package(package: str) -> bool:
     """Returns whether a package exists.
 
     A folder without `__init__.py`, such as a leftover cache, does not.

@@ -296,7 +296,7 @@ def _ask(relay: RelayClient, request: messages.Request) -> RelayCounts:
 
     Raises KernelRefused once the relay has ended or counts as stuck.
     """
-    while relay.alive():
+    while relay.is_alive():
         try:
             return relay.ask(request, _ANSWER_TIMEOUT_S).counts
         except KernelRefused:

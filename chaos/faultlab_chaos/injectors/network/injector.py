@@ -135,7 +135,7 @@ class NetworkInjector:
 
         If there is none, starts one if `start` is true, and otherwise returns None.
         """
-        if self._shaper is not None and not self._shaper.alive():
+        if self._shaper is not None and not self._shaper.is_alive():
             self.undo()
         if self._shaper is None and start:
             self._shaper = ShaperClient()

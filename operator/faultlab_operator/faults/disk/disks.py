@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from faultlab_chaos.contract.wire import AnyInjection, DiskInjection, PodRef
-from faultlab_operator.common.formatting import counted, with_containers
+from faultlab_operator.common.formatting import format_count, with_containers
 from faultlab_operator.faults.contract import LEASE_MS, Scope, Verb
 from faultlab_operator.faults.disk.resource import DiskFault
 from faultlab_operator.faults.errors import Refusal
@@ -80,7 +80,7 @@ def verb_for(fault: DiskFault) -> Verb:
     elif action.full:
         forms, subject, manner = ("fill", "fills", "filled"), "the disk of", ""
     elif action.flip_bits:
-        forms, subject = ("flip", "flips", "flipped"), f"{counted(action.flip_bits, 'bit')} on"
+        forms, subject = ("flip", "flips", "flipped"), f"{format_count(action.flip_bits, 'bit')} on"
         manner = f"in {spec.path}{f' every {spec.every}' if spec.every else ''}"
     else:
         forms, subject, manner = ("turn", "turns", "turned"), "any crash of", "into a power failure"

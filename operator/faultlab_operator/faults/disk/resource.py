@@ -8,7 +8,7 @@ from pydantic import Field
 
 from faultlab.contract.power_failure import FileLeftAlone, PowerFailure
 from faultlab_chaos.contract.wire import MAX_DAMAGE, MAX_UNFOLLOWED, InjectionState, UnfollowedReason
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
 from faultlab_operator.faults.traced.moments import MomentSpec
@@ -224,8 +224,8 @@ class DiskFault(CountedFault):
     def summarize(self, totals: Mapping[str, float]) -> str:
         action = self.spec.action
 
-        def count(name: str, one: str, more: str = "") -> str:
-            return counted(int(totals[name]), one, more)
+        def count(name: str, singular: str, more: str = "") -> str:
+            return format_count(int(totals[name]), singular, more)
 
         if action.flip_bits:
             return f"{count('flippedBits', 'bit')} flipped"

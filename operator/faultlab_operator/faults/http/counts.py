@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from faultlab.contract.http_calls import HttpCounts
 from faultlab_chaos.contract.wire import RelayReport
-from faultlab_operator.common.formatting import byte_size, counted
+from faultlab_operator.common.formatting import byte_size, format_count
 
 
 def total(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
@@ -37,14 +37,14 @@ def total(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
 def describe_requests(counts: HttpCounts) -> str:
     """Describes how many requests the fault met, for `status.measured`."""
     clauses = [
-        f"{counted(counts.seen, 'request')} seen, {counts.matched:,} matched, {counts.affected:,} affected"
+        f"{format_count(counts.seen, 'request')} seen, {counts.matched:,} matched, {counts.affected:,} affected"
     ]
     if counts.tls_connections:
-        clauses.append(f"{counted(counts.tls_connections, 'connection')} with TLS passed unchanged")
+        clauses.append(f"{format_count(counts.tls_connections, 'connection')} with TLS passed unchanged")
     if counts.bypassed_bytes:
         clauses.append(f"{byte_size(counts.bypassed_bytes)} bypassed the fault on older connections")
     if counts.broken_connections:
-        clauses.append(f"the relay could not carry {counted(counts.broken_connections, 'connection')}")
+        clauses.append(f"the relay could not carry {format_count(counts.broken_connections, 'connection')}")
     return "; ".join(clauses)
 
 
@@ -55,9 +55,9 @@ def describe_open_connections(counts: HttpCounts) -> str:
         detail = "each of which looked idle"
         if counts.ended_in_use:
             detail = f"{counts.ended_in_use:,} of which may have carried a request"
-        clauses.append(f"ended {counted(counts.ended_connections, 'older connection')}, {detail}")
+        clauses.append(f"ended {format_count(counts.ended_connections, 'older connection')}, {detail}")
     if counts.direct_connections:
-        clauses.append(f"left {counted(counts.direct_connections, 'older connection')} open")
+        clauses.append(f"left {format_count(counts.direct_connections, 'older connection')} open")
     if counts.bypassed_bytes:
         clauses.append(f"{byte_size(counts.bypassed_bytes)} reached the server on them unaffected")
     return "; ".join(clauses) or "none had to be ended"

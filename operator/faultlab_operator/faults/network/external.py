@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.address_set import NEVER_EXTERNAL, AddressSet
 from faultlab_chaos.contract.wire import MAX_EXEMPT, PER_POD_MS
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.common.workloads import few
 from faultlab_operator.faults.contract import AgentClient, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
@@ -102,7 +102,7 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
         seen_by_effect[count.effect] += count.seen
     packets = max(seen_by_effect[effect.name] for effect in fault.spec.wire_effects())
     return Proof(
-        True, f"it has met {counted(packets, 'real packet')} {preposition} {hosts}; the lab sent none"
+        True, f"it has met {format_count(packets, 'real packet')} {preposition} {hosts}; the lab sent none"
     )
 
 
@@ -121,7 +121,7 @@ async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[st
         remaining += found.pods
     if remaining:
         return Proof(False, f"its rule is still in {names(few(sorted(set(remaining))))}")
-    return Proof(True, f"its rule is gone from {counted(len(targets), 'pod')}")
+    return Proof(True, f"its rule is gone from {format_count(len(targets), 'pod')}")
 
 
 def network_of(host: str) -> str:

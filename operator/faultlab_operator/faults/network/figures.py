@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from faultlab_chaos.contract import effects
 from faultlab_chaos.contract.wire import Counter, Counters, ReadCounters
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.common.workloads import few
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.network.resource import MAX_COUNTS, EffectCount, NetworkFault
@@ -82,7 +82,7 @@ def figures(fault: NetworkFault) -> Iterator[Figure]:
         if external.host not in external.addresses:
             yield Figure(f"{external.host} was {names(few(external.addresses))}")
     if overflow := sum(count.overflow or 0 for count in counts):
-        yield Figure(f"{counted(overflow, 'packet')} lost because a node could not keep up", False)
+        yield Figure(f"{format_count(overflow, 'packet')} lost because a node could not keep up", False)
     if len({(count.node, count.epoch) for count in counts}) > len({count.node for count in counts}):
         yield Figure("packets passed unaffected while an agent or its shaper was restarted", False)
 
@@ -97,27 +97,27 @@ def _of_effect(effect: effects.Effect, counts: Sequence[EffectCount]) -> Iterato
     seconds = sum(count.microseconds or 0 for count in counts) / 1e6
     if isinstance(effect, effects.Rate):
         if seconds < _MIN_SATURATED_S:
-            yield Figure(f"{counted(seen, 'packet')}, too few to saturate {bit_rate(effect.bits_per_s)}")
+            yield Figure(f"{format_count(seen, 'packet')}, too few to saturate {bit_rate(effect.bits_per_s)}")
         else:
             text = f"{bit_rate(amount / seconds)} while saturated"
             yield _compared(text, amount / seconds, effect.bits_per_s, bit_rate(effect.bits_per_s))
         if hit:
-            yield Figure(f"{hit:,} of {counted(seen, 'packet')} dropped at the full queue")
+            yield Figure(f"{hit:,} of {format_count(seen, 'packet')} dropped at the full queue")
         return
     if isinstance(effect, effects.Delay) and amount:
         mean_ms = seconds * 1000 / amount
-        text = f"a mean delay of {mean_ms:.1f} ms over {counted(amount, 'packet')}"
+        text = f"a mean delay of {mean_ms:.1f} ms over {format_count(amount, 'packet')}"
         yield _compared(text, mean_ms, effect.time_ms, f"{effect.time_ms:g} ms", TOLERANCE_MS)
         if effect.chance == 1:
             return
     if seen:
         verb, unit = _HIT[effect.name]
         requested = effect.long_run if isinstance(effect, effects.Loss) else effect.chance
-        text = f"{hit / seen * 100:.3g} % of {counted(seen, unit)} {verb}"
+        text = f"{hit / seen * 100:.3g} % of {format_count(seen, unit)} {verb}"
         yield _compared(text, hit / seen, requested, f"{requested * 100:.3g} %")
 
 
-def _compared(text: str, got: float, requested: float, shown: str, allowance: float = 0.0) -> Figure:
+def _compared(text: str, actual: float, requested: float, shown: str, allowance: float = 0.0) -> Figure:
     """Returns a figure that says whether `actual` is close to `requested`. If not, it names the latter."""
-    is_close = abs(got - requested) <= max(requested * TOLERANCE, allowance)
+    is_close = abs(actual - requested) <= max(requested * TOLERANCE, allowance)
     return Figure(text if is_close else f"{text} ({shown} requested)", is_close)

@@ -16,7 +16,7 @@ from faultlab_chaos.contract import effects, traffic
 from faultlab_chaos.contract.traffic import Arrival
 from faultlab_chaos.contract.wire import PER_POD_MS, PodRef
 from faultlab_operator.common.edges import Sources, among, count_edges, covering, ends, pairs
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.common.workloads import few
 from faultlab_operator.faults.cluster_ips import prove_with_services
 from faultlab_operator.faults.contract import Proof, Scope
@@ -177,7 +177,7 @@ def _paths(edges: Sources, pods: Mapping[str, PodAt]) -> list[Path]:
 
 
 def _edges(paths: Sequence[Path]) -> str:
-    return counted(len({(path.source, path.target) for path in paths}), "edge")
+    return format_count(len({(path.source, path.target) for path in paths}), "edge")
 
 
 def _probes(

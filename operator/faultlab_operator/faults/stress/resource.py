@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar
 
 from pydantic import Field
 
-from faultlab_operator.common.formatting import counted, times
+from faultlab_operator.common.formatting import format_count, format_times
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
 from faultlab_operator.faults.traced.moments import MomentSpec
@@ -64,7 +64,7 @@ class MemoryStress(Model):
         )
         effect = f"{taken:.0f} MiB of its {limit:.0f} MiB taken on average"
         if kills := int(totals["memberKills"]):
-            return f"killed {times(kills)} for lack of memory instead of slowed, with {effect}"
+            return f"killed {format_times(kills)} for lack of memory instead of slowed, with {effect}"
         if totals["hogKills"]:
             return f"only {effect}, because the limit was reached and the kernel killed the competing process"
         return effect
@@ -117,5 +117,5 @@ class StressFault(CountedFault):
     def summarize(self, totals: Mapping[str, float]) -> str:
         stress = self.spec.cpu or self.spec.memory
         if stress is None:
-            return f"{counted(int(totals['affected']), 'call')} failed with EMFILE"
+            return f"{format_count(int(totals['affected']), 'call')} failed with EMFILE"
         return stress.summarize(totals) if totals["seconds"] else "no effect yet"

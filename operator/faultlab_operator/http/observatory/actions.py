@@ -73,7 +73,7 @@ class Actions:
             if descriptions
             else []
         )
-        return _json(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
+        return _json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
 
     async def do(self, request: web.Request) -> web.Response:
         self.require_token(request)
@@ -84,7 +84,7 @@ class Actions:
         except msgspec.DecodeError as error:
             raise web.HTTPBadRequest(text=f"that is no order: {error}\n") from error
         done = await _written(lambda: self._carry_out(action_request))
-        return _json(done, status=200 if action_request.preview else 201)
+        return _json_response(done, status=200 if action_request.preview else 201)
 
     async def start_scenario(self, manifest: Manifest) -> str:
         """Creates a Scenario, in a default namespace if it names none.
@@ -321,5 +321,5 @@ def _yaml(manifest: Mapping[str, Any]) -> str:
     return str(yaml.safe_dump(manifest, sort_keys=False))
 
 
-def _json(document: msgspec.Struct, status: int = 200) -> web.Response:
+def _json_response(document: msgspec.Struct, status: int = 200) -> web.Response:
     return web.Response(status=status, body=msgspec.json.encode(document), content_type="application/json")

@@ -24,7 +24,7 @@ from aiohttp import web
 from faultlab.course import catalogue, play, recordings
 from faultlab.course.documents import LessonOutcome
 from faultlab.course.errors import CourseError
-from faultlab.course.lesson import Lesson, spelled
+from faultlab.course.lesson import Lesson, format_setting_value
 from faultlab.course.run import Run, Value
 from faultlab_operator.common.times import NS_PER_MS, wall_ns
 from faultlab_operator.core import Key
@@ -109,10 +109,10 @@ class Lessons:
         ]
 
     async def contents(self, _request: web.Request) -> web.Response:
-        return _json(await asyncio.to_thread(self._contents))
+        return _json_response(await asyncio.to_thread(self._contents))
 
     async def opening(self, request: web.Request) -> web.Response:
-        return _json(play.opening(*await _asked(request)))
+        return _json_response(play.opening(*await _asked(request)))
 
     async def run(self, request: web.Request) -> web.Response:
         lesson, settings = await _asked(request)
@@ -122,31 +122,31 @@ class Lessons:
         if lesson.simulated is None:
             run = await asyncio.to_thread(recordings.load, lesson, settings)
         else:
-            pairs = [f"{name}={spelled(value)}" for name, value in settings.items()]
+            pairs = [f"{name}={format_setting_value(value)}" for name, value in settings.items()]
             run = await self._from_child("faultlab.course.experiments", lesson.name, seed, *pairs)
-        return _json(Played(run, play.outcome(lesson, run)))
+        return _json_response(Played(run, play.outcome(lesson, run)))
 
     async def start(self, request: web.Request) -> web.Response:
         self._actions.require_token(request)
         lesson, settings = await _asked(request)
-        manifest = await asyncio.to_thread(manifest_of, lesson.scenario(settings), self._library())
+        manifest = await asyncio.to_thread(manifest_of, lesson.build_live_run(settings), self._library())
         uid = await self._actions.start_scenario(manifest)
         self._started[uid] = key_of(manifest)
         _trim(self._started)
-        return _json(Started(uid), status=201)
+        return _json_response(Started(uid), status=201)
 
     async def result(self, request: web.Request) -> web.Response:
         lesson, settings = await _asked(request)
         uid = request.match_info["uid"]
         stored = await asyncio.to_thread(self._store.by_uid, uid) if is_name(uid) else None
         if stored is None or VERDICT_FILE not in stored.summary.files:
-            return _json(await self._progress(uid, stored), status=202)
-        manifest = await asyncio.to_thread(manifest_of, lesson.scenario(settings), self._library())
+            return _json_response(await self._progress(uid, stored), status=202)
+        manifest = await asyncio.to_thread(manifest_of, lesson.build_live_run(settings), self._library())
         if not await asyncio.to_thread(lambda: is_run_of(read_record(stored.path), manifest)):
             raise CourseError(f"that is not a run of {lesson.name} with these settings")
         run = await self._from_child("faultlab_operator.course.stored", str(stored.path))
         run = for_lesson(run, lesson, settings)
-        return _json(Played(run, play.outcome(lesson, run)))
+        return _json_response(Played(run, play.outcome(lesson, run)))
 
     async def comparison(self, request: web.Request) -> web.Response:
         lesson, _ = await _asked(request)
@@ -160,7 +160,7 @@ class Lessons:
             for measured in (pair.run, pair.other)
         )
         try:
-            return _json(play.side_by_side(lesson, run, other))
+            return _json_response(play.side_by_side(lesson, run, other))
         except (TypeError, ArithmeticError) as error:
             raise web.HTTPBadRequest(text="a fact of these runs is not of its declared type\n") from error
 
@@ -217,7 +217,7 @@ class Lessons:
 async def _asked(request: web.Request) -> tuple[Lesson, dict[str, Value]]:
     """Returns the (lesson, settings) that a request names. Raises CourseError or HTTPException."""
     name = request.match_info["name"]
-    if name not in await asyncio.to_thread(catalogue.names):
+    if name not in await asyncio.to_thread(catalogue.list_lesson_names):
         raise web.HTTPNotFound(text=f"there is no lesson {name[:60]!r}: GET v1/course lists them\n")
     lesson = await asyncio.to_thread(catalogue.load, name)
     given: dict[str, str] = {}
@@ -251,5 +251,5 @@ def _trim(remembered: OrderedDict[Any, Any]) -> None:
         remembered.popitem(last=False)
 
 
-def _json(document: msgspec.Struct, status: int = 200) -> web.Response:
+def _json_response(document: msgspec.Struct, status: int = 200) -> web.Response:
     return web.Response(status=status, body=msgspec.json.encode(document), content_type="application/json")

@@ -8,7 +8,7 @@ from typing import Final
 
 from faultlab.contract.clocks import host_labels
 from faultlab.contract.run import TableRecord
-from faultlab_operator.common.formatting import counted, duration, names
+from faultlab_operator.common.formatting import format_count, format_duration, names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.causality.order import Inversion, Order, Stamped
 from faultlab_operator.judge.leadership import is_election
@@ -24,7 +24,7 @@ Lettered = Sequence[tuple[str, Stamped]]
 
 def account(order: Order, since_ns: int) -> ReportSection:
     """Returns sentences about all events, and tables of a few from `since_ns` on the history's clock."""
-    total, inversion = counted(len(order.events), "event"), worst(order.by_wall_clock)
+    total, inversion = format_count(len(order.events), "event"), worst(order.by_wall_clock)
     if inversion is None:
         by_wall = f"Sorted by wall clock, none of the members' {total} comes before one of its causes."
     else:
@@ -38,7 +38,7 @@ def account(order: Order, since_ns: int) -> ReportSection:
     by_lamport = f"Sorted by Lamport time, {wrong or 'none'} of them {verb} before a cause."
     by_vector = (
         f"Only vector clocks also tell which events are concurrent: {order.concurrent_pairs:,} of "
-        f"{counted(order.pairs, 'pair')}."
+        f"{format_count(order.pairs, 'pair')}."
     )
     sample = sorted(
         _sample(order, inversion, since_ns), key=lambda event: (event.wall_ns, event.clocks.lamport)
@@ -58,9 +58,7 @@ def worst(inversions: Sequence[Inversion]) -> Inversion | None:
 
 def describe_inversion(inversion: Inversion) -> str:
     cause, effect = inversion.cause.event.message, inversion.effect.event.message
-    return (
-        f'"{effect}" is stamped {duration(inversion.gap_ns)} earlier than "{cause}", which happened before it'
-    )
+    return f'"{effect}" is stamped {format_duration(inversion.gap_ns)} earlier than "{cause}", which happened before it'
 
 
 def clock_time(event: Stamped) -> str:

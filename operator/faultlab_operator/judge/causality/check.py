@@ -8,7 +8,7 @@ import msgspec
 
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.judge.causality.account import account, clock_time, describe_inversion, worst
 from faultlab_operator.judge.causality.order import Order
 from faultlab_operator.systems.contract import ReportSection, SystemRun
@@ -44,10 +44,10 @@ class EventOrders:
             evidence = {
                 "why": f"By their vector clocks the first of these happened before the second. But the wall "
                 f"clock showed {clock_time(cause)} at the first and {clock_time(effect)} at the second, "
-                f"{duration(inversion.gap_ns)} earlier.",
+                f"{format_duration(inversion.gap_ns)} earlier.",
                 "events": msgspec.to_builtins([cause.event, effect.event]),
             }
-            gap = duration(inversion.gap_ns)
+            gap = format_duration(inversion.gap_ns)
             damage = counted_damage(
                 len(inversions),
                 f"event was stamped {gap} earlier than its cause",

@@ -13,7 +13,7 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.judge.checks.of_systems import INCOMPLETE
 from faultlab_operator.judge.checks.sessions import reads_going_back, reads_missing_own_writes
 from faultlab_operator.judge.linearizability import as_evidence
@@ -107,7 +107,7 @@ def _short_message(found: ConsistencyResult) -> str:
     by_index, last = {operation.index: operation for operation in found.window}, found.cycle[-1]
     culprit, cycle = (
         describe_operation(by_index[last.before]),
-        f"a cycle of {counted(len(found.cycle), 'operation')}",
+        f"a cycle of {format_count(len(found.cycle), 'operation')}",
     )
     if last.kind == "rw":
         return f"{found.anomaly}: {culprit}, but had to see that {describe_operation(by_index[last.after])} ({cycle})"

@@ -18,7 +18,7 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import counted, duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.linearizability import as_evidence
@@ -98,7 +98,9 @@ class DurabilityChecks:
             return explain_rejected_reads(self.run.operations, self.run.client_notes) or kept.undecided
         advice = _REVEAL_WITH_A_CLIENT.get(self.run.record.workload, _REVEAL)
         if kept.unread:
-            return f"{counted(kept.unread, 'acknowledged write')} cannot be judged: nobody read them later"
+            return (
+                f"{format_count(kept.unread, 'acknowledged write')} cannot be judged: nobody read them later"
+            )
         if not kept.judged:
             return "no write was acknowledged on a key that can be judged"
         if kept.covered and not self.run.record.copies_may_lag:
@@ -135,7 +137,7 @@ class DurabilityChecks:
         figures += (
             Figure("stalestRead", "Out of date by up to", reads.worst_ns / NS_PER_MS, "ms", harm=True),
         )
-        how_stale = f"out of date by {'' if reads.stale == 1 else 'up to '}{duration(reads.worst_ns)}"
+        how_stale = f"out of date by {'' if reads.stale == 1 else 'up to '}{format_duration(reads.worst_ns)}"
         damage = counted_damage(
             reads.stale, f"read was {how_stale}", f"reads were {how_stale}", reads.starts_ns
         )
@@ -160,13 +162,13 @@ class DurabilityChecks:
         if durability.gone and durability.excused:
             text.append(f"{_excused(durability.excused)} missing too")
         if durability.uncounted:
-            increments = counted(durability.uncounted, "acknowledged increment")
+            increments = format_count(durability.uncounted, "acknowledged increment")
             text.append(f"{increments} of counters {_are(durability.uncounted)} gone")
         return "; ".join(text)
 
     def _gone(self, gone: Sequence[Operation]) -> str:
         noun = "delete" if all(write.f == "delete" for write in gone) else "write"
-        text = f"{counted(len(gone), f'acknowledged {noun}')} {_are(len(gone))} gone: {_span(gone)}"
+        text = f"{format_count(len(gone), f'acknowledged {noun}')} {_are(len(gone))} gone: {_span(gone)}"
         later = sum(1 for write in gone if self._after_a_heal(write))
         if not later:
             return text
@@ -199,7 +201,7 @@ def _describe_divergence(record: CheckRecord, skipped: Mapping[str, Sequence[Ope
     clauses: list[str] = []
     by_index: dict[int, Operation] = {}
     for member, member_writes in sorted(skipped.items()):
-        count = counted(len(member_writes), "acknowledged write")
+        count = format_count(len(member_writes), "acknowledged write")
         clauses.append(f"{member} is missing {count} that another member has")
         by_index.update((write.index, write) for write in member_writes)
     writes = sorted(by_index.values(), key=end_of)
@@ -219,7 +221,9 @@ def _stale_evidence(found: StaleRead) -> dict[str, Any]:
 
 
 def _excused(count: int) -> str:
-    return f"{counted(count, 'message')} that dequeues with an unknown outcome may have taken {_are(count)}"
+    return (
+        f"{format_count(count, 'message')} that dequeues with an unknown outcome may have taken {_are(count)}"
+    )
 
 
 def _are(count: int) -> str:
@@ -227,14 +231,14 @@ def _are(count: int) -> str:
 
 
 def _covered(covered: Sequence[Covered], *, besides: bool) -> str:
-    writes = counted(len(covered), "other acknowledged write" if besides else "acknowledged write")
+    writes = format_count(len(covered), "other acknowledged write" if besides else "acknowledged write")
     were, them = ("was", "it") if len(covered) == 1 else ("were", "them")
     return f"{writes} {were} gone when clients read {them}, and later writes covered the loss"
 
 
 def _missed(covered: Sequence[Covered]) -> str:
     read = covered[0].read
-    others = f" (likewise {counted(len(covered) - 1, 'other')})" if len(covered) > 1 else ""
+    others = f" (likewise {format_count(len(covered) - 1, 'other')})" if len(covered) > 1 else ""
     return (
         f"a read of {read.key} at {seconds(read.start)} missed an acknowledged write that was overwritten "
         f"before anybody saw it again{others}"
@@ -249,6 +253,6 @@ def _span(gone: Sequence[Operation]) -> str:
 def _stale(reads: Staleness) -> str:
     read = reads.first[0].read
     return (
-        f"{counted(reads.stale, 'read')} returned a value out of date by up to {duration(reads.worst_ns)}; "
+        f"{format_count(reads.stale, 'read')} returned a value out of date by up to {format_duration(reads.worst_ns)}; "
         f"the first read {read.key} at {seconds(read.start)}, from {read.last_member}"
     )

@@ -9,7 +9,7 @@ import msgspec
 from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import duration, in_term, milliseconds
+from faultlab_operator.common.formatting import format_duration, in_term, milliseconds
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, wall_ns
 from faultlab_operator.judge.availability import Measure, Window
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
@@ -227,7 +227,10 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
 
 def _too_long(words: str, length_ms: float, measure: Measure) -> Damage:
     return Damage(
-        length_ms, "ms", f"{words} {duration(round(length_ms * NS_PER_MS))}", onsets([measure.fault_ns])
+        length_ms,
+        "ms",
+        f"{words} {format_duration(round(length_ms * NS_PER_MS))}",
+        onsets([measure.fault_ns]),
     )
 
 

@@ -3,7 +3,7 @@
 from typing import Any, Final
 
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.systems.checks import CheckOutcome
 
 _NOTHING: Final = {
@@ -28,7 +28,7 @@ def as_record(name: str, outcome: CheckOutcome, elapsed_ms: float, noun: str, ev
         return CheckRecord(name, "unknown", checked, elapsed_ms, outcome.undecided, figures=figures)
     if not checked:
         return CheckRecord(name, "unknown", 0, elapsed_ms, _NOTHING[noun], exercised=False, figures=figures)
-    message = f"none of the {counted(checked, noun)} checked violates it"
+    message = f"none of the {format_count(checked, noun)} checked violates it"
     if checked == 1:
         message = f"the only {noun} to check does not violate it"
     return CheckRecord(name, "pass", checked, elapsed_ms, message, figures=figures)

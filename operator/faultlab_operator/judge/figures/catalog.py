@@ -10,7 +10,7 @@ from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import CAS_MISMATCH, Operation
 from faultlab.history.table import select_started_between
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.steady.catalog import STEADY
 from faultlab_operator.systems.checks import Check
@@ -77,7 +77,10 @@ def _error_rate(period: Period) -> tuple[float, str]:
     if not served:
         raise Unmeasurable("no operation began in this period")
     errors, total = served[False], served.total()
-    return errors / total, f"clients got an error or no reply for {errors:,} of {counted(total, 'operation')}"
+    return (
+        errors / total,
+        f"clients got an error or no reply for {errors:,} of {format_count(total, 'operation')}",
+    )
 
 
 def _leader_values(period: Period, field: str) -> list[int]:
@@ -113,7 +116,7 @@ def _per_write(period: Period, counter: str) -> tuple[float, str]:
         if first_event.incarnation != last_event.incarnation or last["applied"] <= first["applied"]:
             raise Unmeasurable(f"{member} restarted or applied no write in this period")
         cost += (last[counter] - first[counter]) / (last["applied"] - first["applied"])
-    return cost, counted(len(by_member), "member")
+    return cost, format_count(len(by_member), "member")
 
 
 def _bytes_per_write(period: Period) -> tuple[float, str]:

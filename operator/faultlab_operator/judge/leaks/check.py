@@ -12,7 +12,7 @@ from typing import Final
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab.history.table import select_started_between
-from faultlab_operator.common.formatting import counted, duration, names, quantity
+from faultlab_operator.common.formatting import format_count, format_duration, names, quantity
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.common.workloads import few
 from faultlab_operator.judge.availability import Window
@@ -139,7 +139,7 @@ def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns:
             label = f"{resource.label.capitalize()} not released"
             figures.append(Figure(f"{resource.value}Leaked", label, total, resource.unit, harm=True))
     onsets_ns = tuple(sorted(_find_onset_ns(leak) - zero_ns for leak in leaks))
-    waited = duration(comparison.end_ns - comparison.healed_ns)
+    waited = format_duration(comparison.end_ns - comparison.healed_ns)
     workloads = few(sorted({leak.container.workload for leak in leaks}))
     clause = f"{names(workloads)} did not release {names(sorted({leak.resource.label for leak in leaks}))}"
     changes: defaultdict[str, list[str]] = defaultdict(list)
@@ -170,7 +170,7 @@ def _report_survivors(comparison: UsageComparison) -> CheckRecord:
     survivors = len(original) - len(killed)
     if not survivors:
         return _unknown("no container ran from before the fault until the end, and a restart hides a leak")
-    held = f"resource usage returned to its level in {counted(survivors, 'container')}"
+    held = f"resource usage returned to its level in {format_count(survivors, 'container')}"
     if killed:
         held += f" (not counting {names(few(killed))}, which a fault ended)"
     return CheckRecord(NO_LEAKS.name, "pass", 0, 0.0, held, held=held)

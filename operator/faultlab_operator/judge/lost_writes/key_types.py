@@ -133,8 +133,10 @@ class _Register:
         self._ends = list(map(_ANSWERED_AT, self.acknowledged))
         self._over: dict[Hashable, float] = {None: -math.inf}
         """The time at which all writes of a value had ended, by value."""
-        self._over.update(zip(map(_written, self.acknowledged), self._ends, strict=True))
-        self._over.update((_written(write), math.inf) for write in writes if write.outcome == "info")
+        self._over.update(zip(map(_get_written_value, self.acknowledged), self._ends, strict=True))
+        self._over.update(
+            (_get_written_value(write), math.inf) for write in writes if write.outcome == "info"
+        )
 
     def newer(self, read: Operation) -> Operation | None:
         written_ns = self._since(read)
@@ -168,7 +170,7 @@ class _Register:
                 bisect_right(self._ends, written_ns) : bisect_left(self._ends, read.start)
             ]
             missed = [write for write in span if write.start > written_ns]
-            if all(seen_at.get(_written(write), -math.inf) < read.start for write in missed):
+            if all(seen_at.get(_get_written_value(write), -math.inf) < read.start for write in missed):
                 misses.append(StaleRead(read, missed[-1]))
         return misses
 
@@ -188,7 +190,7 @@ def _is_swap(write: Operation) -> bool:
     return write.f == "cas" and isinstance(write.value, Sequence) and len(write.value) == 2
 
 
-def _written(write: Operation) -> Hashable:
+def _get_written_value(write: Operation) -> Hashable:
     return freeze(write.value[1] if _is_swap(write) else write.value)
 
 

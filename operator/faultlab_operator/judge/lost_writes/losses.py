@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.judge.lost_writes.key_types import KINDS
 from faultlab_operator.systems.damage import onsets
 
@@ -40,8 +40,8 @@ class Losses(NamedTuple):
         """Returns the damage, with a clause such as `23 acknowledged deletes and 1 write were lost`."""
         (noun, count), *others = self.by_noun().most_common()
         amounts = [
-            counted(count, f"acknowledged {noun}"),
-            *(counted(other_count, other) for other, other_count in others),
+            format_count(count, f"acknowledged {noun}"),
+            *(format_count(other_count, other) for other, other_count in others),
         ]
         clause = f"{names(amounts)} {'was' if self.total == 1 else 'were'} lost"
         return Damage(

@@ -8,7 +8,7 @@ from typing import Final
 from faultlab.contract.lesson import Damage
 from faultlab.contract.own_client import FailedAssertion
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import seconds, times
+from faultlab_operator.common.formatting import format_times, seconds
 from faultlab_operator.judge.linearizability import as_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.audits import make_one_line
@@ -39,7 +39,7 @@ def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion
         message = f'it found "{clause}", but the client lacked a file that was not sent'
         return CheckRecord(name, "unknown", 0, 0.0, message, check=AUDIT.name)
 
-    count = times(len(failures))
+    count = format_times(len(failures))
     if any(assertion.is_last_recorded for _, assertion in run.client_notes.assertions):
         count = f"at least {count}"
     message = f"{clause} (failed {count}, first in {make_one_line(first.method)} at {seconds(first_ns)})"

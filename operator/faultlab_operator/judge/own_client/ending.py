@@ -28,7 +28,7 @@ from faultlab.contract.own_client import (
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, Operation
 from faultlab.history.table import StoredHistory, select_started_between
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.judge.lost_writes import Kept, Moment
 from faultlab_operator.judge.lost_writes.key_types import end_of
 
@@ -138,13 +138,13 @@ def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Mom
         undecided = _why_not_lost(missing, ending)
     elif ending.disputed:
         undecided = (
-            f"some members had {counted(ending.disputed, 'acknowledged write')} that "
+            f"some members had {format_count(ending.disputed, 'acknowledged write')} that "
             f"{names(sorted(ending.behind))} still lacked in the end, "
             f"so nobody can tell whose data will survive: {MORE_TIME}"
         )
     elif ending.unread:
         undecided = (
-            f"the final reads did not reach {counted(ending.unread, 'acknowledged write')}: {MORE_TIME}"
+            f"the final reads did not reach {format_count(ending.unread, 'acknowledged write')}: {MORE_TIME}"
         )
     lost = proven[excused:]
     is_complete = len(lost) == len(missing) and not (ending.disputed or ending.unread)
@@ -161,7 +161,7 @@ def _is_lost(write: Operation, ending: Ending, final_reads: FinalReads) -> bool:
 
 
 def _why_not_lost(missing: Sequence[Operation], ending: Ending) -> str:
-    lacked = f"the final reads lack {counted(len(missing), 'acknowledged write')}"
+    lacked = f"the final reads lack {format_count(len(missing), 'acknowledged write')}"
     if ending.is_catching_up:
         return f"{lacked}, but the store may still have been catching up: {MORE_TIME}"
     silent = sorted(

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from faultlab.contract.lesson import Figure
 from faultlab.contract.locustfile.left_behind import describe_miss
 from faultlab.history.operations import CAS_MISMATCH
-from faultlab_operator.common.formatting import counted, seconds
+from faultlab_operator.common.formatting import format_count, seconds
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -54,6 +54,6 @@ def client_notes(run: RecordedRun) -> tuple[str, ...]:
     ):
         return ()
     return (
-        f"{counted(duplicates.total, 'value')} came more than once. Drivers resend by themselves, so that "
+        f"{format_count(duplicates.total, 'value')} came more than once. Drivers resend by themselves, so that "
         f"fails a run only if it expects {DUPLICATES}.",
     )

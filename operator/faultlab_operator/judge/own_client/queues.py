@@ -13,7 +13,7 @@ from faultlab.checker.sets import find_unexpected_values
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
-from faultlab_operator.common.formatting import counted, seconds
+from faultlab_operator.common.formatting import format_count, seconds
 from faultlab_operator.judge.lost_writes import Moment
 from faultlab_operator.judge.lost_writes.key_types import end_of
 from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, Contents, Found
@@ -60,8 +60,8 @@ def contents_of(
     during_outages = _during_outages(operations) if durability.excused and not durability.undecided else 0
     if durability.excused > unknown - during_outages:
         undecided = (
-            f"the queue lacks {counted(durability.excused, 'acknowledged message')}, and nobody can tell "
-            f"whether the {counted(during_outages, 'dequeue')} that raised an error during an outage took "
+            f"the queue lacks {format_count(durability.excused, 'acknowledged message')}, and nobody can tell "
+            f"whether the {format_count(during_outages, 'dequeue')} that raised an error during an outage took "
             "any: let the client's `open` connect, or `failed` recognise a refused connection"
         )
         durability = durability._replace(undecided=undecided)

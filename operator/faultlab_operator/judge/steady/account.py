@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import FaultRecord, PeriodCpu, PeriodFigures, RunEvent, ServiceRecord, TableRecord
 from faultlab.contract.timeouts import route_of
-from faultlab_operator.common.formatting import counted, duration, names, percent, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, names, percent, seconds
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -139,7 +139,7 @@ class ServiceAccount:
         if found.lasted or self._is_unrecovered(found):
             return f"T{describe_recovery(found)[1:]}."
         return (
-            f"The service looked normal {duration(found.after_ns)} after the fault ended; until then "
+            f"The service looked normal {format_duration(found.after_ns)} after the fault ended; until then "
             f"{found.symptom}. The time that followed is too short to tell whether it had recovered."
         )
 
@@ -241,7 +241,7 @@ def _is_unhealthy(before: Tally) -> bool:
 
 
 def _outcomes(tally: Tally) -> str:
-    requests, p99_ns = counted(tally.total, "request"), tally.percentile_ns(99)
+    requests, p99_ns = format_count(tally.total, "request"), tally.percentile_ns(99)
     if not tally.total:
         text = "no request was counted"
     elif tally.failed:
@@ -250,7 +250,7 @@ def _outcomes(tally: Tally) -> str:
         text = f"none of {requests} failed"
     if tally.unlisted:
         text += f"; {tally.unlisted.total():,} more were not served, in ways that `failures` does not list"
-    return text if p99_ns is None else f"{text}; p99 was {duration(p99_ns)}"
+    return text if p99_ns is None else f"{text}; p99 was {format_duration(p99_ns)}"
 
 
 def _figures(name: str, tally: Tally) -> PeriodFigures:
@@ -273,12 +273,12 @@ def _by_period(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> Table
         p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)
         row = (
             labels[name],
-            duration(tally.period.length_ns),
+            format_duration(tally.period.length_ns),
             f"{tally.total:,}",
             f"{tally.failed:,}",
             f"{tally.per_second:,.1f}",
-            "-" if p50_ns is None else duration(p50_ns),
-            "-" if p99_ns is None else duration(p99_ns),
+            "-" if p50_ns is None else format_duration(p50_ns),
+            "-" if p99_ns is None else format_duration(p99_ns),
             "-" if tally.availability is None else percent(tally.availability),
         )
         rows.append(row)

@@ -9,7 +9,7 @@ from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab.history.table import select_started_between
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -115,7 +115,7 @@ def _usual(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window], when
     usual = usage(calls, run, windows)
     if min(usual) < FEWEST:
         raise Unmeasurable(
-            f"there were {counted(usual.calls, 'call')} for {counted(usual.requests, 'request')} {when}, and "
+            f"there were {format_count(usual.calls, 'call')} for {format_count(usual.requests, 'request')} {when}, and "
             f"{FEWEST} of each are needed: use a longer warm-up, or send more requests that need the target"
         )
     return usual
@@ -130,11 +130,13 @@ def _compare(entry: ExpectEntry, calls: CallsRecord, found: Usage, usual: Usage,
     variance = max(0.0, usual.ratio * (1 - usual.ratio)) * requests * (1 + requests / usual.requests)
     is_evident = excess > limit * (EDGE_CALLS + DEVIATIONS * sqrt(variance))
     if not found.requests or (found.requests < FEWEST and not is_evident):
-        raise Unmeasurable(f"only {counted(found.requests, 'request')} began {when}, and {FEWEST} are needed")
+        raise Unmeasurable(
+            f"only {format_count(found.requests, 'request')} began {when}, and {FEWEST} are needed"
+        )
     factor = found.ratio / usual.ratio
     message = (
-        f"{factor:.2f} times as many calls as usual ({calls.calls}): {counted(found.calls, 'call')} for "
-        f"{counted(found.requests, 'request')} {when}, and {usual.calls:,} for {usual.requests:,} "
+        f"{factor:.2f} times as many calls as usual ({calls.calls}): {format_count(found.calls, 'call')} for "
+        f"{format_count(found.requests, 'request')} {when}, and {usual.calls:,} for {usual.requests:,} "
         f"{in_words(entry.relative_to or 'before')}; at most {entry.at_most} expected"
     )
     if factor > limit and not is_evident:

@@ -11,7 +11,7 @@ from typing import Final
 from faultlab.contract.audits import Audit
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
@@ -31,7 +31,7 @@ LAST_NS: Final = 2 * NS_PER_S
 WAITED_NS: Final = NS_PER_S
 """A load takes less than this to end, unless the lab waits for the service."""
 FEWEST_ERRORS: Final = 3
-MOST_MESSAGES: Final = 3
+MAX_MESSAGES: Final = 3
 MORE_TIME: Final = "a longer settle or auditTimeout gives it more time"
 MISLEADING: Final = (
     doubts.INTERRUPTED,
@@ -150,13 +150,13 @@ def _why_undecided(audit: Audit) -> str:
 def _messages(failed: Sequence[Audit]) -> str:
     """Joins the distinct messages. Each worker knows only its own users, so all their messages count."""
     messages = list(dict.fromkeys(make_one_line(audit.message).removesuffix(".") for audit in failed))
-    return "; ".join(messages[:MOST_MESSAGES])
+    return "; ".join(messages[:MAX_MESSAGES])
 
 
 def _where(failed: Sequence[Audit]) -> str:
     """Returns text such as `locustfile.py, line 12, in 2 workers`."""
     workers = {audit.process for audit in failed if isinstance(audit.process, int)}
-    processes = [counted(len(workers), "worker")] if workers else []
+    processes = [format_count(len(workers), "worker")] if workers else []
     if any(audit.process == "master" for audit in failed):
         processes.append("the master")
     location = printable(failed[0].place)
@@ -196,7 +196,7 @@ def _requests_down(measured: Measurements, steady: SteadyState) -> str:
     with suppress(Unmeasurable):
         usual = steady.tally("before").error_rate or 0.0
     if unserved >= min(FEWEST_ERRORS, len(last)) and unserved > (usual + UNHEALTHY) * len(last):
-        return f"{unserved:,} of the load's last {counted(len(last), 'request')} failed"
+        return f"{unserved:,} of the load's last {format_count(len(last), 'request')} failed"
     return ""
 
 

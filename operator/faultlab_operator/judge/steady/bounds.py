@@ -6,7 +6,7 @@ or if requests hung: users who wait send nothing, and the service is to blame fo
 
 from typing import Final, Literal, NamedTuple
 
-from faultlab_operator.common.formatting import counted, duration, milliseconds, percent
+from faultlab_operator.common.formatting import format_count, format_duration, milliseconds, percent
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.figures.bounds import describe_bounds
 from faultlab_operator.judge.steady.catalog import check_of, needed_requests, tolerated_share
@@ -155,7 +155,7 @@ class Bounds:
         length_ns, whole_ns = outage_ns(tally, self._requests.timeout_ns), tally.period.length_ns
         if length_ns <= self._most * whole_ns:
             return ""
-        return f"for {duration(length_ns)} of {duration(whole_ns)} requests failed and none succeeded"
+        return f"for {format_duration(length_ns)} of {format_duration(whole_ns)} requests failed and none succeeded"
 
 
 def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
@@ -163,17 +163,15 @@ def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
 
     Latencies are in milliseconds.
     """
-    requests = counted(tally.total, "request")
+    requests = format_count(tally.total, "request")
     if figure == "throughput":
         return tally.per_second, f"{tally.per_second:,.1f} requests/s were served"
     if figure in LATENCIES:
         latency_ns = tally.percentile_ns(LATENCIES[figure])
         if latency_ns is None:
             return None, ""
-        subject = (
-            f"{'p99' if figure == 'p99' else 'the median'} of {counted(len(tally.latencies_ns), 'request')}"
-        )
-        return latency_ns / NS_PER_MS, f"{subject} was {duration(latency_ns)}"
+        subject = f"{'p99' if figure == 'p99' else 'the median'} of {format_count(len(tally.latencies_ns), 'request')}"
+        return latency_ns / NS_PER_MS, f"{subject} was {format_duration(latency_ns)}"
     if tally.error_rate is None or tally.availability is None:
         return None, ""
     problems = f": {describe_problems(tally.problems)}" if tally.failed else ""
@@ -201,7 +199,7 @@ def _exact_percent(share: float) -> str:
 def too_few(count: int, needed: int, period: str) -> str:
     longer = {"before": "warmUp.duration", "warmUp": "warmUp.duration", "after": "settle", "settle": "settle"}
     return (
-        f"only {counted(count, 'request')} could be measured {in_words(period)}, and {needed:,} are needed: "
+        f"only {format_count(count, 'request')} could be measured {in_words(period)}, and {needed:,} are needed: "
         f"use more users, or a longer {longer.get(period, 'fault')}"
     )
 
@@ -210,6 +208,6 @@ def _unlisted(tally: Tally) -> str:
     if not tally.unlisted:
         return ""
     return (
-        f"; not counted, because `failures` does not list them: {counted(tally.unlisted.total(), 'request')} "
+        f"; not counted, because `failures` does not list them: {format_count(tally.unlisted.total(), 'request')} "
         f"with {describe_problems(tally.unlisted)}"
     )

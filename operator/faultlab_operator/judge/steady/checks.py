@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from faultlab.contract.lesson import Damage
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import counted, duration, names
+from faultlab_operator.common.formatting import format_count, format_duration, names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -122,7 +122,9 @@ class SteadyState:
         before = self.tally("before")
         if before.failed > UNHEALTHY * before.total:
             if self._tally_unstarved(before.period).failed <= UNHEALTHY * before.total:
-                raise _Starved(f"{counted(before.failed, 'request')} timed out while {self._starved_before}")
+                raise _Starved(
+                    f"{format_count(before.failed, 'request')} timed out while {self._starved_before}"
+                )
             raise Unmeasurable(self._unhealthy(measure("errorRate", before)[1]))
         if before.total < FEWEST:
             raise Unmeasurable(too_few(before.total, FEWEST, "before"))
@@ -311,11 +313,11 @@ class SteadyState:
             advice = "use a longer settle, and a shape that lasts as long"
             raise Unmeasurable(f"{describe_recovery(last)}, and then the load ended: {advice}")
         if not last.lasted or last.requests_since < FEWEST:
-            healthy_for = duration(last.period.length_ns - last.after_ns)
+            healthy_for = format_duration(last.period.length_ns - last.after_ns)
             raise Unmeasurable(
                 f"the service was well for the last {healthy_for} and "
-                f"{counted(last.requests_since, 'request')}; "
-                f"{duration(SHORTEST_HOLD_NS)} and {FEWEST} are needed: use a longer settle, or more users"
+                f"{format_count(last.requests_since, 'request')}; "
+                f"{format_duration(SHORTEST_HOLD_NS)} and {FEWEST} are needed: use a longer settle, or more users"
             )
         if cut_short := [
             candidate for candidate in self.recoveries if candidate.symptom and not candidate.lasted
@@ -396,4 +398,4 @@ def _recovery_time(result: Recovery) -> str:
     if not result.symptom:
         return "the service was back to normal as soon as the fault ended"
     state = "was back to normal" if result.lasted else "had not recovered"
-    return f"the service {state} {duration(result.after_ns)} after the fault ended"
+    return f"the service {state} {format_duration(result.after_ns)} after the fault ended"

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from faultlab.contract.run import TableRecord
-from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.steady.requests import Request, printable, status_of
 from faultlab_operator.judge.steady.tally import MAX_ENDPOINTS, OTHERS
@@ -95,7 +95,7 @@ def evidence_tables(evidence: Any, most: int = MAX_REQUESTS) -> tuple[TableRecor
         (
             f"{request['startNs'] / NS_PER_S:.3f} s",
             request["endpoint"] + (f" at {request['member']}" if request["member"] else ""),
-            duration(request["latencyNs"]),
+            format_duration(request["latencyNs"]),
             what_happened(request),
             ", ".join(request["faults"]) or (f"after {request['after']}" if request["after"] else "none yet"),
         )

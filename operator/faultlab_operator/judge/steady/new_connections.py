@@ -16,7 +16,7 @@ from faultlab.contract.connections import CONNECT_TIMEOUT_MS, CONNECTIONS, Attem
 from faultlab.contract.run import ConnectionFigures, TableRecord
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.formatting import counted, duration, percent
+from faultlab_operator.common.formatting import format_count, format_duration, percent
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -148,11 +148,11 @@ class NewConnections:
         clauses: list[str] = []
         attempts = self.within(windows)
         if closed_ns := self.endpoints.below_ns(1, windows):
-            length = f"{duration(closed_ns)} of {duration(sum(window.length_ns for window in windows))}"
+            length = f"{format_duration(closed_ns)} of {format_duration(sum(window.length_ns for window in windows))}"
             clauses.append(f"the Service {self.endpoints.service} had no ready endpoint for {length}")
         if problems := Counter(attempt.problem for attempt in attempts if attempt.counts):
             failed, kinds = problems.total(), ", ".join(problem for problem, _ in problems.most_common())
-            tried, share = counted(len(attempts), "new connection"), percent(failed / len(attempts))
+            tried, share = format_count(len(attempts), "new connection"), percent(failed / len(attempts))
             clauses.append(f"{failed:,} of {tried} failed ({share}: {kinds})")
         return ", and ".join(clauses)
 
@@ -166,7 +166,9 @@ def connection_tables(figures: Sequence[ConnectionFigures], *, has_faults: bool)
             _LABELS[period.name] if has_faults else "whole run",
             *(f"{count:,}" if period.attempts else "-" for count in counts),
             "-" if period.fewest_endpoints is None else f"{period.fewest_endpoints:,}",
-            duration(round(period.no_endpoint_seconds * NS_PER_S)) if period.no_endpoint_seconds else "-",
+            format_duration(round(period.no_endpoint_seconds * NS_PER_S))
+            if period.no_endpoint_seconds
+            else "-",
         )
         rows.append(row)
     return (TableRecord("New connections by period", heads, tuple(rows)),) if rows else ()

@@ -6,7 +6,7 @@ from typing import Final
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import counted, duration, names, times
+from faultlab_operator.common.formatting import format_count, format_duration, format_times, names
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -61,17 +61,17 @@ def _ready_endpoints(
     fewest, expected = endpoints.fewest(windows), f"at least {entry.at_least} expected"
     subject = f"the Service {endpoints.service} had"
     if fewest is not None and fewest < minimum:
-        count = f"only {counted(fewest, 'ready endpoint')}" if fewest else "no ready endpoint"
-        clause = f"{subject} {count} for {duration(endpoints.below_ns(fewest + 1, windows))} {when}"
+        count = f"only {format_count(fewest, 'ready endpoint')}" if fewest else "no ready endpoint"
+        clause = f"{subject} {count} for {format_duration(endpoints.below_ns(fewest + 1, windows))} {when}"
         drops_ns = [level.window.start_ns for level in endpoints.within(windows) if level.ready < minimum]
         damage = Damage(minimum - fewest, "count", clause, onsets(drops_ns[:1]))
         return CheckRecord(READY_ENDPOINTS, "fail", 0, 0.0, f"{clause}; {expected}", damage=damage)
     unknown_ns = endpoints.unknown_ns(windows)
     if fewest is None or unknown_ns > UNSEEN_NS:
         cause = f": {record.endpoints.error}" if record.endpoints and record.endpoints.error else ""
-        message = f"the Service's endpoints were not recorded for {duration(unknown_ns)} {when}{cause}"
+        message = f"the Service's endpoints were not recorded for {format_duration(unknown_ns)} {when}{cause}"
         return CheckRecord(READY_ENDPOINTS, "unknown", 0, 0.0, message)
-    clause = f"{subject} at least {counted(fewest, 'ready endpoint')} {when}"
+    clause = f"{subject} at least {format_count(fewest, 'ready endpoint')} {when}"
     return CheckRecord(READY_ENDPOINTS, "pass", 0, 0.0, f"{clause}; {expected}", held=clause)
 
 
@@ -86,7 +86,7 @@ def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], 
         if is_inside and not _was_kept_down(restart, time_ns, record):
             restarts.append(restart)
     clause = (
-        f"containers restarted {times(len(restarts))} {when}"
+        f"containers restarted {format_times(len(restarts))} {when}"
         if restarts
         else f"no container restarted {when}"
     )
@@ -97,7 +97,7 @@ def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], 
         )
         return CheckRecord(RESTARTS, "fail", 0, 0.0, message, damage=damage)
     if (unseen_ns := record.restarts.since_ns - zero_ns - windows[0].start_ns) > UNSEEN_NS:
-        message = f"restarts were not recorded for the first {duration(unseen_ns)} {when}"
+        message = f"restarts were not recorded for the first {format_duration(unseen_ns)} {when}"
         return CheckRecord(RESTARTS, "unknown", 0, 0.0, message)
     return CheckRecord(RESTARTS, "pass", 0, 0.0, message, held=clause)
 

@@ -10,7 +10,7 @@ from itertools import chain
 from math import ceil, sqrt
 from typing import Final, NamedTuple
 
-from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.catalog import HOLD_S
@@ -181,7 +181,7 @@ def _troubles(seconds: Sequence[_Second], baseline: Baseline) -> Iterable[tuple[
         # One slow second is a hiccup, such as a pause for garbage collection.
         lingers = second.is_slow and (not index or earlier.is_slow or earlier.failed)
         if lingers or (second.slow and slow_seconds >= 3 and tail.slow > SLOW_IN_THE_REST * tail.total):
-            yield second.last_slow_ns, f"requests took longer than {duration(baseline.slow_ns)}"
+            yield second.last_slow_ns, f"requests took longer than {format_duration(baseline.slow_ns)}"
 
 
 def _troubles_of_endpoints(requests: Requests, rest: Period, baseline: Baseline) -> Iterable[tuple[int, str]]:

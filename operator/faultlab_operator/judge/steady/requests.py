@@ -12,7 +12,7 @@ from faultlab.contract.users import USER_STOPPED
 from faultlab.history.events import Event, EventType
 from faultlab.history.operations import CAS_MISMATCH, REQUEST, Operation, Outcome
 from faultlab.history.table import once_per_run, select_started_between
-from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
@@ -228,7 +228,7 @@ def recorded_timeouts(spec: RecordedSpec) -> Timeouts:
 def _timeout(timeouts: Timeouts, entry: str | None) -> Timeout:
     timeout_ms = timeouts.request_ms if entry is None else timeouts.endpoints_ms[entry]
     ns = round(timeout_ms * NS_PER_MS)
-    return Timeout(ns, f"no answer within {duration(ns)}", entry, timeout_ms > timeouts.request_ms)
+    return Timeout(ns, f"no answer within {format_duration(ns)}", entry, timeout_ms > timeouts.request_ms)
 
 
 def _timeout_for(timeouts: Timeouts, key: str) -> Timeout:

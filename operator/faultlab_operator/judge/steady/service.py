@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.users import TASK
-from faultlab_operator.common.formatting import names, seconds, times
+from faultlab_operator.common.formatting import format_times, names, seconds
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
@@ -201,7 +201,7 @@ class ServiceState(SteadyState):
         for endpoint in list(distinct.values())[:MOST_NAMED]:
             yield doubts.ENDPOINT_STILL_FAILING.about(
                 endpoint=endpoint.name,
-                times=times(endpoint.failures),
+                times=format_times(endpoint.failures),
                 error=endpoint.problems,
                 time=seconds(endpoint.last.end_ns),
             )

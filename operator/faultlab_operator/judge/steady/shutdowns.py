@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from faultlab.contract.replacement import Replacement
-from faultlab_operator.common.formatting import counted, duration
+from faultlab_operator.common.formatting import format_count, format_duration
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
@@ -49,7 +49,7 @@ def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> st
             near = bisect_left(starts_ns, time_ns + NEAR_NS) - bisect_right(ends_ns, time_ns - NEAR_NS)
             if near < FEWEST_NEAR:
                 return (
-                    f"the load made only {counted(near, 'request')} within {duration(NEAR_NS)} of when "
+                    f"the load made only {format_count(near, 'request')} within {format_duration(NEAR_NS)} of when "
                     f"{stage}, and {FEWEST_NEAR} are needed: use more users"
                 )
         if not is_measured(record, name) and (spared := _too_few_users(record, replacement, len(users))):
@@ -73,8 +73,8 @@ def _too_few_users(record: RunRecord, replacement: Replacement, users: int) -> s
     for workload, removed in Counter(pod.workload for pod in replacement.removed).items():
         if users * removed < replicas[workload]:
             return (
-                f"{counted(users, 'user')} with open connections may all have missed the "
-                f"{counted(removed, 'removed pod')} among the {replicas[workload]} of {workload}: use at "
+                f"{format_count(users, 'user')} with open connections may all have missed the "
+                f"{format_count(removed, 'removed pod')} among the {replicas[workload]} of {workload}: use at "
                 "least as many users as it has pods"
             )
     return ""

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import Final, NamedTuple
 
-from faultlab_operator.common.formatting import counted, duration
+from faultlab_operator.common.formatting import format_count, format_duration
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import Request, Requests
@@ -37,7 +37,7 @@ class Stall(NamedTuple):
 
     def describe(self, period_ns: int) -> str:
         requests = f"requests for {self.endpoint}" if self.endpoint else "requests"
-        return f"for {duration(self.length_ns)} of {duration(period_ns)} {requests} hung and none succeeded"
+        return f"for {format_duration(self.length_ns)} of {format_duration(period_ns)} {requests} hung and none succeeded"
 
 
 class Silence(NamedTuple):
@@ -49,7 +49,7 @@ class Silence(NamedTuple):
     """The silent time, as a share of the time of all users."""
 
     def describe(self, what: str) -> str:
-        return f"{self.users:,} of {counted(self.of, 'user')} {what}"
+        return f"{self.users:,} of {format_count(self.of, 'user')} {what}"
 
 
 def whole_stall(tally: Tally, least_ns: int) -> Stall:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from faultlab.contract.users import TASK
-from faultlab_operator.common.formatting import names, times
+from faultlab_operator.common.formatting import format_times, names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.evidence import Failures
@@ -145,7 +145,7 @@ class StillFailing:
             usual = baseline._replace(error_rate=self._error_rate(self._routes.get(name, _Route())))
             count = len(failures[name])
             if name in failing or usual.too_many_failed(count, sent[name]):
-                clauses.append(f"{name} failed {times(count)}: {failures[name].describe()}")
+                clauses.append(f"{name} failed {format_times(count)}: {failures[name].describe()}")
         if len(clauses) > MOST_NAMED:
             clauses[MOST_NAMED:] = [f"{len(clauses) - MOST_NAMED:,} more failed too"]
         return "; ".join(clauses)

@@ -7,7 +7,7 @@ from math import ceil
 from typing import Final, NamedTuple
 
 from faultlab.contract.timeouts import route_of
-from faultlab_operator.common.formatting import duration, names
+from faultlab_operator.common.formatting import format_duration, names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
@@ -129,8 +129,8 @@ def _path_of(endpoint: str) -> str:
 
 
 def _describe(late: Late) -> str:
-    timeout, waited = late.longest.timeout, duration(late.longest.latency_ns)
-    limit = f"{'its own timeout' if timeout.entry else 'requestTimeout'} of {duration(timeout.ns)}"
+    timeout, waited = late.longest.timeout, format_duration(late.longest.latency_ns)
+    limit = f"{'its own timeout' if timeout.entry else 'requestTimeout'} of {format_duration(timeout.ns)}"
     if late.was_answered:
         return f"{late.path} answered well after up to {waited}, which is later than {limit}"
     return f"{late.path} was still open after {waited}, which is longer than {limit}"
@@ -171,6 +171,6 @@ def timeout_doubts(requests: Requests, whole: Period, judged_until_ns: int) -> I
         # A long poll is always open, so it is suspect only once it has waited for longer than any response.
         usual_ns = longest_ns[request.timeout.entry] + requests.timeout_ns
         if request.timeout.is_long and request.latency_ns > usual_ns:
-            waited, timeout = duration(request.latency_ns), duration(request.timeout.ns)
+            waited, timeout = format_duration(request.latency_ns), format_duration(request.timeout.ns)
             yield doubts.STILL_OPEN.about(endpoint=request.endpoint, waited=waited, timeout=timeout)
             return

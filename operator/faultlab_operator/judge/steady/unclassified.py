@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from math import sqrt
 
 from faultlab.contract.users import UNCLASSIFIED
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.requests import Request, Requests, printable
 
@@ -37,7 +37,7 @@ def left_out(requests: Requests, timeline: Timeline, period: Period) -> str:
         if count <= usual + 3 * sqrt(usual):
             return ""
     return (
-        f"{counted(count, 'request')} ended with an error that the lab cannot classify, such as "
+        f"{format_count(count, 'request')} ended with an error that the lab cannot classify, such as "
         f'"{printable(first_error)}", and the bound may not hold if they count. To count them, add '
         "`rejected` to `failures`. To leave them out, let the Locust file report them as an AssertionError"
     )

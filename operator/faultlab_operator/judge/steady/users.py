@@ -11,7 +11,7 @@ from faultlab.contract.run import ExceptionRecord, TableRecord, UserCounts
 from faultlab.contract.users import USERS, ExceptionTally, UsersReport, describe_exception
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.formatting import counted, seconds, times
+from faultlab_operator.common.formatting import format_count, format_times, seconds
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
@@ -98,7 +98,7 @@ class Users:
         counts = self.counts
         if counts is None or not self._record.scenario_spec.load.locustfile:
             return []
-        users = counted(counts.started, "user")
+        users = format_count(counts.started, "user")
         sentences: list[str] = []
         if counts.died:
             sentences.append(f"{counts.died:,} of {users} died of an exception.")
@@ -109,7 +109,8 @@ class Users:
         if not sentences:
             sentences.append(f"{users} ran, and none ended early.")
         raised = [
-            f"{error.type} {times(error.count)}, in {_place(error)}" for error in self.exceptions[:MOST_TOLD]
+            f"{error.type} {format_times(error.count)}, in {_place(error)}"
+            for error in self.exceptions[:MOST_TOLD]
         ]
         return [*sentences, *(f"The Locust file raised {what}." for what in raised or ["no exception"])]
 
@@ -147,8 +148,8 @@ class Users:
         text = describe_exception(raised.type, raised.file, raised.line, raised.message)
         counts = self.counts
         if raised.deaths and counts is not None:
-            return f"{raised.deaths:,} of {counted(counts.started, 'user')} died of {text}"
-        return f"{text} ({times(raised.count)})"
+            return f"{raised.deaths:,} of {format_count(counts.started, 'user')} died of {text}"
+        return f"{text} ({format_times(raised.count)})"
 
     def _reported_at_end(self) -> Iterator[Reason]:
         """Yields what went wrong when the load ended, outside every period.
@@ -157,7 +158,7 @@ class Users:
         """
         report = self._report
         for requests in report.failed_at_end[:MOST_TOLD]:
-            text = f"{printable(requests.endpoint)} failed {times(requests.count)}"
+            text = f"{printable(requests.endpoint)} failed {format_times(requests.count)}"
             yield doubts.REPORTED_AT_END.about(what=f"that {text} ({printable(requests.error)})")
         for raised in self._most_frequent([exception for exception in report.exceptions if exception.at_end]):
             yield doubts.REPORTED_AT_END.about(what=f"an exception: {raised}")
@@ -172,7 +173,7 @@ class Users:
         if ran and missing:
             # The one that needs most comes first: enough users for it are enough for all.
             for name in sorted(missing, key=lambda name: -missing[name])[:MOST_TOLD]:
-                users = counted(missing[name], "user")
+                users = format_count(missing[name], "user")
                 yield doubts.CLASS_WITHOUT_USERS.about(name=printable(name), users=users)
 
     def _gone_classes(self) -> Iterator[Reason]:

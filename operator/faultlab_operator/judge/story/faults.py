@@ -3,7 +3,14 @@
 from collections.abc import Collection, Iterable, Iterator
 
 from faultlab.contract.run import FaultRecord, RunEvent
-from faultlab_operator.common.formatting import at_moment, duration, seconds, times, was, with_containers
+from faultlab_operator.common.formatting import (
+    at_moment,
+    format_duration,
+    format_times,
+    seconds,
+    was,
+    with_containers,
+)
 from faultlab_operator.common.workloads import MAX_NAMED, pods_in_words
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.reachability import reachability_during, system_hit_by
@@ -65,7 +72,7 @@ def describe_restarts(fault: FaultRecord, fenced: Collection[str] = ()) -> list[
     unexpected = ", although the fault did not kill it; a liveness probe may have failed"
     cause = f"; {fault.restart_cause}" if fault.restart_cause else unexpected
     return [
-        f"A container of {pod} was restarted {times(count)} during the fault{cause}."
+        f"A container of {pod} was restarted {format_times(count)} during the fault{cause}."
         for pod, count in fault.restarts.items()
         if pod not in fenced
     ]
@@ -86,7 +93,7 @@ def _process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterat
 
 
 def _lasted(fault: FaultRecord, window: Window) -> str:
-    length = duration(window.end_ns - window.start_ns) if fault.healed_at else "the rest of the run"
+    length = format_duration(window.end_ns - window.start_ns) if fault.healed_at else "the rest of the run"
     if fault.gaps:
-        length += f", on and off (lifted {times(fault.gaps[-1].number)})"
+        length += f", on and off (lifted {format_times(fault.gaps[-1].number)})"
     return f"for {length}{'' if fault.observed_at else ' (no probe confirmed it)'}"

@@ -8,7 +8,7 @@ from typing import Final
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import Campaign
 from faultlab.contract.run import FaultRecord, RunEvent
-from faultlab_operator.common.formatting import counted, duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
@@ -84,7 +84,7 @@ class Leadership:
                 new.start_ns, f"{self.takeover()}.{f' {self._reach(new.leader)}.' if majority else ''}"
             )
             if len(self.elected) > 1:
-                more = counted(len(self.elected) - 1, "more election")
+                more = format_count(len(self.elected) - 1, "more election")
                 yield Sentence(self.elected[1].start_ns, f"{more} followed before {self.ending}.")
         elif old is not None and old.contains(end_ns) and not self._is_disabled(old):
             yield Sentence(start_ns, f"{old.leader} remained {self.title}.")
@@ -101,7 +101,7 @@ class Leadership:
             if leader is not None:
                 yield from self._disrupted(leader)
             again = " again" if leader is not None and new.leader == leader.leader else ""
-            when = duration(new.start_ns - healed_ns)
+            when = format_duration(new.start_ns - healed_ns)
             yield Sentence(
                 new.start_ns, f"{new.leader} became {self.title}{again} {when} after the fault ended."
             )
@@ -115,7 +115,7 @@ class Leadership:
                 last_ns = max(learned.values())
                 yield Sentence(
                     last_ns,
-                    f"Within {duration(last_ns - healed_ns)} of the fault's end, {names(sorted(learned))} "
+                    f"Within {format_duration(last_ns - healed_ns)} of the fault's end, {names(sorted(learned))} "
                     f"learned that {leader.leader} was the {self.title}.",
                 )
 
@@ -132,7 +132,7 @@ class Leadership:
         return self._needs_majority and not self.reachability.can_lead(period.leader)
 
     def _since_start(self, time_ns: int) -> str:
-        return f"{duration(time_ns - self.window.start_ns)} after the fault began"
+        return f"{format_duration(time_ns - self.window.start_ns)} after the fault began"
 
     def _reach(self, member: str) -> str:
         votes, total = self.reachability.votes(member), len(self.reachability.voters)

@@ -5,7 +5,7 @@ from collections.abc import Container, Iterator, Sequence
 
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import counted, duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.leadership import LeadershipPeriod
 from faultlab_operator.judge.lost_writes import Staleness
@@ -52,7 +52,7 @@ def describe_lost_ending(operations: Sequence[Operation], lasting: Sequence[Oper
     """
     acknowledged, survived = compute_totals(operations).acknowledged, compute_totals(lasting).acknowledged
     if survived and acknowledged[-1] - survived[-1] >= NS_PER_S:
-        length, since = duration(acknowledged[-1] - survived[-1]), seconds(survived[-1])
+        length, since = format_duration(acknowledged[-1] - survived[-1]), seconds(survived[-1])
         yield f"None of the writes acknowledged in the last {length}, after {since}, survived."
 
 
@@ -67,8 +67,8 @@ def describe_stale_reads(reads: Staleness, lost: Container[int]) -> Iterator[str
         return
     caveat = ", counting those that lack a lost write" if any(explained) else ""
     whom = f" from {names(sorted(reads.members))}" if reads.members else ""
-    late = duration(reads.worst_ns)
-    count = counted(reads.stale, "read")
+    late = format_duration(reads.worst_ns)
+    count = format_count(reads.stale, "read")
     yield f"{count}{whom} returned a value that was out of date by up to {late}{caveat}."
 
 

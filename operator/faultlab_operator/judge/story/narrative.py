@@ -10,7 +10,7 @@ from typing import NamedTuple
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import duration, names, was
+from faultlab_operator.common.formatting import format_duration, names, was
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window, invoked_within, longest_write_gap
 from faultlab_operator.judge.leadership import leadership_periods, leading
@@ -246,7 +246,9 @@ def _writes_during(
         return None, 0
     caveat = " that were not lost" if run.gone else ""
     which = "Some writes" if some_failed else "Writes"
-    text = f"{which} kept succeeding: the longest gap between two{caveat} was {duration(gap.length_ns)}."
+    text = (
+        f"{which} kept succeeding: the longest gap between two{caveat} was {format_duration(gap.length_ns)}."
+    )
     return Sentence(window.end_ns, text), 0
 
 

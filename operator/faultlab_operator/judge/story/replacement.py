@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from faultlab.contract.replacement import RemovedPod, Replacement, SuccessorPod
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.formatting import duration, names, seconds
+from faultlab_operator.common.formatting import format_duration, names, seconds
 from faultlab_operator.common.workloads import pods_in_words
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.replaced_pods import describe_unready, never_recovered
@@ -15,7 +15,7 @@ from faultlab_operator.systems.contract import Sentence
 
 def describe_removal(fault: FaultRecord, replacement: Replacement, record: RunRecord, window: Window) -> str:
     """Describes in a clause how the fault removed pods."""
-    length = duration(window.length_ns) if fault.healed_at else "the rest of the run"
+    length = format_duration(window.length_ns) if fault.healed_at else "the rest of the run"
     removed = replacement.removed
     if fault.action == "restart":
         pods: list[RemovedPod | SuccessorPod] = [*removed, *replacement.successors]

@@ -13,7 +13,7 @@ from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.member import Weight
 from faultlab.contract.replacement import Replacement
 from faultlab.contract.run import FaultRecord, RunEvent
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.story.topology import describe_links
@@ -110,7 +110,7 @@ def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: st
     if status is not None and status.phase in _LOAD_EVENTS:
         counts = f"{status.ok:,} ok, {status.fail:,} failed, {status.info:,} unknown"
         if load.of_requests:  # Which of them failed depends on `failures`.
-            counts = counted(status.ok + status.fail + status.info, "request")
+            counts = format_count(status.ok + status.fail + status.info, "request")
         message = f"the load is {status.phase}: {counts}"
         recorder.add_once("load", _LOAD_EVENTS[status.phase], message, now, subject=status.name)
     if load.complaint and not load.failed:

@@ -8,7 +8,7 @@ from faultlab.contract.facts import Facts, with_facts
 from faultlab.contract.facts.byzantine import Acceptance, Decision, ProvenLie
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent, TableRecord
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 
@@ -66,7 +66,7 @@ def honest_members_agree(events: Sequence[RunEvent]) -> CheckOutcome:
     if len(factions) < 2:
         return CheckOutcome(len(decided), figures=figures)
     members = len({event.subject for event in decided})
-    clause = f"{counted(members, 'honest member')} decided {len(factions)} different values"
+    clause = f"{format_count(members, 'honest member')} decided {len(factions)} different values"
     # The first value to be decided is no damage yet; each further one is.
     firsts_ns = sorted(first_times_ns)
     disagreement = "; ".join(f"{faction.who} decided {faction.value}" for faction in factions)
@@ -94,7 +94,7 @@ def account(run: SystemRun) -> ReportSection:
     else:
         result = f"The group forked: {factions[0].who} decided one value, and {factions[1].who} another."
         reasons = list(_why_it_forked(run.settings, factions, liars))
-    tables = (_decisions(run.events), _evidence(run.events), _sizes(run.settings, len(liars)))
+    tables = (_build_decisions_table(run.events), _evidence(run.events), _sizes(run.settings, len(liars)))
     waits = Sentence(0, "Until a member lied, the group refused all proposals on purpose (waitForLie).")
     return ReportSection(
         story=(result, *happenings, *reasons),
@@ -161,7 +161,7 @@ def _why_it_forked(
         yield "The quorum was too small: a majority is enough against crashes, but not against lies."
 
 
-def _decisions(events: Sequence[RunEvent]) -> TableRecord:
+def _build_decisions_table(events: Sequence[RunEvent]) -> TableRecord:
     liars, accepted, decided = _liars(events), _by_member(events, Acceptance), _by_member(events, Decision)
     rows = []
     for member in sorted({*liars, *accepted, *decided}):

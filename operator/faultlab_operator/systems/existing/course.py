@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.systems.course import CLIENTS, FinishedRun, Moment, Teaching
 
 
@@ -64,10 +64,12 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
         yield Moment(
             consumer.caught_up.completed or consumer.caught_up.start,
             f"{name} has read all that the broker has for it. "
-            f"It got {got:,} of {counted(len(consumer.expected), 'order')}.",
+            f"It got {got:,} of {format_count(len(consumer.expected), 'order')}.",
             (
                 Message(
-                    source=consumer.caught_up.last_member or "", target=CLIENTS, label=counted(got, "order")
+                    source=consumer.caught_up.last_member or "",
+                    target=CLIENTS,
+                    label=format_count(got, "order"),
                 ),
             ),
         )

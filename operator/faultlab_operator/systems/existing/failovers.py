@@ -7,7 +7,7 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import ShardElection
 from faultlab.contract.run import RunEvent
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 
 NS_PER_MS: Final = 1_000_000
@@ -29,7 +29,7 @@ class _Failover(NamedTuple):
         old, shard = self.old.subject, self.shard
         if self.new is None:
             return f"Nobody took over from {old} as primary of {shard}."
-        after = duration(_time(self.new) - self.start_ns)
+        after = format_duration(_time(self.new) - self.start_ns)
         return f"{self.new.subject} took over from {old} as primary of {shard} {after} after the fault began."
 
 

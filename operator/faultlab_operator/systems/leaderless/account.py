@@ -8,7 +8,7 @@ from typing import Final
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.stores import Repairs
 from faultlab.contract.lesson import Figure
-from faultlab_operator.common.formatting import counted, duration, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, seconds
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 from faultlab_operator.systems.leaderless.checks import regressions, resurrections
@@ -56,12 +56,12 @@ def _dropped_on_arrival(overruled: Overruled) -> Iterator[str]:
     if not starts:
         return
     yield (
-        f"From {seconds(starts[0])} on, the store acknowledged {counted(len(starts), 'write')} that it "
+        f"From {seconds(starts[0])} on, the store acknowledged {format_count(len(starts), 'write')} that it "
         "dropped at once, because an earlier write had a later timestamp."
     )
     last = starts[bisect_right(starts, overruled.last_effective_ns) :]
     if last and last[-1] - last[0] >= _FROZEN_NS:
-        yield f"No write at all took effect in the last {duration(last[-1] - last[0])} of the load."
+        yield f"No write at all took effect in the last {format_duration(last[-1] - last[0])} of the load."
 
 
 def _expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterator[str]:
@@ -73,7 +73,7 @@ def _expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterator[str]:
     _, pairs = resurrections(run)
     if any(read.start - delete.start > remembered_ns for delete, read in pairs):
         yield (
-            f"Members forget a delete after {duration(remembered_ns)}. The old value on a copy that missed "
+            f"Members forget a delete after {format_duration(remembered_ns)}. The old value on a copy that missed "
             "it then looks like a write that the others lack."
         )
 
@@ -92,7 +92,7 @@ def _failed_writes_were_read(run: SystemRun) -> Iterator[str]:
     if failed:
         yield (
             "A write that misses its quorum is not undone: reads returned the values of "
-            f"{counted(failed, 'such write')}, and later reads of other copies did not."
+            f"{format_count(failed, 'such write')}, and later reads of other copies did not."
         )
 
 
@@ -132,7 +132,7 @@ class _Repaired:
     def by_hints(self) -> Iterator[Sentence]:
         if self._total["hints"]:
             first, last = min(self._times["hints"]), max(self._times["hints"])
-            hints = counted(self._total["hints"], "hint")
+            hints = format_count(self._total["hints"], "hint")
             text = f"Members delivered {hints} to the owners between {seconds(first)} and {seconds(last)}."
             yield Sentence(last, text)
 
@@ -141,7 +141,7 @@ class _Repaired:
         if total["keys"]:
             yield Sentence(
                 max(self._times["keys"]),
-                f"Merkle trees found {counted(total['keys'], 'outdated copy', 'outdated copies')} "
+                f"Merkle trees found {format_count(total['keys'], 'outdated copy', 'outdated copies')} "
                 f"({total['differingBytes']:,} bytes), for which members exchanged {total['recordBytes']:,} "
                 f"bytes of records and {total['hashBytes']:,} bytes of hashes.",
             )

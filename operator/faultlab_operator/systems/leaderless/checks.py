@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
-from faultlab_operator.common.formatting import counted, seconds
+from faultlab_operator.common.formatting import format_count, seconds
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 
@@ -63,7 +63,7 @@ def reads_never_go_back(run: SystemRun) -> CheckOutcome:
     if not pairs:
         return CheckOutcome(checked, figures=figures)
     first, second = pairs[0]
-    clause = f"{counted(len(pairs), 'read')} went back to an older value"
+    clause = f"{format_count(len(pairs), 'read')} went back to an older value"
     message = (
         f"{clause}; at {seconds(first.start)} {first.last_member} returned {first.result!r} for {first.key}, "
         f"and afterwards {second.last_member} the older {second.result!r}"
@@ -110,7 +110,7 @@ def deletes_kept(run: SystemRun) -> CheckOutcome:
     if not pairs:
         return CheckOutcome(checked, figures=figures if checked else ())
     delete, read = pairs[0]
-    clause = f"{counted(len(undone), 'deleted key')} came back"
+    clause = f"{format_count(len(undone), 'deleted key')} came back"
     message = (
         f"{clause}; {read.key} was deleted at {seconds(delete.start)}, and at {seconds(read.start)} "
         f"{read.last_member} returned its old value {read.result!r}"

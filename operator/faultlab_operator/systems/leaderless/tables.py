@@ -12,7 +12,7 @@ from typing import Final
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
-from faultlab_operator.common.formatting import duration, milliseconds, names, percent
+from faultlab_operator.common.formatting import format_duration, milliseconds, names, percent
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.contract import SystemRun
 
@@ -119,7 +119,9 @@ def _by_age(tally: Tally) -> TableRecord:
     if any(reads[True] for reads in tally.stale_by_age.values()):
         for age, reads in sorted(tally.stale_by_age.items()):
             bar = "█" * round(_BAR_WIDTH * reads[True] / reads.total())
-            rows.append((f"from {duration(age * NS_PER_MS)}", f"{reads.total():,}", _share(reads), bar))
+            rows.append(
+                (f"from {format_duration(age * NS_PER_MS)}", f"{reads.total():,}", _share(reads), bar)
+            )
     heads = ("time since the last write", "reads", "stale", "curve")
     return TableRecord("Stale reads during faults", heads, tuple(rows))
 

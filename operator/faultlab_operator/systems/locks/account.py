@@ -12,13 +12,13 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.locks import LOST, OVERLAP
 from faultlab.contract.run import PartRecord, RunEvent
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, milliseconds, names, seconds
+from faultlab_operator.common.formatting import format_count, milliseconds, names, seconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 from faultlab_operator.systems.locks.checks import backend_of, mutual_exclusion, stale_writes_refused
 from faultlab_operator.systems.locks.figures import accepted_figure, refused_figure, two_holders_figure
-from faultlab_operator.systems.locks.holds import Hold, Wait, availability, holds_of, waits_of
+from faultlab_operator.systems.locks.holds import Tenure, Wait, availability, holds_of, waits_of
 from faultlab_operator.systems.locks.incidents import (
     Incident,
     Kind,
@@ -136,12 +136,12 @@ def _figures_asked_for(asked: Sequence[str], lock: str, events: Sequence[RunEven
 
 
 def _general_figures(
-    lock: str, holds: Mapping[str, Hold], waits: Sequence[Wait], *, with_faults: bool
+    lock: str, tenures: Mapping[str, Tenure], waits: Sequence[Wait], *, with_faults: bool
 ) -> Iterator[Figure]:
     if with_faults and waits:
         longest_ms = max(wait.length_ns for wait in waits) / NS_PER_MS
         yield Figure(f"longestWait.{lock}", f"Longest wait ({lock})", longest_ms, "ms")
-    yield Figure(f"holds.{lock}", f"Holds ({lock})", len(holds))
+    yield Figure(f"holds.{lock}", f"Holds ({lock})", len(tenures))
 
 
 def _most_important(incidents: Sequence[Incident]) -> list[Incident]:
@@ -171,12 +171,10 @@ def losses_noticed_late(run: SystemRun) -> Measurement:
     if not lost:
         return Measurement(0.0, "no client lost the lock while it relied on it", figures=figures)
     if not late:
-        in_time = f"{counted(lost, 'client')} lost the lock, and heard of it before anybody else got it"
+        in_time = f"{format_count(lost, 'client')} lost the lock, and heard of it before anybody else got it"
         return Measurement(0.0, in_time, figures=figures)
     by_lock = ", ".join(f"{lock} {losses}" for lock, losses in late.items())
-    clause = (
-        f"{counted(count, 'client')} of {names(list(late))} noticed a lost lock only after another had got it"
-    )
+    clause = f"{format_count(count, 'client')} of {names(list(late))} noticed a lost lock only after another had got it"
     return Measurement(
         float(count),
         f"of {lost} lost holds, noticed only after a takeover ({by_lock})",
@@ -219,16 +217,16 @@ def _asked(expect: Sequence[Mapping[str, str]], lock: str) -> list[str]:
     return [name for name in EXPECTED if name in names]
 
 
-def _happened(holds: Mapping[str, Hold], waits: Sequence[Wait], events: Sequence[RunEvent]) -> str:
+def _happened(tenures: Mapping[str, Tenure], waits: Sequence[Wait], events: Sequence[RunEvent]) -> str:
     overlap_count = sum(event.type == OVERLAP for event in events)
     late = [write.accepted for _, write in with_facts(events, LateWrite)]
     accepted, refused = late.count(True), late.count(False)
     sentences = [
-        counted(len(holds), "hold"),
+        format_count(len(tenures), "hold"),
         f"{overlap_count:,} while somebody else still held it" if overlap_count else "",
-        f"{counted(accepted, 'late write')} accepted" if accepted else "",
-        f"{counted(refused, 'late write')} refused" if refused else "",
-        f"available {100 * availability(holds, waits):.0f} % of the time",
+        f"{format_count(accepted, 'late write')} accepted" if accepted else "",
+        f"{format_count(refused, 'late write')} refused" if refused else "",
+        f"available {100 * availability(tenures, waits):.0f} % of the time",
     ]
     longest_ns = max((wait.length_ns for wait in waits), default=0)
     return f"{', '.join(filter(None, sentences))}; others waited up to {seconds(longest_ns)}"

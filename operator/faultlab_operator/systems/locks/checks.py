@@ -19,16 +19,16 @@ from faultlab.contract.locks import OVERLAP, OVERLAP_ENDED, STALE_WRITE
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
-from faultlab_operator.common.formatting import counted, duration, times
+from faultlab_operator.common.formatting import format_count, format_duration, format_times
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import Judge
 from faultlab_operator.systems.locks.contents import lower_token
 from faultlab_operator.systems.locks.figures import accepted_figure, refused_figure, two_holders_figure
-from faultlab_operator.systems.locks.holds import Hold, first_overlap, holds_of
+from faultlab_operator.systems.locks.holds import Tenure, first_overlap, holds_of
 from faultlab_operator.systems.locks.incidents import evidence_of
 
-OF_LOCKS: Final = ("acquire", "release")
+LOCK_OPERATIONS: Final = ("acquire", "release")
 AT_THE_GUARD: Final = ("enter", "guarded")
 PROVES: Final = {
     OVERLAP: "The guard saw a client enter while another was inside with a valid lease.",
@@ -59,16 +59,16 @@ def mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
     lock = first.lock
     clause = f"{lock} had two holders at once"
     if len(overlap_starts) > 1:
-        clause += f" {times(len(overlap_starts))}"
+        clause += f" {format_times(len(overlap_starts))}"
     figures = [two_holders_figure(lock, len(overlap_starts))]
     longest_ns = _longest_overlap_ns(overlap_starts, events)
     if longest_ns is not None:
-        clause += f"{', for up to' if len(overlap_starts) > 1 else ' for'} {duration(longest_ns)}"
+        clause += f"{', for up to' if len(overlap_starts) > 1 else ' for'} {format_duration(longest_ns)}"
         label = f"Longest time with two holders ({lock})"
         figures.append(Figure(f"longestOverlap.{lock}", label, longest_ns / NS_PER_MS, "ms", harm=True))
     onsets_ns = sorted(event.time_ns for event in offending if event.time_ns is not None)
     message = (
-        f"{lock} had two holders at once, {times(len(overlap_starts))}; first: {first.entered} entered while "
+        f"{lock} had two holders at once, {format_times(len(overlap_starts))}; first: {first.entered} entered while "
         f"{first.inside} was inside with a valid lease"
     )
     damage = Damage(len(overlap_starts), "count", clause, tuple(onsets_ns))
@@ -110,7 +110,7 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
         return CheckOutcome(len(late), figures=(refused_figure(lock, refused),))
     first, evidence = accepted[0][1], evidence_of(events)
     message = (
-        f"{lock} let an earlier holder write after a later one had entered, {times(len(accepted))}; first: "
+        f"{lock} let an earlier holder write after a later one had entered, {format_times(len(accepted))}; first: "
         f"{first.writer} wrote after {first.latest} had entered"
     )
     onsets_ns: list[int] = []
@@ -119,7 +119,7 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
         left_ms = evidence.get(write, GuardEvidence()).lease_left_ms or 0
         if event.time_ns is not None:
             onsets_ns.append(event.time_ns + min(0, left_ms) * NS_PER_MS)
-    clause = f"{lock} accepted {counted(len(accepted), 'write')} from a holder that had lost the lock"
+    clause = f"{lock} accepted {format_count(len(accepted), 'write')} from a holder that had lost the lock"
     damage = Damage(len(accepted), "count", clause, tuple(sorted(onsets_ns)))
     violation = Violation(message, [event for event, _ in accepted], damage)
     return CheckOutcome(len(late), violation, (accepted_figure(lock, len(accepted)),))
@@ -127,7 +127,7 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
 
 def held_in_turn(history: Sequence[Event], judge: Judge) -> CheckRecord:
     """Checks in the clients' history that one lock's tenures follow each other, with growing tokens."""
-    events = [event for event in history if event.f in OF_LOCKS]
+    events = [event for event in history if event.f in LOCK_OPERATIONS]
     record = judge(events, "fenced-mutex")
     if record.result == "fail":
         record = _two_holders(events, judge) or record
@@ -162,7 +162,7 @@ def _two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord | None:
     )
 
 
-def _as_evidence(tenure: Hold) -> dict[str, Any]:
+def _as_evidence(tenure: Tenure) -> dict[str, Any]:
     return {
         "hold": tenure.name,
         "startNs": tenure.from_ns,

@@ -12,7 +12,7 @@ from faultlab.contract.locks import CONTENTS, Contents, GuardedRegister
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.systems.contract import Finding, Judge
 
 NAME: Final = "contentsAgree"
@@ -80,7 +80,7 @@ def _difference(kept: GuardedRegister, writes: dict[str, Operation], place: int,
     `reply_index` is the register's index in the reply to a write, and `read_ns` is when the final read began.
     """
     if kept.writes and not kept.ledger:
-        return f"counts {counted(kept.writes, 'write')}, but its ledger is empty"
+        return f"counts {format_count(kept.writes, 'write')}, but its ledger is empty"
     if kept.ledger and kept.value != kept.ledger[-1]:
         return f"has the value {kept.value}, and {kept.ledger[-1]} wrote last"
     return _wrong_write(kept, writes, place) or _missing_write(kept, writes, place, read_ns)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from faultlab.contract.locks import OVERLAP, STALE_WRITE
 from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import times
+from faultlab_operator.common.formatting import format_times
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.course import FinishedRun, Moment, Teaching
 from faultlab_operator.systems.locks import course_leases
@@ -19,7 +19,7 @@ from faultlab_operator.systems.locks.course_pause import (
     pause_of,
     write_of,
 )
-from faultlab_operator.systems.locks.holds import Hold, holds_of, waits_of
+from faultlab_operator.systems.locks.holds import Tenure, holds_of, waits_of
 from faultlab_operator.systems.locks.members import CLIENTS, GUARD, HOLDER
 
 
@@ -58,7 +58,7 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
         if first_write := write_of(run, first):
             yield _written(run, first, first_write, first_write.completed or first_write.start)
         if last is not first:
-            more = times(len(others) - 1)
+            more = format_times(len(others) - 1)
             yield Moment(last.from_ns, f"{last.pod} has released the lock and taken it again {more}.")
     else:
         waiting = find_member(run, CLIENTS)
@@ -67,7 +67,7 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
         yield _written(run, tenure, write, pause.written_ns)
 
 
-def _written(run: FinishedRun, tenure: Hold, write: Operation, at_ns: int) -> Moment:
+def _written(run: FinishedRun, tenure: Tenure, write: Operation, at_ns: int) -> Moment:
     guard, result = find_member(run, f"{GUARD}-0"), "accepts" if is_accepted(write) else "refuses"
     label = "write" if tenure.token is None else f"write, token {tenure.token}"
     messages = (
@@ -77,7 +77,7 @@ def _written(run: FinishedRun, tenure: Hold, write: Operation, at_ns: int) -> Mo
     return Moment(at_ns, f"{tenure.pod} writes{_with_token(tenure)}, and the storage {result} it.", messages)
 
 
-def _with_token(tenure: Hold) -> str:
+def _with_token(tenure: Tenure) -> str:
     return "" if tenure.token is None else f" with token {tenure.token}"
 
 

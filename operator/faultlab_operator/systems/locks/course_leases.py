@@ -4,8 +4,8 @@ from collections.abc import Iterator, Sequence
 from math import ceil
 from typing import Final
 
-from faultlab.course.mechanism import Cell, Lane, Panel, Row, Span, Table, Timeline, Tone, row
-from faultlab_operator.common.formatting import counted, times
+from faultlab.course.mechanism import Cell, Lane, Panel, Row, Span, Table, Timeline, Tone, make_row
+from faultlab_operator.common.formatting import format_count, format_times
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.course import FinishedRun
 from faultlab_operator.systems.locks.course_pause import (
@@ -15,7 +15,7 @@ from faultlab_operator.systems.locks.course_pause import (
     pause_of,
     write_of,
 )
-from faultlab_operator.systems.locks.holds import Hold, holds_of
+from faultlab_operator.systems.locks.holds import Tenure, holds_of
 from faultlab_operator.systems.locks.members import CLIENTS, GUARD, HOLDER
 
 _MARGIN_NS: Final = 200 * NS_PER_MS
@@ -53,9 +53,9 @@ def _belief(run: FinishedRun, client: str, pause: Pause | None, at_ns: int) -> R
         if pause.has_run_out(at_ns):
             lease = Cell(text="ran out", tone="bad")
     if current is None:
-        return row(client, "it has no lock", "", "")
+        return make_row(client, "it has no lock", "", "")
     token = "none" if current.token is None else str(current.token)
-    return row(client, Cell(text="it has the lock", tone="main"), lease, token)
+    return make_row(client, Cell(text="it has the lock", tone="main"), lease, token)
 
 
 def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
@@ -94,7 +94,7 @@ def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
             lanes.append(make_lane(f"{tenure.pod} is paused", "", "warn", interval))
         elif fault.record.action == "kill":
             lanes += [make_lane(f"{pod} is down", "", "bad", interval) for pod in fault.record.pods or ()]
-    held = f"{times(len(others))}, {_tokens(others)}" if others else "not so far"
+    held = f"{format_times(len(others))}, {_tokens(others)}" if others else "not so far"
     lanes.append(
         make_lane(
             f"{other} has the lock",
@@ -114,8 +114,8 @@ def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
     )
 
 
-def _tokens(holds: Sequence[Hold]) -> str:
-    first, last = holds[0].token, holds[-1].token
+def _tokens(tenures: Sequence[Tenure]) -> str:
+    first, last = tenures[0].token, tenures[-1].token
     if first is None:
         return "no token"
     return f"token {first}" if first == last else f"tokens {first} to {last}"
@@ -135,7 +135,7 @@ def _late_write(run: FinishedRun, pause: Pause) -> tuple[str, Tone]:
     if not written:
         return "accepted; nobody else has written meanwhile", "good"
     return (
-        f"accepted with {_tokens([pause.tenure])}, after {counted(len(written), 'write')} of {written[-1].pod}",
+        f"accepted with {_tokens([pause.tenure])}, after {format_count(len(written), 'write')} of {written[-1].pod}",
         "bad",
     )
 
@@ -160,7 +160,7 @@ def _servers(run: FinishedRun, at_ns: int) -> Table:
         for kill in begun:
             if kill.record.action == "kill" and server in (kill.record.pods or ()):
                 process = Cell(text="is down", tone="bad") if at_ns < kill.end_ns else _restarted(run)
-        rows.append(row(server, Cell(text="no", tone="warn") if is_cut else "yes", process))
+        rows.append(make_row(server, Cell(text="no", tone="warn") if is_cut else "yes", process))
     note = f"A client needs {len(servers) // 2 + 1} of the {len(servers)}."
     return Table(
         title="The lock's servers", note=note, columns=("", f"{holder} reaches it", ""), rows=tuple(rows)

@@ -6,7 +6,7 @@ from faultlab.course.errors import CourseError
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.course import FinishedRun, Injected
-from faultlab_operator.systems.locks.holds import Hold, holds_of
+from faultlab_operator.systems.locks.holds import Tenure, holds_of
 
 APART_NS: Final = 5 * NS_PER_MS
 """The recorded times of a pause are slightly off, so the holder's own steps are kept this far outside it."""
@@ -16,9 +16,9 @@ class Pause(NamedTuple):
     """A pause of the client that had the lock."""
 
     fault: Injected
-    tenure: Hold
+    tenure: Tenure
     """The tenure that the pause interrupted."""
-    others: list[Hold]
+    others: list[Tenure]
     """The tenures that began during the pause."""
     write: Operation | None
     """The write of the interrupted tenure."""
@@ -55,7 +55,7 @@ def pause_of(run: FinishedRun) -> Pause | None:
     return None
 
 
-def write_of(run: FinishedRun, tenure: Hold) -> Operation | None:
+def write_of(run: FinishedRun, tenure: Tenure) -> Operation | None:
     """Returns the answered write to the storage that was made during a tenure, or None."""
     writes = (op for op in run.operations if op.f == "guarded" and op.outcome == "ok")
     return next((write for write in writes if write.value == tenure.name), None)

@@ -15,7 +15,7 @@ from faultlab.history.operations import Operation
 UNUSUAL_NS: Final = round(UNAVAILABLE_AFTER_S * 1e9)
 
 
-class Hold(NamedTuple):
+class Tenure(NamedTuple):
     """A period in which one client held the lock."""
 
     name: str
@@ -41,32 +41,32 @@ class Wait(NamedTuple):
         return self.until_ns - self.from_ns
 
 
-def holds_of(operations: Sequence[Operation]) -> dict[str, Hold]:
+def holds_of(operations: Sequence[Operation]) -> dict[str, Tenure]:
     """Returns the tenures of one lock by name, in the order in which they began."""
     releases = {op.value[0]: op for op in operations if op.f == "release"}
     acquired = [op for op in operations if op.f == "acquire" and op.outcome == "ok"]
-    tenures: dict[str, Hold] = {}
+    tenures: dict[str, Tenure] = {}
     for op in sorted(acquired, key=_ended):
         name, token = op.result
         release = releases.get(name)
         until_ns = None if release is None else _began(release)
         # Clients record an expired lease as a release that takes no time.
         expired = release is not None and release.completed == until_ns
-        tenures[name] = Hold(name, op.last_member or "", token, _ended(op), until_ns, expired)
+        tenures[name] = Tenure(name, op.last_member or "", token, _ended(op), until_ns, expired)
     return tenures
 
 
-def first_overlap(holds: Mapping[str, Hold]) -> tuple[Hold, Hold] | None:
+def first_overlap(tenures: Mapping[str, Tenure]) -> tuple[Tenure, Tenure] | None:
     """Returns the first two successive tenures that overlap by their recorded ends, or None."""
     ended = [
         tenure
-        for tenure in holds.values()
+        for tenure in tenures.values()
         if tenure.until_ns is not None and tenure.until_ns > tenure.from_ns
     ]
     return next((pair for pair in pairwise(ended) if pair[1].from_ns < (pair[0].until_ns or 0)), None)
 
 
-def waits_of(operations: Sequence[Operation], holds: Mapping[str, Hold]) -> list[Wait]:
+def waits_of(operations: Sequence[Operation], tenures: Mapping[str, Tenure]) -> list[Wait]:
     """Returns all waits for one lock since its first tenure. Before that, its servers were still starting."""
     attempts: list[list[Operation]] = []
     latest: dict[int | str, list[Operation]] = {}
@@ -85,7 +85,7 @@ def waits_of(operations: Sequence[Operation], holds: Mapping[str, Hold]) -> list
             attempts.append(series := [])
         series.append(op)
         latest[op.process] = series
-    since_ns = min((tenure.from_ns for tenure in holds.values()), default=None)
+    since_ns = min((tenure.from_ns for tenure in tenures.values()), default=None)
     waits = [
         Wait(series[0].last_member or "", _began(series[0]), _ended(series[-1]), series[-1].outcome == "ok")
         for series in attempts
@@ -95,12 +95,12 @@ def waits_of(operations: Sequence[Operation], holds: Mapping[str, Hold]) -> list
     return [wait._replace(from_ns=max(wait.from_ns, since_ns)) for wait in waits if wait.until_ns >= since_ns]
 
 
-def availability(holds: Mapping[str, Hold], waits: Sequence[Wait]) -> float:
+def availability(tenures: Mapping[str, Tenure], waits: Sequence[Wait]) -> float:
     """Returns the share of time outside of stalls, from the first tenure to the end of the last wait.
 
     In a stall, somebody waits and nobody gets the lock for longer than UNUSUAL_S, whether or not it is held.
     """
-    grants = [tenure.from_ns for tenure in holds.values()]
+    grants = [tenure.from_ns for tenure in tenures.values()]
     if not grants:
         return 0.0
     # Merge overlapping waits into the intervals in which anybody wanted the lock.

@@ -9,8 +9,8 @@ from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
 from faultlab.contract.locks import OVERLAP
 from faultlab.contract.run import RunEvent
-from faultlab_operator.common.formatting import counted, seconds
-from faultlab_operator.systems.locks.holds import UNUSUAL_NS, Hold, Wait
+from faultlab_operator.common.formatting import format_count, seconds
+from faultlab_operator.systems.locks.holds import UNUSUAL_NS, Tenure, Wait
 
 MAX_PER_KIND: Final = 2
 """The most sentences of each kind about one lock. The table has the totals."""
@@ -45,18 +45,20 @@ def evidence_of(events: Sequence[RunEvent]) -> Evidence:
     return by_subject
 
 
-def overlaps(holds: Mapping[str, Hold], events: Sequence[RunEvent], evidence: Evidence) -> Iterator[Incident]:
+def overlaps(
+    tenures: Mapping[str, Tenure], events: Sequence[RunEvent], evidence: Evidence
+) -> Iterator[Incident]:
     """Yields one incident for each tenure during which other clients got the lock, however many did."""
     by_first: dict[str, list[tuple[RunEvent, TwoHolders]]] = {}
     for event, holders in with_facts(events, TwoHolders):
-        if event.type == OVERLAP and holders.entered in holds and holders.inside in holds:
+        if event.type == OVERLAP and holders.entered in tenures and holders.inside in tenures:
             by_first.setdefault(holders.inside, []).append((event, holders))
     for (event, two), *more in list(by_first.values())[:MAX_PER_KIND]:
         # A delayed client may reach the guard after one that got the lock later.
-        first, second = sorted((holds[two.inside], holds[two.entered]), key=lambda tenure: tenure.from_ns)
+        first, second = sorted((tenures[two.inside], tenures[two.entered]), key=lambda tenure: tenure.from_ns)
         ends_ns = _lease_end(first, event, evidence.get(two) if first.name == two.inside else None)
         valid = "was still valid" if ends_ns is None else f"was valid until {seconds(ends_ns)}"
-        again = f" That happened {counted(len(more), 'more time')} during this hold." if more else ""
+        again = f" That happened {format_count(len(more), 'more time')} during this hold." if more else ""
         yield Incident(
             second.from_ns,
             Kind.TWO_HOLDERS,
@@ -66,15 +68,15 @@ def overlaps(holds: Mapping[str, Hold], events: Sequence[RunEvent], evidence: Ev
 
 
 def late_writes(
-    holds: Mapping[str, Hold], events: Sequence[RunEvent], evidence: Evidence
+    tenures: Mapping[str, Tenure], events: Sequence[RunEvent], evidence: Evidence
 ) -> Iterator[Incident]:
     """Yields an incident for each write that arrived after a later holder had entered, with its effect."""
     for event, write in list(with_facts(events, LateWrite))[:MAX_PER_KIND]:
-        if write.writer not in holds or write.latest not in holds or event.time_ns is None:
+        if write.writer not in tenures or write.latest not in tenures or event.time_ns is None:
             continue
-        writer, write_evidence, accepted = holds[write.writer], evidence.get(write), write.accepted
+        writer, write_evidence, accepted = tenures[write.writer], evidence.get(write), write.accepted
         successor = next(
-            (tenure for tenure in holds.values() if tenure.from_ns > writer.from_ns), holds[write.latest]
+            (tenure for tenure in tenures.values() if tenure.from_ns > writer.from_ns), tenures[write.latest]
         )
         yield Incident(
             event.time_ns,
@@ -87,7 +89,7 @@ def late_writes(
 
 
 def long_waits(
-    lock: str, holds: Mapping[str, Hold], waits: Sequence[Wait], faults: Sequence[tuple[int, int]]
+    lock: str, tenures: Mapping[str, Tenure], waits: Sequence[Wait], faults: Sequence[tuple[int, int]]
 ) -> Iterator[Incident]:
     """Yields an incident for the longest wait during each fault, if it was unusually long."""
     unusual = sorted(
@@ -103,14 +105,14 @@ def long_waits(
             wait.until_ns,
             Kind.LONG_WAIT,
             f"{lock}: at {seconds(wait.until_ns)} a client of {wait.pod} {outcome} after waiting "
-            f"{seconds(wait.length_ns)}; meanwhile {_meanwhile(wait, holds)}.",
+            f"{seconds(wait.length_ns)}; meanwhile {_meanwhile(wait, tenures)}.",
         )
 
 
-def _meanwhile(wait: Wait, holds: Mapping[str, Hold]) -> str:
-    earlier = [tenure for tenure in holds.values() if tenure.from_ns < wait.until_ns]
+def _meanwhile(wait: Wait, tenures: Mapping[str, Tenure]) -> str:
+    earlier = [tenure for tenure in tenures.values() if tenure.from_ns < wait.until_ns]
     grants = Counter(tenure.pod for tenure in earlier if tenure.from_ns > wait.from_ns)
-    clauses = [f"{pod} got it {counted(count, 'time')}" for pod, count in grants.most_common()]
+    clauses = [f"{pod} got it {format_count(count, 'time')}" for pod, count in grants.most_common()]
     clauses += [
         f"{tenure.pod} held it from {seconds(tenure.from_ns)} to {seconds(tenure.until_ns)}"
         for tenure in earlier
@@ -119,7 +121,7 @@ def _meanwhile(wait: Wait, holds: Mapping[str, Hold]) -> str:
     return " and ".join(clauses) or "nobody else got it"
 
 
-def _lease_end(tenure: Hold, event: RunEvent, evidence: GuardEvidence | None) -> int | None:
+def _lease_end(tenure: Tenure, event: RunEvent, evidence: GuardEvidence | None) -> int | None:
     """Returns when the lease ended. Without the guard's evidence, this is known only if it expired before the
     release."""
     if evidence is not None and evidence.lease_left_ms is not None and event.time_ns is not None:
@@ -127,7 +129,7 @@ def _lease_end(tenure: Hold, event: RunEvent, evidence: GuardEvidence | None) ->
     return tenure.until_ns if tenure.expired else None
 
 
-def _handover(own: Hold, successor: Hold, ends_ns: int | None) -> str:
+def _handover(own: Tenure, successor: Tenure, ends_ns: int | None) -> str:
     """Describes when the successor got the lock, and whether the writer's lease was still valid then."""
     got = f"{successor.pod} got it at {seconds(successor.from_ns)}"
     until_ns = ends_ns if own.until_ns is None else own.until_ns
@@ -140,7 +142,7 @@ def _handover(own: Hold, successor: Hold, ends_ns: int | None) -> str:
     return f"{ended} at {seconds(until_ns)}, and {got}"
 
 
-def _effect(own: Hold, evidence: GuardEvidence | None, *, accepted: bool) -> str:
+def _effect(own: Tenure, evidence: GuardEvidence | None, *, accepted: bool) -> str:
     if evidence is None:
         return "accepted" if accepted else "refused because a higher token had been seen"
     before = "empty" if evidence.before is None else f'"{evidence.before}"'

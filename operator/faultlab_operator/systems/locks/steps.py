@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, milliseconds, names
+from faultlab_operator.common.formatting import format_count, milliseconds, names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.locks.members import CLIENTS
@@ -80,14 +80,14 @@ def step_remarks(steps: Sequence[Step]) -> Iterator[str]:
     """Yields a sentence on steps in which nobody got the lock, and one on fairness in the largest."""
     stalled = [step for step in steps if step.seen and step.pace is None]
     if stalled:
-        stalled_text = names([f"{step.lock} with {counted(step.clients, 'client')}" for step in stalled])
+        stalled_text = names([f"{step.lock} with {format_count(step.clients, 'client')}" for step in stalled])
         yield f"In the measured part of a step, no competing client got the lock at all: {stalled_text}."
     fairness = {step.lock: step.pace.fairness for step in _most_crowded(steps) if step.pace is not None}
     most = max(fairness, key=fairness.__getitem__, default="")
     least = min(fairness, key=fairness.__getitem__, default="")
     if fairness and f"{fairness[most]:.2f}" != f"{fairness[least]:.2f}":
         yield (
-            f"With {counted(max(step.clients for step in steps), 'client')}, {most} shared the lock most "
+            f"With {format_count(max(step.clients for step in steps), 'client')}, {most} shared the lock most "
             f"evenly (fairness {fairness[most]:.2f}) and {least} least evenly ({fairness[least]:.2f})."
         )
 
@@ -96,7 +96,7 @@ def step_figures(steps: Sequence[Step]) -> Iterator[Figure]:
     """Yields a figure for each lock's throughput with the most clients."""
     for lock, clients, reached, throughput in _most_crowded(steps):
         if reached:
-            label = f"Holds with {counted(clients, 'client')} ({lock})"
+            label = f"Holds with {format_count(clients, 'client')} ({lock})"
             yield Figure(
                 f"crowdedHolds.{lock}",
                 label,

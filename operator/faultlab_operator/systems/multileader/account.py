@@ -10,7 +10,7 @@ from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, names, seconds
+from faultlab_operator.common.formatting import format_count, names, seconds
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.multileader.conflicts import Fate, Resolution, fates
@@ -88,7 +88,7 @@ def _operations(run: SystemRun, found: Sequence[Fate]) -> dict[int, Operation]:
 
 
 def _conflicted(found: Sequence[Fate]) -> str:
-    return f"{counted(len(found), 'write')} conflicted with a write at another site"
+    return f"{format_count(len(found), 'write')} conflicted with a write at another site"
 
 
 def _resolved(found: Sequence[Fate]) -> str:
@@ -110,7 +110,7 @@ def _resolved(found: Sequence[Fate]) -> str:
 def _counted(counters: Counters) -> str:
     ended = "The counter ended at" if counters.keys == 1 else f"The {counters.keys:,} counters added up to"
     unknown = f" and {counters.unknown:,} with an unknown outcome" if counters.unknown else ""
-    increments = counted(counters.acknowledged, "acknowledged increment")
+    increments = format_count(counters.acknowledged, "acknowledged increment")
     return f"{ended} {counters.total:,} after {increments}{unknown}."
 
 

@@ -8,7 +8,7 @@ from faultlab.contract.facts.stores import DataReplaced, Fencing
 from faultlab.contract.postgres import UNREPLICATED
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, duration, names, seconds, was
+from faultlab_operator.common.formatting import format_count, format_duration, names, seconds, was
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 from faultlab_operator.systems.postgres.checks import (
     acknowledged,
@@ -63,14 +63,15 @@ def _split(run: SystemRun) -> Iterator[str]:
     afterwards = f" ({late:,} after {fault} was over)" if late else ""
     yield (
         f"{split.leader} went on leading after {split.successor} was promoted, and acknowledged "
-        f"{counted(len(split.writes), 'more write')}{afterwards}."
+        f"{format_count(len(split.writes), 'more write')}{afterwards}."
     )
 
 
 def _lacks(run: SystemRun) -> Iterator[str]:
     if lacking := diverged(run):
         lacks = [
-            f"{name} lacks {counted(len(missing), 'acknowledged write')}" for name, missing in lacking.items()
+            f"{name} lacks {format_count(len(missing), 'acknowledged write')}"
+            for name, missing in lacking.items()
         ]
         yield f"The leaders ended with different data: {names(lacks)}."
 
@@ -96,20 +97,20 @@ def _waited(run: SystemRun) -> Iterator[str]:
     promoted = any(event.type == "LeaderElected" and (event.time_ns or 0) > 0 for event in run.events)
     if stall is None or promoted:
         return
-    yield f"Writes waited for {duration(stall.length_ns)}, from {seconds(stall.start_ns)} on."
+    yield f"Writes waited for {format_duration(stall.length_ns)}, from {seconds(stall.start_ns)} on."
     if run.settings.get("replication", "async") != "async":
         yield "With synchronous replication a commit waits for its replica without any time limit."
     unknown = [op for op in stall.writes if op.outcome == "info" and op.f == "append"]
     if unknown and final_lists(run):
         kept = len(unknown) - len(missing_everywhere(run, unknown))
         kept_text = "all" if kept == len(unknown) > 1 else f"{kept:,}"
-        yield f"Clients gave up on {counted(len(unknown), 'write')}, {kept_text} of which took effect anyway."
+        yield f"Clients gave up on {format_count(len(unknown), 'write')}, {kept_text} of which took effect anyway."
 
 
 def _cancelled(seen: Sequence[tuple[Operation, Operation]]) -> Iterator[str]:
     count = sum(write.error == UNREPLICATED for write, _ in seen)
     if count:
-        yield f"Clients read {counted(count, 'cancelled write')} that the failover then lost."
+        yield f"Clients read {format_count(count, 'cancelled write')} that the failover then lost."
         yield (
             "Cancelling a commit ends only its wait for a replica: PostgreSQL warns, reports success, and "
             "shows the write to everybody, although no replica has it."
@@ -131,7 +132,7 @@ def _missed_own(run: SystemRun, lost: Sequence[Operation]) -> Iterator[str]:
         elif client_and_key in latest and op.last_member not in leaders:
             count += latest[client_and_key] not in shown(op)
     if count:
-        yield f"In {counted(count, 'read')} at a replica, a client missed a write of its own."
+        yield f"In {format_count(count, 'read')} at a replica, a client missed a write of its own."
         yield "Clients read at a replica that had not yet replayed writes which the leader had acknowledged."
 
 

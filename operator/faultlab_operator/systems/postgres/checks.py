@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
@@ -90,7 +90,7 @@ def single_leader(run: SystemRun) -> CheckOutcome:
     if not split_brains:
         return CheckOutcome(len(writes), figures=tuple(figures) if writes else ())
     message = (
-        f"{counted(len(deposed_writes), 'write')} went to a leader that had been replaced; at "
+        f"{format_count(len(deposed_writes), 'write')} went to a leader that had been replaced; at "
         f"{seconds(deposed_writes[0].start)} {split_brains[0].leader} acknowledged one although "
         f"{split_brains[0].successor} had been promoted"
     )
@@ -100,7 +100,7 @@ def single_leader(run: SystemRun) -> CheckOutcome:
 
 
 def _split_clause(found: list[Split], writes: list[Operation], lacking: dict[str, list[Operation]]) -> str:
-    length = duration(split_ns(found))
+    length = format_duration(split_ns(found))
     if not any(_others_took_writes(split, writes) for split in found):
         return f"a leader that had been replaced took writes for {length}"
     clause = f"{'several' if len(lacking) > 2 else 'two'} leaders took writes at once for {length}"
@@ -141,9 +141,7 @@ def observed_writes_kept(run: SystemRun) -> CheckOutcome:
     if not pairs:
         return CheckOutcome(checked, figures=figures if checked else ())
     write, read = pairs[0]
-    clause = (
-        f"{counted(len(pairs), 'write')} that clients had read {'was' if len(pairs) == 1 else 'were'} lost"
-    )
+    clause = f"{format_count(len(pairs), 'write')} that clients had read {'was' if len(pairs) == 1 else 'were'} lost"
     message = (
         f"{clause}; {read.last_member} returned {value_of(write)} in {read.key} at {seconds(read.start)}, "
         "and the final reads do not"
@@ -202,8 +200,10 @@ def writes_never_stall(run: SystemRun) -> CheckOutcome:
     figures = (Figure("longestWriteWait", "Longest wait for a write", length_ms, "ms", harm=stalled),)
     if not stalled:
         return CheckOutcome(checked, figures=figures)
-    damage = Damage(length_ms, "ms", f"writes stalled for {duration(wait.length_ns)}", (wait.start_ns,))
-    message = f"writes waited for {duration(wait.length_ns)}, from {seconds(wait.start_ns)} on"
+    damage = Damage(
+        length_ms, "ms", f"writes stalled for {format_duration(wait.length_ns)}", (wait.start_ns,)
+    )
+    message = f"writes waited for {format_duration(wait.length_ns)}, from {seconds(wait.start_ns)} on"
     return CheckOutcome(checked, Violation(message, wait.writes, damage), figures)
 
 

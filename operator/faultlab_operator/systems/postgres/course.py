@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.run import RunEvent
 from faultlab.course.run import Value
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.systems.course import FinishedRun, Moment, Teaching
 from faultlab_operator.systems.postgres import course_logs
 
@@ -64,7 +64,7 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
         yield Moment(
             max(operation.completed or operation.start for operation in run.operations),
             "In the end the clients read every key at both leaders: "
-            f"{counted(round(diverged), 'acknowledged write')} can be found at only one of them.",
+            f"{format_count(round(diverged), 'acknowledged write')} can be found at only one of them.",
         )
 
 

@@ -11,8 +11,8 @@ import msgspec
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.postgres import Progress
-from faultlab.course.mechanism import Cell, Entry, Log, Logs, Panel, Table, row
-from faultlab.course.texts import duration
+from faultlab.course.mechanism import Cell, Entry, Log, Logs, Panel, Table, make_row
+from faultlab.course.texts import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.course import FinishedRun
 
@@ -152,9 +152,11 @@ def _answers(run: FinishedRun, since_ns: int, at_ns: int) -> Table:
         refused = sum(write.outcome == "fail" for write in ended)
         unanswered = len(member_writes) - len(waits_ns) - refused
         if member_writes:
-            wait = f"median {duration(median(waits_ns) / NS_PER_MS)}" if waits_ns else ""
+            wait = f"median {format_duration(median(waits_ns) / NS_PER_MS)}" if waits_ns else ""
             rows.append(
-                row(member, Cell(text=f"{len(waits_ns):,}", detail=wait), f"{unanswered:,}", f"{refused:,}")
+                make_row(
+                    member, Cell(text=f"{len(waits_ns):,}", detail=wait), f"{unanswered:,}", f"{refused:,}"
+                )
             )
     columns = ("sent to", "acknowledged", "no answer", "failed")
     return Table(title="Writes since the fault began", columns=columns, rows=tuple(rows))

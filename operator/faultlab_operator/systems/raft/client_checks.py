@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.lesson import Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import format_count
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import (
     ReportSection,
@@ -34,7 +34,7 @@ def counted_once(run: SystemRun) -> CheckOutcome:
     damage = counted_damage(
         excess, "increment was counted twice", "increments were counted twice", at_least=is_lower_bound
     )
-    message = f"the counters are {excess:,} too high after {counted(checked, 'increment')}"
+    message = f"the counters are {excess:,} too high after {format_count(checked, 'increment')}"
     return CheckOutcome(checked, Violation(message, too_high, damage), figures)
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from faultlab_operator.common.formatting import counted, duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
 from faultlab_operator.systems.contract import Sentence, SystemRun
 from faultlab_operator.systems.sharding.leaders import Leader, ShardHistory
 
@@ -74,7 +74,7 @@ def sentences(found: Sequence[Failover]) -> Iterator[Sentence]:
             preposition = "at" if new.group else "by"
             text = f"{new.node} took over from {old.node} {preposition} {seconds(time_ns)}{moved}"
         if failover.gap is not None:
-            gap = f"for {duration(failover.gap_ns)}, until {seconds(failover.gap[1])}"
+            gap = f"for {format_duration(failover.gap_ns)}, until {seconds(failover.gap[1])}"
             text += f"; no write to it succeeded {gap}"
         yield Sentence(time_ns, f"Shard {failover.shard}: {text}.")
 
@@ -86,14 +86,14 @@ def summary(found: Sequence[Failover]) -> str:
     incomplete = [failover for failover in found if not failover.new]
     for successor, group in (("other nodes", completed), ("nobody", incomplete)):
         if group:
-            shards = counted(len({failover.shard for failover in group}), "shard")
+            shards = format_count(len({failover.shard for failover in group}), "shard")
             old_leaders = names(sorted({failover.old.node for failover in group}))
             clauses.append(f"{successor} took over {shards} from {old_leaders}")
     worst = max(found, key=lambda failover: failover.gap_ns)
     if worst.gap:
         clauses.append(
             f"while waiting for a new leader, shard {worst.shard} went longest without a successful write, "
-            f"{duration(worst.gap_ns)}"
+            f"{format_duration(worst.gap_ns)}"
         )
     text = "; ".join(clauses)
     return f"{text[0].upper()}{text[1:]}."

@@ -7,7 +7,7 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.sharding import GroupLed, Handover
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
-from faultlab_operator.common.formatting import counted, percent
+from faultlab_operator.common.formatting import format_count, percent
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 
@@ -26,8 +26,8 @@ class Movement(NamedTuple):
     def remark(self) -> str:
         """Returns a sentence with both shares."""
         return (
-            f"Going from {self.nodes_before} to {counted(self.nodes_after, 'node')} "
-            f"moved {percent(self.moved)} of the {counted(self.keys, 'key')}; "
+            f"Going from {self.nodes_before} to {format_count(self.nodes_after, 'node')} "
+            f"moved {percent(self.moved)} of the {format_count(self.keys, 'key')}; "
             f"hash % n would have moved {percent(self.modulo)}."
         )
 

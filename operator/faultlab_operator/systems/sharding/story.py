@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.sharding import Notice
 from faultlab.contract.lesson import Figure
-from faultlab_operator.common.formatting import counted, seconds, times
+from faultlab_operator.common.formatting import format_count, format_times, seconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 from faultlab_operator.systems.sharding.failover import Failover, failovers, sentences, summary
@@ -58,9 +58,9 @@ def _totals(moves: int, decisions: int) -> list[str]:
     """Returns the sentences that count the moves, and the decisions that the story leaves out."""
     totals = []
     if moves:
-        totals.append(f"Keys moved from one group of nodes to another {times(moves)}.")
+        totals.append(f"Keys moved from one group of nodes to another {format_times(moves)}.")
     if decisions > MAX_DECISIONS:
-        totals.append(f"The run's events list {counted(decisions - MAX_DECISIONS, 'more decision')}.")
+        totals.append(f"The run's events list {format_count(decisions - MAX_DECISIONS, 'more decision')}.")
     return totals
 
 

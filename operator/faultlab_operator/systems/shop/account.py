@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from faultlab_operator.common.formatting import counted, dollars, duration, seconds
+from faultlab_operator.common.formatting import dollars, format_count, format_duration, seconds
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.shop import damage, sightings, tables
 from faultlab_operator.systems.shop.history import ShopRun
@@ -52,7 +52,7 @@ def _result(shop: ShopRun) -> str:
         return f"The books do not balance: {damage.books(shop).damage.clause}."
     states = Counter(row.state for row in shop.orders.values())
     paid = dollars(sum(audit.books.spent for audit in shop.audits))
-    placed = counted(len(shop.placements), "order")
+    placed = format_count(len(shop.placements), "order")
     return (
         f"The books balance: {states['confirmed']:,} of {placed} were shipped and paid ({paid}); "
         "the others were refused or cancelled, and cost nobody anything."
@@ -61,9 +61,9 @@ def _result(shop: ShopRun) -> str:
 
 def _blocked(shop: ShopRun) -> Iterator[str]:
     if waited := sightings.blocked(shop):
-        longest = duration(max((request.completed or 0) - request.start for request in waited))
+        longest = format_duration(max((request.completed or 0) - request.start for request in waited))
         span = f"Between {seconds(waited[0].start)} and {seconds(waited[-1].start)}"
-        count = counted(len(waited), "request")
+        count = format_count(len(waited), "request")
         yield f"{span}, {count} needed a locked row, waited up to {longest} and failed."
 
 
@@ -88,7 +88,7 @@ def _read_models(shop: ShopRun) -> Iterator[str]:
         yield models_right(shop)
     if pairs := list(sightings.replayed(shop)):
         same = sum(original.facts.digest == replay.facts.digest for original, replay in pairs)
-        positions = counted(len(pairs), "earlier position")
+        positions = format_count(len(pairs), "earlier position")
         yield f"The rebuilt read model was the same as the original at {same:,} of {positions}."
     if shop.problems["mailsOnce"]:
         yield _sentence(damage.repeated_mails(shop).damage.clause)

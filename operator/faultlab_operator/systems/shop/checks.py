@@ -7,7 +7,7 @@ from typing import Final
 from faultlab.checker.books import BOOKS, AuditProblem
 from faultlab.contract.shop import strip_load_prefix
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, duration, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, seconds
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.shop import damage, sightings
@@ -44,7 +44,7 @@ def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: System
         others, noun = len(problems) - 1, "other customer"
     else:
         others, noun = len({problem.order for problem in problems} - {None, first.order}), "other order"
-    message = first.text + (f"; likewise {counted(others, noun)}" if others else "")
+    message = first.text + (f"; likewise {format_count(others, noun)}" if others else "")
     placed = [shop.placements[first.order]] if first.order in shop.placements else []
     audit = next(candidate for candidate in shop.audits if first in RULES[broken](candidate))
     proof = [*placed, shop.audit_reads[audit.customer]]
@@ -88,7 +88,7 @@ def _progress_known(run: SystemRun) -> CheckOutcome:
     if worst is None:
         return _held(len(shop.reads), cost) if shop.is_audited else _not_audited(shop)
     read, order, delay_ns = worst
-    text = f"{strip_load_prefix(order)} was still shown as pending {duration(delay_ns)} after its stock had been reserved"
+    text = f"{strip_load_prefix(order)} was still shown as pending {format_duration(delay_ns)} after its stock had been reserved"
     return _violated(len(shop.reads), text, [read], cost)
 
 
@@ -98,7 +98,7 @@ def _no_lock_timeouts(run: SystemRun) -> CheckOutcome:
     if not waited:
         return _held(count, damage.blocked(shop))
     span = f"from {seconds(waited[0].start)} to {seconds(waited[-1].start)}"
-    text = f"{counted(len(waited), 'request')} gave up waiting for a locked row, {span}"
+    text = f"{format_count(len(waited), 'request')} gave up waiting for a locked row, {span}"
     return _violated(count, text, waited, damage.blocked(shop))
 
 
@@ -110,7 +110,7 @@ def _own_orders_seen(run: SystemRun) -> CheckOutcome:
     if worst is None:
         return _held(count, cost)
     read, placed = worst
-    after = duration(read.start - (placed.end or 0))
+    after = format_duration(read.start - (placed.end or 0))
     text = f"{after} after {strip_load_prefix(placed.value['order'])} was accepted, its customer's read did not show it"
     return _violated(count, text, [placed, read], cost)
 

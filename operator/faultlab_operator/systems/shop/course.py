@@ -14,7 +14,7 @@ from faultlab.contract.shop import LOCKED, Books, strip_load_prefix
 from faultlab.course.facts import shop as shop_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Message, Value
-from faultlab.course.texts import duration
+from faultlab.course.texts import format_duration
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.course import CLIENTS, FinishedRun, Moment, Teaching
@@ -25,7 +25,7 @@ _LONG_READ_NS: Final = NS_PER_S
 
 
 def _facts(run: FinishedRun) -> dict[str, Value]:
-    facts = shop_facts.request_facts(run.operations, run.fault) | course_broker.facts(run)
+    facts = shop_facts.request_facts(run.operations, run.fault) | course_broker.compute_facts(run)
     facts |= shop_facts.report_facts(_reports(run)) | shop_facts.replay_facts(_model_states(run))
     if audits := _audits(run):
         facts |= shop_facts.book_facts(audits, run.operations, run.fault)
@@ -65,13 +65,17 @@ def _model_states(run: FinishedRun) -> list[shop_facts.ModelState]:
 def _moments(run: FinishedRun) -> Iterator[Moment]:
     """Yields a cue for the first time since the fault that a customer met each kind of anomaly."""
     since_ns = run.fault[0] if run.fault else 0
-    placed = shop_facts.placements(run.operations)
-    reads = [read for read in shop_facts.customers_reads(run.operations) if (read.completed or 0) > since_ns]
+    placed = shop_facts.find_placements(run.operations)
+    reads = [
+        read for read in shop_facts.find_customer_reads(run.operations) if (read.completed or 0) > since_ns
+    ]
     half_done = _narrate_half_done(reads)
     missing = _narrate_missing_orders(reads, placed)
     slow = (
         _reply(
-            read, f"A customer gets her list of orders after {duration(took_ns / NS_PER_MS)}.", "her orders"
+            read,
+            f"A customer gets her list of orders after {format_duration(took_ns / NS_PER_MS)}.",
+            "her orders",
         )
         for read in reads
         if (took_ns := (read.completed or 0) - read.start) >= _LONG_READ_NS
@@ -90,7 +94,7 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
 def _narrate_half_done(reads: Iterable[Operation]) -> Iterator[Moment]:
     """Yields a cue for each order that a read showed as reserved but not paid."""
     for read in reads:
-        for order in shop_facts.half_done_in(read):
+        for order in shop_facts.find_half_done_orders(read):
             if read.result[order] == "reserved":
                 text = f"A customer sees her order {strip_load_prefix(order)} reserved, and not paid."
                 yield _reply(read, text, "reserved")
@@ -99,7 +103,7 @@ def _narrate_half_done(reads: Iterable[Operation]) -> Iterator[Moment]:
 def _narrate_missing_orders(reads: Iterable[Operation], placed: dict[str, Operation]) -> Iterator[Moment]:
     """Yields a cue for each of a customer's own orders that a read lacked."""
     for read in reads:
-        for order in map(strip_load_prefix, shop_facts.own_orders_missing(read, placed)):
+        for order in map(strip_load_prefix, shop_facts.find_missing_own_orders(read, placed)):
             text = f"A customer has placed {order}, and her list of orders lacks it."
             yield _reply(read, text, f"without {order}")
 

@@ -7,9 +7,9 @@ from faultlab.checker.books import Audit, check_orders_finished, check_read_mode
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.shop import OffsetJump, Work
 from faultlab.contract.shop import SERVICES
-from faultlab.course.mechanism import Cell, Lane, Panel, Span, Table, Timeline, row
+from faultlab.course.mechanism import Cell, Lane, Panel, Span, Table, Timeline, make_row
 from faultlab.course.run import Value
-from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.formatting import format_count, names
 from faultlab_operator.systems.course import FinishedRun, Moment
 from faultlab_operator.systems.course_lanes import end_of, ended_ns, span, spans_of, timeline
 from faultlab_operator.systems.shop.history import has_role
@@ -22,7 +22,7 @@ _HARMS: Final = (
 _STATES: Final = {"kill": "down", "pause": "paused"}
 
 
-def facts(run: FinishedRun) -> dict[str, Value]:
+def compute_facts(run: FinishedRun) -> dict[str, Value]:
     """Returns the facts about the broker.
 
     `orders_misread` is absent if the run had no read model to check.
@@ -50,9 +50,9 @@ def facts(run: FinishedRun) -> dict[str, Value]:
 
 def moments(run: FinishedRun) -> Iterator[Moment]:
     """Yields the cues for the outcome, which only the final read shows."""
-    values = facts(run)
+    values = compute_facts(run)
     end_ns = max(operation.completed or operation.start for operation in run.operations)
-    accepted = counted(int(values["orders_accepted"]), "accepted order")
+    accepted = format_count(int(values["orders_accepted"]), "accepted order")
     if run.violated("ordersFinished") is not None:
         unfinished = round(run.figure("ordersUnfinished") or 0)
         yield Moment(
@@ -95,7 +95,7 @@ def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
         arrived = Cell(text=f"{received:,}")
         if sent > received:
             arrived = Cell(text=f"{received:,}", detail=f"{sent - received:,} missing", tone="warn")
-        rows.append(row(role, f"{sent:,}", arrived, offset))
+        rows.append(make_row(role, f"{sent:,}", arrived, offset))
     if rows:
         note = (
             "A missing message is on its way, waits at the broker, or is lost. Repeated messages count again."
@@ -116,7 +116,7 @@ def orders(run: FinishedRun, audits: Sequence[Audit], at_ns: int) -> Timeline:
         operation for operation in run.operations if operation.f == "order" and operation.outcome == "ok"
     ]
     past = [order for order in accepted if ended_ns(order) <= at_ns]
-    lanes = [Lane(name="accepted", text=counted(len(past), "order"), spans=spans_of(past), tone="main")]
+    lanes = [Lane(name="accepted", text=format_count(len(past), "order"), spans=spans_of(past), tone="main")]
     lanes += _fault_lanes(run, at_ns)
     for check, rule, name in _HARMS:
         if audits and at_ns >= end_of(run) and run.violated(check) is not None:
@@ -124,7 +124,7 @@ def orders(run: FinishedRun, audits: Sequence[Audit], at_ns: int) -> Timeline:
             for audit in audits:
                 harmed.update(problem.order for problem in rule(audit))
             spans = spans_of(order for order in accepted if order.value["order"] in harmed)
-            text = counted(len(harmed), "order")
+            text = format_count(len(harmed), "order")
             lanes.append(Lane(name=name, text=text, spans=spans, tone="bad" if harmed else "good"))
     return timeline("When the orders were placed", run, at_ns, lanes)
 

@@ -11,7 +11,7 @@ from faultlab.checker.books import BOOKS
 from faultlab.contract.lesson import Damage, Figure, Unit
 from faultlab.contract.shop import FINAL
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import counted, dollars, duration, names
+from faultlab_operator.common.formatting import dollars, format_count, format_duration, names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.shop import sightings
 from faultlab_operator.systems.shop.history import ShopRun
@@ -28,7 +28,7 @@ class Cost(NamedTuple):
 
 
 def _were(count: int, noun: str) -> str:
-    return f"{counted(count, noun)} {'was' if count == 1 else 'were'}"
+    return f"{format_count(count, noun)} {'was' if count == 1 else 'were'}"
 
 
 def _harm(name: str, label: str, value: float, unit: Unit = "count") -> Figure:
@@ -83,7 +83,7 @@ def stock(shop: ShopRun) -> Cost:
         (abs(audit.books.units_taken - audit.books.units_shipped) for audit in shop.audits), default=0
     )
     units = sum(balance.miscounted_units for balance in wrong) or totals
-    clause = f"inventory is wrong about {counted(units, 'unit')} of stock"
+    clause = f"inventory is wrong about {format_count(units, 'unit')} of stock"
     figure = _harm("unitsMiscounted", "Units of stock miscounted", units)
     return _of_orders(shop, (balance.order for balance in wrong), clause, figure)
 
@@ -107,7 +107,7 @@ def unfinished(shop: ShopRun) -> Cost:
     orders = shop.orders_that_break("ordersFinished")
     # Otherwise some have ended, but with effects that do not fit their end.
     state = "unfinished" if all(shop.state_of(order) not in FINAL for order in orders) else "half done"
-    clause = f"{len(orders):,} of {counted(len(shop.placements), 'order')} stayed {state}"
+    clause = f"{len(orders):,} of {format_count(len(shop.placements), 'order')} stayed {state}"
     return _of_orders(shop, orders, clause, _harm("ordersUnfinished", "Orders left unfinished", len(orders)))
 
 
@@ -128,14 +128,14 @@ def repeated(shop: ShopRun) -> Cost:
 
 def without_order(shop: ShopRun) -> Cost:
     orders = shop.orders_that_break("effectsHaveOrders")
-    clause = f"services acted on {counted(len(orders), 'order')} that the orders service does not have"
+    clause = f"services acted on {format_count(len(orders), 'order')} that the orders service does not have"
     figure = _harm("ordersInvented", "Orders acted on but never stored", len(orders))
     return _of_orders(shop, orders, clause, figure)
 
 
 def broken_answers(shop: ShopRun) -> Cost:
     orders = shop.orders_that_break("answersKept")
-    clause = f"customers were told something untrue about {counted(len(orders), 'order')}"
+    clause = f"customers were told something untrue about {format_count(len(orders), 'order')}"
     return _of_orders(
         shop, orders, clause, _harm("answersBroken", "Orders with an untrue answer", len(orders))
     )
@@ -155,7 +155,7 @@ OF_BOOKS: Final[dict[str, Callable[[ShopRun], Cost]]] = {
 def books(shop: ShopRun) -> Cost:
     """Returns the number of orders that went wrong, with the most specific thing that happened to them."""
     orders, figures = shop.orders_that_break(*BOOKS), (gone_wrong(shop), wrongly_charged(shop))
-    clause = f"{len(orders):,} of {counted(len(shop.placements), 'order')} went wrong"
+    clause = f"{len(orders):,} of {format_count(len(shop.placements), 'order')} went wrong"
     if name := next((name for name in BOOKS if shop.problems[name]), None):
         specific = OF_BOOKS[name](shop).damage
         if shop.orders_that_break(name) == orders:
@@ -177,14 +177,16 @@ def _first_times(seen: Iterable[tuple[Operation, str]]) -> list[int]:
 def half_done(shop: ShopRun) -> Cost:
     times = _first_times(sightings.half_done_reads(shop))
     figure = _harm("ordersSeenHalfDone", "Orders seen half done", len(times))
-    return _of_moments(times, f"customers saw {counted(len(times), 'order')} half done", figure)
+    return _of_moments(times, f"customers saw {format_count(len(times), 'order')} half done", figure)
 
 
 def progress_unknown(shop: ShopRun) -> Cost:
     lagging_reads = list(sightings.uninformed_reads(shop))
     times = _first_times((read, order) for read, order, _ in lagging_reads)
-    longest = duration(max((delay_ns for _, _, delay_ns in lagging_reads), default=0))
-    clause = f"{counted(len(times), 'order')} still showed as pending up to {longest} after the first step"
+    longest = format_duration(max((delay_ns for _, _, delay_ns in lagging_reads), default=0))
+    clause = (
+        f"{format_count(len(times), 'order')} still showed as pending up to {longest} after the first step"
+    )
     return _of_moments(
         times, clause, _harm("ordersProgressUnknown", "Orders with hidden progress", len(times))
     )
@@ -217,8 +219,8 @@ def _covered_ns(operations: Sequence[Operation]) -> int:
 
 def own_order_missing(shop: ShopRun) -> Cost:
     missing = list(sightings.forgetful_reads(shop))
-    longest = duration(max((read.start - (placed.end or 0) for read, placed in missing), default=0))
-    reads = counted(len(missing), "read")
+    longest = format_duration(max((read.start - (placed.end or 0) for read, placed in missing), default=0))
+    reads = format_count(len(missing), "read")
     clause = f"{reads} lacked the customer's own order, up to {longest} after it was accepted"
     figure = _harm("readsWithoutOwnOrder", "Reads without the customer's own order", len(missing))
     return _of_moments((read.start for read, _ in missing), clause, figure)
@@ -226,7 +228,7 @@ def own_order_missing(shop: ShopRun) -> Cost:
 
 def wrong_read_model(shop: ShopRun) -> Cost:
     orders = shop.orders_that_break("readModelsAgree")
-    clause = f"a read model stayed wrong about {len(orders):,} of {counted(len(shop.orders), 'order')}"
+    clause = f"a read model stayed wrong about {len(orders):,} of {format_count(len(shop.orders), 'order')}"
     # An order's last change is the event that the projector missed or misread.
     times = (shop.time_of(shop.orders[order].changed_us) for order in orders)
     return _of_moments(times, clause, _harm("ordersMisread", "Orders wrong in a read model", len(orders)))
@@ -245,6 +247,6 @@ def repeated_mails(shop: ShopRun) -> Cost:
 def differing_replays(shop: ShopRun) -> Cost:
     pairs = list(sightings.replayed(shop))
     times = [replay.time_ns for original, replay in pairs if original.facts.digest != replay.facts.digest]
-    positions = f"{len(times):,} of {counted(len(pairs), 'position')}"
+    positions = f"{len(times):,} of {format_count(len(pairs), 'position')}"
     figure = _harm("replayDifferences", "Positions at which a replay differed", len(times))
     return _of_moments(times, f"a rebuilt read model differed from the original at {positions}", figure)

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from faultlab.checker.books import BOOKS
 from faultlab.contract.facts.shop import OffsetJump, ResumedSagas, SagaAction
 from faultlab.contract.shop import FINAL, SERVICES, strip_load_prefix
-from faultlab_operator.common.formatting import counted, duration, names
+from faultlab_operator.common.formatting import format_count, format_duration, names
 from faultlab_operator.systems.shop import sightings, timeline
 from faultlab_operator.systems.shop.history import ShopRun, has_role
 from faultlab_operator.systems.shop.onsets import onsets
@@ -71,7 +71,7 @@ def _doubts(shop: ShopRun) -> Iterator[Remark]:
         return
     longest, text = doubts[0], timeline.describe_doubt(shop, doubts[0])
     if longest.resolution is not None:
-        text += f". The decision took more than {duration(round(longest.length_ns))}"
+        text += f". The decision took more than {format_duration(round(longest.length_ns))}"
     yield Remark(f"{text}.", longest.order)
     if shop.asks_about("noLockTimeouts", "blocked"):
         yield from _other_failures(shop)
@@ -145,7 +145,7 @@ def _read_models(shop: ShopRun) -> Iterator[Remark]:
     pairs = list(sightings.replayed(shop))
     if pairs and all(original.facts.digest == replay.facts.digest for original, replay in pairs):
         text = "A new projector read the log again from its start, and had the same read model as its"
-        yield Remark(f"{text} predecessor at {counted(len(pairs), 'earlier position')}.")
+        yield Remark(f"{text} predecessor at {format_count(len(pairs), 'earlier position')}.")
     if not wrong:
         missing = next(sightings.forgetful_reads(shop), None)
         is_relevant = missing is not None and shop.asks_about("ownOrdersSeen", "ownOrderMissing")
@@ -188,14 +188,10 @@ def _recoveries(shop: ShopRun) -> Iterator[Remark]:
         for report in resumed:
             orders.update(report.facts.commands)
         repeated = [duplicate.facts.order for duplicate in duplicates if duplicate.facts.order in orders]
-        text = (
-            f"The orchestrator found {counted(len(orders), 'unfinished order')} in its log, and sent the last"
-        )
+        text = f"The orchestrator found {format_count(len(orders), 'unfinished order')} in its log, and sent the last"
         yield Remark(f"{text} command of each again.", repeated[-1] if repeated else min(orders))
     if duplicates:
-        text = (
-            f"Inboxes recognized {counted(len(duplicates), 'repeated message')}, so no step happened twice."
-        )
+        text = f"Inboxes recognized {format_count(len(duplicates), 'repeated message')}, so no step happened twice."
         yield Remark(text, duplicates[-1].facts.order)
 
 
@@ -205,14 +201,14 @@ def _latencies(shop: ShopRun) -> Iterator[Remark]:
             return
         when = speed.period.capitalize()
         if shop.settings.transactions == "saga":
-            text = f"{when} a customer had her answer after {duration(speed.answer_ns)}, and the saga"
-            yield Remark(f"{text} confirmed her order after {duration(speed.finish_ns)} (medians).")
+            text = f"{when} a customer had her answer after {format_duration(speed.answer_ns)}, and the saga"
+            yield Remark(f"{text} confirmed her order after {format_duration(speed.finish_ns)} (medians).")
         else:
-            text = f"{when} a customer waited {duration(speed.answer_ns)} (the median), because her answer"
+            text = f"{when} a customer waited {format_duration(speed.answer_ns)} (the median), because her answer"
             yield Remark(f"{text} comes only once the whole order is done.")
 
 
 def _compensations(shop: ShopRun) -> Iterator[Remark]:
     if undone := [order for order in shop.ledger if shop.state_of(order) == "rejected"]:
-        text = f"{counted(len(undone), 'order')} failed after the first step"
+        text = f"{format_count(len(undone), 'order')} failed after the first step"
         yield Remark(f"{text}; compensations undid every step that had been done.", undone[0])

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import TableRecord
 from faultlab.contract.shop import FINAL
-from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.shop.history import ShopRun
 
@@ -82,7 +82,7 @@ def _median(values: Sequence[int]) -> int | None:
 def speed_table(periods: Sequence[Speed]) -> TableRecord:
     rows: list[tuple[str, ...]] = []
     for speed in periods:
-        latencies = ["-" if ns is None else duration(ns) for ns in (speed.answer_ns, speed.finish_ns)]
+        latencies = ["-" if ns is None else format_duration(ns) for ns in (speed.answer_ns, speed.finish_ns)]
         rows.append((speed.period, f"{speed.offered_per_s:.1f}", f"{speed.finished_per_s:.1f}", *latencies))
     heads = ("", "placed/s", "of these, finished in the period", "answered after", "confirmed after")
     return TableRecord("Orders a second, with median latencies", heads, tuple(rows))

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from faultlab.checker.books import BOOKS
 from faultlab.contract.run import TableRecord
 from faultlab.contract.shop import FINAL
-from faultlab_operator.common.formatting import counted, dollars, number
+from faultlab_operator.common.formatting import dollars, format_count, number
 from faultlab_operator.systems.shop.history import ShopRun
 from faultlab_operator.systems.shop.losses import Balance, balances
 
@@ -65,7 +65,9 @@ def damage(shop: ShopRun) -> TableRecord:
             )
             units.setdefault(kind, []).append(balance.miscounted_units)
     rows = [(kind, number(len(amounts)), dollars(sum(amounts))) for kind, amounts in money.items()]
-    rows += [(kind, number(len(amounts)), counted(sum(amounts), "unit")) for kind, amounts in units.items()]
+    rows += [
+        (kind, number(len(amounts)), format_count(sum(amounts), "unit")) for kind, amounts in units.items()
+    ]
     rows += [(kind, number(count), "") for kind, count in Counter(_loose_ends(shop)).most_common()]
     return TableRecord("The damage", ("", "orders", "cost"), tuple(rows))
 

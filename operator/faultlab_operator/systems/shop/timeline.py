@@ -12,7 +12,7 @@ from faultlab.contract.facts.shop import (
     SagaAction,
 )
 from faultlab.contract.shop import SERVICES, strip_load_prefix
-from faultlab_operator.common.formatting import counted, names, seconds
+from faultlab_operator.common.formatting import format_count, names, seconds
 from faultlab_operator.systems.contract import Sentence
 from faultlab_operator.systems.shop.history import Report, ShopRun, has_role
 from faultlab_operator.systems.shop.sightings import LastingDoubt, lasting_doubts
@@ -84,7 +84,7 @@ def _sagas(shop: ShopRun) -> Iterator[Sentence]:
         yield Sentence(resumed.time_ns, text)
     if timeouts := shop.reports("StepTimedOut", SagaAction):
         first = timeouts[0]
-        text = f"{first.member} gave up waiting for {counted(len(timeouts), 'step')} and compensated"
+        text = f"{first.member} gave up waiting for {format_count(len(timeouts), 'step')} and compensated"
         yield Sentence(first.time_ns, f"{text}, beginning with {_step(first)}.")
     for report in shop.reports("CompensatedEarly", SagaAction)[:1]:
         text = f"{report.member} was asked to {_step(report)} before the step that this undoes"
@@ -154,7 +154,7 @@ def changed_projections(shop: ShopRun) -> list[tuple[Report[ModelCheckpoint], Re
 def _replacements(shop: ShopRun) -> Iterator[Sentence]:
     for old, new in changed_projections(shop):
         text = (
-            f"{old.member} had applied at least {counted(old.facts.position, 'event')} with the projection "
+            f"{old.member} had applied at least {format_count(old.facts.position, 'event')} with the projection "
             f"{old.facts.projection}. Its replacement read the log again from the start, with the projection "
             f"{new.facts.projection}."
         )

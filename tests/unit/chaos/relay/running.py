@@ -49,7 +49,7 @@ def running_relay(server_port: int, host: str = "127.0.0.1", **settings: Any) ->
     relay = RunningRelay(server_port, host, **settings)
     try:
         yield relay
-        if relay.client.alive():
+        if relay.client.is_alive():
             assert relay.counts().errors == 0
     finally:
         relay.client.close(0)

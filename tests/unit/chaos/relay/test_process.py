@@ -289,6 +289,6 @@ def test_a_dead_relay_is_noticed_and_leaves_no_listener(own_bench: Bench) -> Non
     os.waitid(os.P_PID, relay.client.pid, os.WEXITED | os.WNOWAIT)
     with pytest.raises(KernelRefused, match="has ended"):
         relay.counts()
-    assert not relay.client.alive()
+    assert not relay.client.is_alive()
     with pytest.raises(ConnectionRefusedError):
         relay.connect()

@@ -24,8 +24,8 @@ from faultlab.course.mechanism import (
     Statement,
     Table,
     Timeline,
-    row,
-    votes,
+    make_row,
+    make_votes,
 )
 from faultlab.course.run import Member, Message, Run, Step
 from faultlab_cli.learn import stepper
@@ -39,13 +39,13 @@ def step(
     text: str, term: int, left_ms: int, messages: tuple[Message, ...] = (), routine: bool = False
 ) -> Step:
     timer = Cell(text=f"{left_ms} ms", ticking=True)
-    terms = Table(title="Terms", columns=("member", "term", "timer"), rows=(row("a", str(term), timer),))
+    terms = Table(title="Terms", columns=("member", "term", "timer"), rows=(make_row("a", str(term), timer),))
     entries = (
         Entry(first=1, last=8, text="…", term=1, settled=True),
         Entry(first=9, last=9, text="[b]", term=2),
     )
     logs = Logs(title="Logs", logs=(Log(name="a", entries=entries, position="commit 8"),))
-    election = Quorum(name="Election", needed=2, votes=votes("abc", {"a": True, "b": False}))
+    election = Quorum(name="Election", needed=2, votes=make_votes("abc", {"a": True, "b": False}))
     arcs = (Arc(start=0, end=0.75, owner="a"), Arc(start=0.75, end=1, owner="b", moved=True))
     state = (
         terms,

@@ -36,7 +36,7 @@ def at(second: float) -> str:
 def write_run(directory: Path, **verdict: Any) -> Path:
     """With the lesson's default settings. `verdict` replaces fields of a Pass."""
     directory.mkdir(parents=True, exist_ok=True)
-    manifest = manifest_of(catalogue.load(LESSON).scenario(), SCENARIOS.folder)
+    manifest = manifest_of(catalogue.load(LESSON).build_live_run(), SCENARIOS.folder)
     name, spec = manifest["metadata"]["name"], effective(manifest["spec"])
     edges = tuple(CutEdge(*ends) for other in (NEW, THIRD) for ends in ((OLD, other), (other, OLD)))
     faults = (

@@ -185,7 +185,7 @@ def test_a_real_run_of_a_simulated_lesson_says_how_it_differs_and_ends_with_what
 
 
 def test_only_what_comes_before_a_real_run_names_the_people_of_the_simulated_one() -> None:
-    for lesson in map(catalogue.load, catalogue.names()):
+    for lesson in map(catalogue.load, catalogue.list_lesson_names()):
         if lesson.live:
             replies = [(each.expected, each.if_wrong, each.if_right) for each in lesson.prediction.answers]
             after = (replies, lesson.observation.answers, lesson.explanation, lesson.comparison.texts)
@@ -194,9 +194,11 @@ def test_only_what_comes_before_a_real_run_names_the_people_of_the_simulated_one
 
 def test_a_run_fits_only_the_settings_that_it_had(stored: Path) -> None:
     lesson, record = catalogue.load(LESSON), read_record(stored)
-    assert is_run_of(record, manifest_of(lesson.scenario(), SCENARIOS.folder))
-    assert not is_run_of(record, manifest_of(lesson.scenario(lesson.other()), SCENARIOS.folder))
-    assert not is_run_of(record, manifest_of(catalogue.load("fencing").scenario(), SCENARIOS.folder))
+    assert is_run_of(record, manifest_of(lesson.build_live_run(), SCENARIOS.folder))
+    assert not is_run_of(
+        record, manifest_of(lesson.build_live_run(lesson.get_comparison_settings()), SCENARIOS.folder)
+    )
+    assert not is_run_of(record, manifest_of(catalogue.load("fencing").build_live_run(), SCENARIOS.folder))
 
 
 @pytest.fixture
@@ -218,7 +220,7 @@ def test_a_stored_run_is_recorded_for_the_settings_that_it_had(
     recorded = recordings.load(lesson)
     assert (recorded.origin, recorded.facts, recorded.steps) == ("recorded", run.facts, run.steps)
     with pytest.raises(CourseError, match=f"make recordings LESSONS={LESSON}"):
-        recordings.load(lesson, lesson.other())
+        recordings.load(lesson, lesson.get_comparison_settings())
 
 
 def test_an_inconclusive_run_is_not_recorded(tool: ModuleType, tmp_path: Path) -> None:
@@ -228,14 +230,18 @@ def test_an_inconclusive_run_is_not_recorded(tool: ModuleType, tmp_path: Path) -
 
 def test_there_is_a_recording_for_each_offered_setting_and_no_other() -> None:
     lessons = map(catalogue.load, RECORDED)
-    wanted = {recordings.path_of(lesson, each) for lesson in lessons for each in recordings.offered(lesson)}
+    wanted = {
+        recordings.path_of(lesson, each)
+        for lesson in lessons
+        for each in recordings.list_setting_combinations(lesson)
+    }
     assert set(recordings.FOLDER.glob("*.json")) == wanted
 
 
 @pytest.mark.parametrize("name", RECORDED)
 def test_a_recording_is_small_fits_its_lesson_and_names_no_path(name: str) -> None:
     lesson = catalogue.load(name)
-    for settings in recordings.offered(lesson):
+    for settings in recordings.list_setting_combinations(lesson):
         text, run = recordings.path_of(lesson, settings).read_text(), recordings.load(lesson, settings)
         assert len(text) < MAX_RECORDING_BYTES
         assert not re.search(r"[\s\"]/\w+/", text)

@@ -399,7 +399,7 @@ def test_the_brokers_own_offsets_are_not_counted_as_missed_events() -> None:
         event(3, "shop-projector-0", "Worked", Work(taken=5, offset=12)),
     ]
     run = FinishedRun({}, (), (), events, None, cast("Any", SimpleNamespace(checks=())))
-    assert course_broker.facts(run)["events_missed"] == 5
+    assert course_broker.compute_facts(run)["events_missed"] == 5
 
 
 def test_an_unfinished_order_is_drawn_where_it_was_placed_once_the_books_are_read() -> None:

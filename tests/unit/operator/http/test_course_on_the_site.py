@@ -45,7 +45,7 @@ def native_run(name: str, settings: dict[str, Value] | None = None, seed: int | 
     lesson = catalogue.load(name)
     if lesson.simulated is None:
         return recordings.load(lesson, lesson.resolve(settings))
-    return run_experiment(lesson.experiment(settings), seed or lesson.seed, lesson.resolve(settings))
+    return run_experiment(lesson.build_experiment(settings), seed or lesson.seed, lesson.resolve(settings))
 
 
 async def take(student: Student, name: str, run: Run, answer: int) -> None:

@@ -7,7 +7,7 @@ import pytest
 import pytest_asyncio
 
 from faultlab.course.sandbox import Start, link
-from faultlab.course.sandbox.challenges import challenges
+from faultlab.course.sandbox.challenges import load_challenges
 from faultlab.course.sandbox.engine import commands
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser
@@ -93,7 +93,7 @@ async def test_each_challenge_is_solved_by_clicks_and_a_solution_plays(site: Sit
     assert await chromium.run(f"{POSITION} === Number(document.querySelector('.scrubber input').max)")
     assert await student.sees(".challenge-tabs [aria-current] b") != "✓"
 
-    for challenge in challenges():
+    for challenge in load_challenges():
         await student.opens(site.address + link(Start(system=challenge.system, challenge=challenge.name)))
         for action in challenge.solution_actions:
             await student.does(action)
@@ -107,7 +107,7 @@ async def test_axe_finds_no_violation(site: Site, chromium: Browser) -> None:
     student = SandboxStudent(chromium)
     starts = [Start(system="raft", actions=("crash node-1", "write node-0", "step"))]
     for system in ("raft", "quorum", "paxos"):
-        last = [challenge for challenge in challenges() if challenge.system == system][-1]
+        last = [challenge for challenge in load_challenges() if challenge.system == system][-1]
         starts.append(Start(system=system, challenge=last.name, actions=last.solution_actions))
     for start in starts:
         await student.opens(site.address + link(start))

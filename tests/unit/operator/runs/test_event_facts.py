@@ -11,7 +11,7 @@ from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.hosted.protocol import Event
-from faultlab.runtime.hosted.watch import Watch
+from faultlab.runtime.hosted.watch import EventRecorder
 from faultlab_operator.runs.record import EVENTS_FILE, read_run_events
 from faultlab_operator.runs.recorder import Recorder
 
@@ -25,7 +25,7 @@ def event(kind: str, message: str = "x", **fields: Any) -> RunEvent:
 
 def test_facts_that_a_protocol_emits_are_read_from_the_stored_run(tmp_path: Path) -> None:
     decision = byzantine.Decision("'a'", ("m-0", "m-1"))
-    watch = Watch("m-1", "member", SystemClock(), "first")
+    watch = EventRecorder("m-1", "member", SystemClock(), "first")
     watch.record(Event(type="Decided", message="x", facts=decision))
     recorder = Recorder(tmp_path)
     for emitted in watch.events:

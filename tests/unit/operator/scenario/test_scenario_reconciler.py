@@ -336,21 +336,21 @@ async def test_the_live_view_follows_the_run(lab: Lab) -> None:
     reconciler = ScenarioReconciler(lab.services, lab.store)
     views = LiveViews(lab.services, lab.store)
     await run(lab, key, reconciler, until="Fault")
-    view = views.view(NAMESPACE, "run", 0)
+    view = views.build_view(NAMESPACE, "run", 0)
     assert view is not None
     assert view.phase == "Fault"
     assert view.load is not None
-    later = views.view(NAMESPACE, "run", view.events[-1].id)
+    later = views.build_view(NAMESPACE, "run", view.events[-1].id)
     assert later is not None
     assert later.events == ()
     status = await run(lab, key, reconciler)
     await reconciler.close()
-    after = views.view(NAMESPACE, "run", 0)
+    after = views.build_view(NAMESPACE, "run", 0)
     assert after is not None
     assert after.verdict == status["verdict"]
     assert "verdict.json" in after.artifacts
     assert [event.id for event in after.events] == sorted({event.id for event in after.events})
-    assert views.view(NAMESPACE, "nobody", 0) is None
+    assert views.build_view(NAMESPACE, "nobody", 0) is None
 
 
 async def test_a_load_that_fails_at_once_is_quoted_before_its_resource_has_caught_up(lab: Lab) -> None:

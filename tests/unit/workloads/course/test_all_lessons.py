@@ -26,7 +26,7 @@ from faultlab_operator.scenario.resource import Scenario
 
 pytestmark = pytest.mark.slow
 
-NAMES = catalogue.names()
+NAMES = catalogue.list_lesson_names()
 SOAK_SEEDS = range(2, 22)
 PLACEHOLDER = re.compile(rf"\{{(first\.|second\.)?[a-z]+_\w+|\$[a-z]|{play.NOT_MEASURED}")
 
@@ -48,7 +48,7 @@ def check_outcome(lesson: Lesson, run: Run) -> None:
         assert len(reply.paragraphs) >= (2 if reply.right else 3), (
             f"no reason for {reply.text!r} with {about}"
         )
-    assert run.facts.keys() <= facts.declared().keys()
+    assert run.facts.keys() <= facts.get_declared_facts().keys()
     assert run.steps[-1].state, about
     assert 6 <= len(run.steps) <= 30, about
     assert [step.at_ms for step in run.steps] == sorted(step.at_ms for step in run.steps), about
@@ -110,7 +110,10 @@ def test_a_lesson_is_played_to_its_end_with_each_answer_and_both_settings(
     name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lesson = catalogue.load(name)
-    runs = [run_of(lesson, settings, lesson.seed) for settings in (lesson.resolve(), lesson.other())]
+    runs = [
+        run_of(lesson, settings, lesson.seed)
+        for settings in (lesson.resolve(), lesson.get_comparison_settings())
+    ]
     for run in runs:
         check_outcome(lesson, run)
     check_comparison(lesson, *runs)
@@ -149,8 +152,10 @@ def test_every_offered_setting_has_a_situation_and_a_valid_scenario(name: str, a
     assert 0 not in lengths
     if lesson.live is None:
         return
-    assert lesson.scenario() != lesson.scenario(lesson.other()), "live, step 6 would repeat the same run"
-    for live in {lesson.scenario(settings) for settings in every_combination(lesson)}:
+    assert lesson.build_live_run() != lesson.build_live_run(lesson.get_comparison_settings()), (
+        "live, step 6 would repeat the same run"
+    )
+    for live in {lesson.build_live_run(settings) for settings in every_combination(lesson)}:
         request = Request(Path(live.scenario), settings=live.set)
         admitted = admission.admit(as_requested(request.load()[0], request).document)
         scenario = Scenario.parse(admitted | {"metadata": admitted["metadata"] | {"uid": "test"}})
@@ -176,5 +181,5 @@ def test_exactly_one_answer_is_right_for_all_settings_and_many_seeds(name: str) 
 
 
 def test_each_fact_is_declared_once() -> None:
-    counted = Counter(fact.name for _, fact in facts.declarations())
-    assert [(module, fact.name) for module, fact in facts.declarations() if counted[fact.name] > 1] == []
+    counted = Counter(fact.name for _, fact in facts.iter_declarations())
+    assert [(module, fact.name) for module, fact in facts.iter_declarations() if counted[fact.name] > 1] == []

@@ -3,7 +3,7 @@
 import runpy
 
 from faultlab.course import catalogue, play
-from faultlab.course.outline import outline
+from faultlab.course.outline import load_outline
 
 from tests.support import ROOT
 
@@ -12,7 +12,7 @@ TOOL = runpy.run_path(str(ROOT / "tools" / "course_page.py"))
 
 def test_there_are_forty_lessons_and_no_chapter_is_empty() -> None:
     chapters = play.contents().chapters
-    assert sum(len(chapter.lessons) for chapter in chapters) == len(catalogue.names()) >= 40
+    assert sum(len(chapter.lessons) for chapter in chapters) == len(catalogue.list_lesson_names()) >= 40
     assert [chapter.name for chapter in chapters if not chapter.lessons] == []
 
 
@@ -21,7 +21,7 @@ def test_every_heading_of_the_guide_has_a_lesson() -> None:
 
 
 def test_the_first_path_is_ten_lessons_and_about_an_hour() -> None:
-    path = outline().first_path
+    path = load_outline().first_path
     assert len(set(path)) == 10
     assert 50 <= sum(catalogue.load(name).minutes for name in path) <= 70
 

@@ -120,7 +120,7 @@ def test_a_challenge_is_suggested_by_its_title(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_every_lesson_has_a_reading_and_names_only_a_scenario_of_the_library() -> None:
     scenarios = SCENARIOS.names()
-    for name in catalogue.names():
+    for name in catalogue.list_lesson_names():
         lesson = catalogue.load(name)
         assert lesson.ending.reading, name
         if lesson.ending.scenario:
@@ -129,14 +129,14 @@ def test_every_lesson_has_a_reading_and_names_only_a_scenario_of_the_library() -
 
 @pytest.mark.slow
 def test_every_lesson_ends_with_an_exercise_a_sandbox_state_or_a_task() -> None:
-    endings = {name: catalogue.load(name).ending for name in catalogue.names()}
+    endings = {name: catalogue.load(name).ending for name in catalogue.list_lesson_names()}
     without = [name for name, each in endings.items() if not (each.exercise or each.sandbox or each.task)]
     assert without == []
 
 
 @pytest.mark.slow
 def test_every_suggested_sandbox_opens_with_something_left_to_do() -> None:
-    for name in catalogue.names():
+    for name in catalogue.list_lesson_names():
         for suggestion in play.opening(catalogue.load(name)).ending:
             if suggestion.kind == "sandbox":
                 view = commands.show(suggestion.target)

@@ -51,13 +51,13 @@ def assert_same_runs(requests: list[dict[str, Any]]) -> None:
 
 
 def simulated() -> list[Any]:
-    return [lesson for lesson in map(catalogue.load, catalogue.names()) if lesson.simulated]
+    return [lesson for lesson in map(catalogue.load, catalogue.list_lesson_names()) if lesson.simulated]
 
 
 @pytest.mark.slow
 @needs_site
 def test_a_lesson_on_each_system_has_the_same_hash() -> None:
-    by_system = {lesson.experiment()["system"]: lesson for lesson in simulated()}
+    by_system = {lesson.build_experiment()["system"]: lesson for lesson in simulated()}
     assert_same_runs([{"name": lesson.name, "settings": {}, "seed": 3} for lesson in by_system.values()])
 
 
@@ -68,7 +68,7 @@ def test_both_runs_of_every_lesson_have_the_same_hash() -> None:
         [
             {"name": lesson.name, "settings": settings, "seed": lesson.seed}
             for lesson in simulated()
-            for settings in (lesson.resolve(), lesson.other())
+            for settings in (lesson.resolve(), lesson.get_comparison_settings())
         ]
     )
 

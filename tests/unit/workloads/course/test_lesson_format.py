@@ -31,7 +31,7 @@ VALUES: dict[str, Value] = {"gap": 900, "fault": 5000, "none": 0, "mode": "fast"
     ],
 )
 def test_a_condition_holds_as_it_reads(condition: str, expected: bool) -> None:
-    assert conditions.holds(condition, VALUES) is expected
+    assert conditions.is_true(condition, VALUES) is expected
 
 
 @pytest.mark.parametrize(
@@ -53,12 +53,12 @@ def test_a_condition_holds_as_it_reads(condition: str, expected: bool) -> None:
 )
 def test_anything_else_is_refused(condition: str) -> None:
     with pytest.raises(CourseError):
-        conditions.holds(condition, VALUES)
+        conditions.is_true(condition, VALUES)
 
 
 def test_a_missing_fact_is_neither_true_nor_false() -> None:
     with pytest.raises(MissingFact, match="absent"):
-        conditions.holds("not absent", VALUES)
+        conditions.is_true("not absent", VALUES)
 
 
 @pytest.mark.parametrize(
@@ -78,7 +78,7 @@ def test_a_missing_fact_is_neither_true_nor_false() -> None:
     ],
 )
 def test_a_fact_is_shown_with_its_unit(value: Value, unit: Unit, shown: str) -> None:
-    assert texts.show(value, unit) == shown
+    assert texts.format_value(value, unit) == shown
 
 
 def test_a_value_is_never_read_as_a_placeholder() -> None:
@@ -132,15 +132,15 @@ def test_a_file_may_have_a_byte_order_mark_but_no_other_encoding(tmp_path: Path)
 
 def test_a_setting_changes_the_experiment_and_the_scenario(tmp_path: Path) -> None:
     lesson = example(tmp_path)
-    assert lesson.experiment({"wait": "2"}) == {
+    assert lesson.build_experiment({"wait": "2"}) == {
         "system": "any",
         "cut": {"at": 5, "lasts": 2},
         "list": [2, "$other"],
     }
-    assert lesson.experiment()["cut"] == {"at": 1, "lasts": 1}
-    assert lesson.scenario({"wait": 2}) == Live(scenario="one", set=("wait=2s", "x=1"))
-    assert lesson.scenario({"wait": 3}) == Live(scenario="two", set=("y=1",))
-    assert [lesson.other({"wait": each})["wait"] for each in (1, 2, 3)] == [2, 1, 1]
+    assert lesson.build_experiment()["cut"] == {"at": 1, "lasts": 1}
+    assert lesson.build_live_run({"wait": 2}) == Live(scenario="one", set=("wait=2s", "x=1"))
+    assert lesson.build_live_run({"wait": 3}) == Live(scenario="two", set=("y=1",))
+    assert [lesson.get_comparison_settings({"wait": each})["wait"] for each in (1, 2, 3)] == [2, 1, 1]
 
 
 def test_the_opening_follows_the_settings(tmp_path: Path) -> None:

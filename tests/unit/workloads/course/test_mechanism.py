@@ -5,7 +5,7 @@ from random import Random
 import msgspec
 import pytest
 
-from faultlab.course.mechanism import MOST_COLUMNS, Entry, Log, aligned
+from faultlab.course.mechanism import MAX_COLUMNS, Entry, Log, align_logs
 from faultlab.course.run import Run
 from faultlab_cli.learn.stepper import print_steps
 
@@ -36,16 +36,16 @@ def test_folded_logs_share_their_columns_and_keep_every_term_and_commit(seed: in
     logs = [
         log(name, sorted(rng.choices((1, 2, 3), k=rng.randrange(30))), rng.randrange(30)) for name in "abc"
     ]
-    folded = aligned(logs)
+    folded = align_logs(logs)
     assert list(map(by_index, folded)) == list(map(by_index, logs))
     columns = {(entry.first, entry.last) for each in folded for entry in each.entries}
     assert sum(last - first + 1 for first, last in columns) == max(len(each.entries) for each in logs)
 
 
 def test_a_short_log_is_spelled_out_and_a_long_one_shows_its_end() -> None:
-    (short,) = aligned([log("a", [1] * MOST_COLUMNS, 2)])
-    assert [entry.text for entry in short.entries] == [f"e{index + 1}" for index in range(MOST_COLUMNS)]
-    (long,) = aligned([log("a", [1] * 500, 500)])
+    (short,) = align_logs([log("a", [1] * MAX_COLUMNS, 2)])
+    assert [entry.text for entry in short.entries] == [f"e{index + 1}" for index in range(MAX_COLUMNS)]
+    (long,) = align_logs([log("a", [1] * 500, 500)])
     assert [(entry.first, entry.last, entry.text) for entry in long.entries] == [
         (1, 499, "…"),
         (500, 500, "e500"),

@@ -7,7 +7,7 @@ from typing import Any
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Finding
 from faultlab.maelstrom.judge.verdict import Judgement
-from faultlab.maelstrom.options import Options, numbered
+from faultlab.maelstrom.options import Options, numbered_nodes
 from faultlab.maelstrom.record import Lateness, Record
 from faultlab.maelstrom.router.clients import History
 from faultlab.maelstrom.router.journal import Journal
@@ -21,7 +21,7 @@ FINAL = 100
 
 
 def short(workload: str, nodes: int = 1, **changes: Any) -> Options:
-    return Options(workload, numbered(nodes), **{"time_limit": 2, "rate": 20} | changes)
+    return Options(workload, numbered_nodes(nodes), **{"time_limit": 2, "rate": 20} | changes)
 
 
 def finding(judgement: Judgement, check: str) -> Finding:
@@ -39,7 +39,7 @@ class Wires:
 
     def __init__(self, nodes: int = 3, seed: int = 0, **changes: Any) -> None:
         self.loop = Loop()
-        self.got: dict[str, list[dict]] = {name: [] for name in (*numbered(nodes), "c0")}
+        self.got: dict[str, list[dict]] = {name: [] for name in (*numbered_nodes(nodes), "c0")}
         """By receiver: its messages, each with the time `at`."""
         self.calls: list[tuple[str, str]] = []
         self.network = Network(self, short("echo", nodes, **changes), Random(seed))

@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 from faultlab.course import catalogue
 from faultlab.maelstrom.challenges import CHALLENGES
-from faultlab.maelstrom.options import Bounds, Options, numbered
+from faultlab.maelstrom.options import Bounds, Options, numbered_nodes
 from faultlab_cli.errors import CliError
 from faultlab_cli.maelstrom import campaign
 from faultlab_cli.maelstrom.arguments import Job, job
@@ -121,7 +121,7 @@ def test_further_faults_get_a_run_of_their_own_and_a_topology_goes_into_all(read
         (("partition",), "tree4"),
         (("loss", "partition"), "tree4"),
     ]
-    assert runs[0].nodes == numbered(25)
+    assert runs[0].nodes == numbered_nodes(25)
 
 
 @pytest.mark.slow
@@ -180,7 +180,7 @@ def test_every_lesson_that_the_chapter_names_exists():
     lists = re.findall(r"Lessons?:((?:\s*`[^`]+`,?)+)", (DOCS / "build-your-own.md").read_text())
     named = set(re.findall("`([^`]+)`", "".join(lists)))
     assert len(named) >= 10
-    assert named - set(catalogue.names()) == set()
+    assert named - set(catalogue.list_lesson_names()) == set()
 
 
 def test_the_command_that_runs_it_again_has_no_secret():

@@ -10,7 +10,7 @@ from g_counter import NoCas, StaleRead
 from g_set import GSet
 from node import Node, read, update, write
 
-from faultlab.maelstrom.judge.scene import scene_of
+from faultlab.maelstrom.judge.scene import build_scene
 from faultlab.maelstrom.judge.verdict import judge
 from faultlab.maelstrom.words import SECOND
 from faultlab.maelstrom.workloads import WORKLOADS
@@ -27,7 +27,7 @@ def traceback(frames=6):
 def explained(node, options):
     record = recorded(node, options)
     decisive = judge(record).decisive
-    return decisive, scene_of(record, decisive)
+    return decisive, build_scene(record, decisive)
 
 
 def log_lines(scene):
@@ -140,7 +140,7 @@ def test_a_reply_without_in_reply_to_fails_the_protocol_quickly_and_is_shown():
     assert decided(judgement) == ("Fail", "protocol")
     assert judgement.decisive.message.endswith("but in_reply_to must be the request's msg_id, 1")
     assert record.end_ns < 1.1 * SECOND
-    shown = scene_of(record, judgement.decisive).messages
+    shown = build_scene(record, judgement.decisive).messages
     assert [json.loads(each.body)["type"] for each in shown] == ["echo", "echo_ok"]
 
 

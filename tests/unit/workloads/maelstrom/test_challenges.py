@@ -136,7 +136,7 @@ def test_minus_one_for_a_key_without_a_commit_is_no_invented_offset():
 def test_faults_at_one_time_take_different_nodes_and_so_each_hits():
     options = replace(runs_of("3c")[0], nemesis=("partition", "one-way", "pause"))
     record = recorded(variant("broadcast.py", "correct"), options)
-    assert len({each.singles_out for each in record.injections}) == 3
+    assert len({each.target for each in record.injections}) == 3
     assert judge(record).verdict == "Pass"
 
 

@@ -4,9 +4,9 @@ import signal
 
 import pytest
 
-from faultlab.maelstrom.exits import ended, flaw_of_script
+from faultlab.maelstrom.exits import diagnose_script, explain_exit
 from faultlab.maelstrom.router.journal import Log
-from faultlab.maelstrom.tracebacks import logged_errors
+from faultlab.maelstrom.tracebacks import find_logged_errors
 from faultlab.maelstrom.words import SECOND
 
 PYTHON = """Traceback (most recent call last):
@@ -97,14 +97,14 @@ def log_of(*texts):
 
 def end(code, *texts, lacks_its_folder=False):
     now_ns = 10 * max(0, len(texts) - 1) * SECOND
-    return ended("n0", code, log_of(*texts), now_ns, lacks_its_folder=lacks_its_folder)
+    return explain_exit("n0", code, log_of(*texts), now_ns, lacks_its_folder=lacks_its_folder)
 
 
 @pytest.mark.parametrize("newline", ["\n", "\r\n"])
 @pytest.mark.parametrize(("traceback", "error"), TRACEBACKS.values(), ids=TRACEBACKS)
 def test_the_error_and_its_whole_traceback_are_found_among_other_lines(traceback, error, newline):
     text = f"Received a message\n{traceback}Sent a message\n".replace("\n", newline)
-    (found,) = logged_errors("n0", log_of(text), 0, SECOND)
+    (found,) = find_logged_errors("n0", log_of(text), 0, SECOND)
     assert found.text == error
     assert [line.text.decode().rstrip() for line in found.lines] == list(filter(None, traceback.split("\n")))
     assert str(end(1, text)) == f"n0 exited with code 1 at 0.0 s, after it logged `{error}`"
@@ -114,7 +114,7 @@ def test_ordinary_lines_are_no_errors():
     text = (
         'Received {"type": "error"}\nno panic: all is well\n  File "node.py", line 3, in f\n    g()\nDone\n'
     )
-    assert list(logged_errors("n0", log_of(text), 0, SECOND)) == []
+    assert list(find_logged_errors("n0", log_of(text), 0, SECOND)) == []
 
 
 def test_a_line_that_was_written_in_pieces_is_whole_at_both_ends_of_an_excerpt():
@@ -159,4 +159,4 @@ def test_a_command_that_needs_its_folder_is_told_to_build_first():
 
 def test_env_with_its_option_to_split_copes_with_windows_line_ends(tmp_path):
     (tmp_path / "node").write_bytes(b"#!/usr/bin/env -S python3 -u\r\n")
-    assert flaw_of_script(str(tmp_path / "node")) is None
+    assert diagnose_script(str(tmp_path / "node")) is None

@@ -7,7 +7,7 @@ import pytest
 
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.router import journal, network
-from faultlab.maelstrom.router.nemesis import Fault, Nemesis, plan
+from faultlab.maelstrom.router.nemesis import Fault, Nemesis, plan_faults
 from faultlab.maelstrom.words import SECOND
 from faultlab.sim.loop import MS
 
@@ -100,7 +100,7 @@ def test_the_last_partition_cuts_off_the_node_that_sent_most_until_it_heals(seed
     wires = with_talker()
     (injection,) = under(wires, "partition", seed=seed)
     assert broken_links(wires) == {("n1", "n0"), ("n1", "n2"), ("n0", "n1"), ("n2", "n1")}
-    assert (injection.does, injection.hits) == ("n1 is cut off from the other nodes", 4)
+    assert (injection.description, injection.hits) == ("n1 is cut off from the other nodes", 4)
     wires.wait(10)
     assert broken_links(wires) == set()
 
@@ -124,7 +124,7 @@ def test_a_one_way_cut_breaks_the_direction_that_it_names(nth_last, end, does):
     broken = broken_links(wires)
     (target,) = {link[end] for link in broken}
     assert len(broken) == 2
-    assert injection.does.startswith(does.format(target))
+    assert injection.description.startswith(does.format(target))
 
 
 @pytest.mark.parametrize("src", ["n2", "c0"])
@@ -306,9 +306,11 @@ def test_faults_come_at_the_same_times_for_every_seed_and_the_last_ends_with_the
         options = short(
             "echo", 3, time_limit=time_limit, nemesis_interval=interval, nemesis=("loss",), seed=seed
         )
-        assert [(each.start_ns / SECOND, each.end_ns / SECOND) for each in plan(options)] == spans
-        assert [each.nth_last for each in plan(options)] == list(reversed(range(len(spans))))
+        assert [(each.start_ns / SECOND, each.end_ns / SECOND) for each in plan_faults(options)] == spans
+        assert [each.nth_last for each in plan_faults(options)] == list(reversed(range(len(spans))))
 
 
 def test_a_single_node_has_no_links_to_break_and_a_kind_counts_once():
-    assert [each.kind for each in plan(short("echo", nemesis=("partition", "kill", "kill")))] == ["kill"]
+    assert [each.kind for each in plan_faults(short("echo", nemesis=("partition", "kill", "kill")))] == [
+        "kill"
+    ]

@@ -18,7 +18,7 @@ from typer.testing import CliRunner
 from faultlab.history import read_events
 from faultlab.maelstrom import processes, run
 from faultlab.maelstrom.errors import NodeError
-from faultlab.maelstrom.processes import Processes
+from faultlab.maelstrom.processes import ProcessHost
 from faultlab.maelstrom.words import SECOND
 from faultlab.maelstrom.workloads.base import Workload
 from faultlab_cli.errors import CliError
@@ -240,7 +240,7 @@ def test_log_lines_are_passed_on_whole_however_they_were_written():
     pieces = ["got", " caf\\303", "\\251\\nnext\\nunfin", "ished"]
     script = "; ".join(f"printf '{piece}' >&2; read go" for piece in pieces)
     got = []
-    with Processes(["sh", "-c", script], ["n0"]) as host:
+    with ProcessHost(["sh", "-c", script], ["n0"]) as host:
         host.on_log = lambda _node, line: got.append(line.decode())
         host.start("n0")
         for count in range(1, len(pieces) + 1):
@@ -298,13 +298,13 @@ def test_a_folder_named_latest_is_left_alone_and_out_writes_nothing_elsewhere():
 
 
 def test_a_reply_without_its_newline_is_named_as_that(monkeypatch):
-    start = Processes.start
+    start = ProcessHost.start
 
     def until_it_has_printed(host, node):
         start(host, node)
         advance_until(host, lambda: host.unfinished_line(node))
 
-    monkeypatch.setattr(Processes, "start", until_it_has_printed)
+    monkeypatch.setattr(ProcessHost, "start", until_it_has_printed)
     monkeypatch.setattr(run, "INIT_NS", SECOND // 10)
     result = faultlab_test(*ECHO, "--out", "out", "--bin", "sh", "--", "-c", "printf {}; exec sleep 600")
     assert "n0 printed `{}`, but a message must end with a newline" in result.stdout
@@ -313,7 +313,7 @@ def test_a_reply_without_its_newline_is_named_as_that(monkeypatch):
 def test_lines_longer_than_a_pipe_arrive_whole_and_unread_input_is_bounded(monkeypatch):
     monkeypatch.setattr(processes, "MAX_UNREAD_BYTES", 4 << 20)
     lines, got = [bytes([letter]) * 300_000 for letter in b"ab"], []
-    with Processes(["cat"], ["n0"]) as host:
+    with ProcessHost(["cat"], ["n0"]) as host:
         host.on_line = lambda _node, line: got.append(line)
         host.start("n0")
         host.write("n0", b"\n".join([*lines, b""]))
@@ -362,7 +362,7 @@ def is_running(process):
 
 def test_a_pause_stops_a_nodes_children_too_and_a_kill_ends_them():
     got = []
-    with Processes(["sh", "-c", "sleep 600 & echo $$ $!; wait"], ["n0"]) as host:
+    with ProcessHost(["sh", "-c", "sleep 600 & echo $$ $!; wait"], ["n0"]) as host:
         host.on_line = lambda _node, line: got.extend(psutil.Process(int(pid)) for pid in line.split())
         host.start("n0")
         advance_until(host, lambda: got)

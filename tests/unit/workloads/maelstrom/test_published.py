@@ -5,7 +5,7 @@ Those are of a node that passes each new value to all neighbours but the sender,
 
 import pytest
 
-from faultlab.maelstrom.options import Options, numbered
+from faultlab.maelstrom.options import Options, numbered_nodes
 
 from tests.unit.workloads.maelstrom.virtual import judged, variant
 
@@ -24,7 +24,9 @@ PUBLISHED = [
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(("topology", "latency", "messages", "latencies"), PUBLISHED)
 def test_the_tutorials_results_come_out(topology, latency, messages, latencies):
-    options = Options("broadcast", numbered(25), time_limit=10, rate=100, latency=latency, topology=topology)
+    options = Options(
+        "broadcast", numbered_nodes(25), time_limit=10, rate=100, latency=latency, topology=topology
+    )
     judgement = judged(variant("broadcast.py", "flood"), options)
     figures = {figure.name: figure.value for figure in judgement.figures}
     assert judgement.verdict == "Pass"

@@ -9,7 +9,7 @@ import pytest
 from broadcast import Flood
 from node import Node
 
-from faultlab.maelstrom.judge.scene import scene_of
+from faultlab.maelstrom.judge.scene import build_scene
 from faultlab.maelstrom.judge.verdict import judge
 from faultlab.maelstrom.router import journal
 from faultlab_cli.maelstrom import tables
@@ -29,7 +29,7 @@ AXIS = TimeAxis(0, 10, (Band(4, 6, "n0 is paused"),), ())
 def stored(record, folder):
     """Returns a failed run's verdict.json and its report."""
     judgement = judge(record)
-    scene = scene_of(record, judgement.decisive)
+    scene = build_scene(record, judgement.decisive)
     made = tables.tables_of(record, judgement, scene)
     verdict = document(
         Job("name", "Title", [], [], [], []), record, judgement, scene, made, datetime.now(UTC)
@@ -45,8 +45,11 @@ def check(verdict, name):
 def test_all_lost_values_are_stored_and_shown_by_node(tmp_path):
     record = recorded(Flood, CUT)
     verdict, report = stored(record, tmp_path)
-    added = {each.value for each in record.named("broadcast")}
-    lost = {node: sorted(added - set(reads[0].result)) for node, reads in record.finals("read").items()}
+    added = {each.value for each in record.get_operations("broadcast")}
+    lost = {
+        node: sorted(added - set(reads[0].result))
+        for node, reads in record.get_final_operations("read").items()
+    }
     assert check(verdict, "nothingLost")["evidence"]["lost"] == lost
     for node, values in lost.items():
         (text,) = re.findall(rf"<td>{node}</td><td>{len(values)}</td><td>(.*?)</td>", report)
@@ -95,7 +98,7 @@ def test_the_report_plots_each_operation_under_the_faults(tmp_path):
     section = stored(record, tmp_path)[1].partition('id="latency"')[2].partition("</section>")[0]
     _, *charts = section.split("<h3>")
     assert [len(marks(each, "ok")) for each in charts] == [
-        len(record.named(f)) for f in ("broadcast", "read")
+        len(record.get_operations(f)) for f in ("broadcast", "read")
     ]
     assert all('<rect class="band"' in each for each in charts)
 

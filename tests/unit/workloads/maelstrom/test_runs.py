@@ -12,8 +12,8 @@ from faultlab.maelstrom import run
 from faultlab.maelstrom.judge.verdict import judge
 from faultlab.maelstrom.options import NEMESES
 from faultlab.maelstrom.record import Lateness
-from faultlab.maelstrom.router.nemesis import plan
-from faultlab.maelstrom.shrinking import fewest_faults
+from faultlab.maelstrom.router.nemesis import plan_faults
+from faultlab.maelstrom.shrinking import shrink_faults
 from faultlab.maelstrom.words import SECOND
 
 from tests.unit.workloads.maelstrom.staged import decided, finding, short
@@ -69,7 +69,7 @@ def test_an_errors_code_says_whether_the_operation_may_have_happened(code, outco
 
 @pytest.mark.parametrize("workload", ["g-set", "g-counter"])
 def test_sets_and_counters_take_no_error_for_definite(workload):
-    assert {each.outcome for each in recorded(Node, short(workload)).named("add")} == {"info"}
+    assert {each.outcome for each in recorded(Node, short(workload)).get_operations("add")} == {"info"}
 
 
 def test_error_20_of_lin_kv_is_a_read_of_nothing():
@@ -289,7 +289,7 @@ def shrunk(node, options):
         return judge(recorded(node, options, faults))
 
     check = judged(node, options).decisive.check
-    return [(each.kind, each.nth_last) for each in fewest_faults(plan(options), check, attempt)], len(
+    return [(each.kind, each.nth_last) for each in shrink_faults(plan_faults(options), check, attempt)], len(
         attempts
     )
 
@@ -311,4 +311,4 @@ def test_shrinking_stops_after_four_attempts_with_a_plan_that_failed():
 def test_a_failure_of_another_check_is_no_smaller_case():
     options = short("broadcast", 3, nemesis=("loss", "partition"))
     lost, other = judged(Flood, options), judged(FixedText, short("echo"))
-    assert fewest_faults(plan(options), lost.decisive.check, lambda _: other) == plan(options)
+    assert shrink_faults(plan_faults(options), lost.decisive.check, lambda _: other) == plan_faults(options)

@@ -9,14 +9,14 @@ from broadcast import Broadcast, Flood, GivesUp, NoGossip, OneHop
 from g_counter import QueuedStaleRead
 from g_set import GSet
 
-from faultlab.maelstrom.judge.scene import scene_of
+from faultlab.maelstrom.judge.scene import build_scene
 from faultlab.maelstrom.judge.verdict import judge
-from faultlab.maelstrom.options import Bounds, numbered
+from faultlab.maelstrom.options import Bounds, numbered_nodes
 from faultlab.maelstrom.record import Lateness
 from faultlab.maelstrom.router import journal
 from faultlab.maelstrom.words import SECOND
 from faultlab.maelstrom.workloads import WORKLOADS
-from faultlab.maelstrom.workloads.broadcast import neighbours
+from faultlab.maelstrom.workloads.broadcast import build_topology
 from faultlab.maelstrom.workloads.sets import GrowingSet
 from faultlab.sim.loop import MS
 
@@ -47,13 +47,17 @@ def final(result, on="n0", **more):
     ],
 )
 def test_topologies_of_seven_nodes(topology, links):
-    found = [node[1] + peer[1] for node, peers in neighbours(numbered(7), topology).items() for peer in peers]
+    found = [
+        node[1] + peer[1]
+        for node, peers in build_topology(numbered_nodes(7), topology).items()
+        for peer in peers
+    ]
     assert sorted(found) == sorted(link[::way] for link in links.split() for way in (1, -1))
-    assert neighbours(["n0"], topology) == {"n0": []}
+    assert build_topology(["n0"], topology) == {"n0": []}
 
 
 @pytest.mark.parametrize("concurrency", ["1n", "1"])
-@pytest.mark.parametrize("forgetful", numbered(3))
+@pytest.mark.parametrize("forgetful", numbered_nodes(3))
 def test_every_nodes_final_read_counts_even_without_a_client_of_its_own(forgetful, concurrency):
     class Forgets(Broadcast):
         def on_read(self, message):
@@ -129,7 +133,7 @@ def test_null_is_an_empty_list():
 
 
 def test_g_set_adds_some_elements_again():
-    added = [each.value for each in recorded(GSet, short("g-set", rate=100)).named("add")]
+    added = [each.value for each in recorded(GSet, short("g-set", rate=100)).get_operations("add")]
     assert len(set(added)) < len(added)
 
 
@@ -137,7 +141,7 @@ def test_a_value_lost_in_a_cut_is_told_with_just_its_messages():
     record = recorded(Flood, CUT)
     lost = judge(record).decisive
     add, read = lost.operations
-    scene = scene_of(record, lost)
+    scene = build_scene(record, lost)
     (dropped,) = (each for each in scene.messages if each.dropped)
     assert lost.message == (
         f"{read.member} never got {add.value}: {dropped.origin} sent it once, "
@@ -148,8 +152,8 @@ def test_a_value_lost_in_a_cut_is_told_with_just_its_messages():
         ["broadcast", "broadcast_ok", "broadcast", "read", "read_ok"]
     )
     assert {body["message"] for body in bodies if body["type"] == "broadcast"} == {add.value}
-    everywhere = set.intersection(*(set(each.result) for each in record.named("read")[-3:]))
-    missing = [each.value for each in record.named("broadcast") if each.value not in everywhere]
+    everywhere = set.intersection(*(set(each.result) for each in record.get_operations("read")[-3:]))
+    missing = [each.value for each in record.get_operations("broadcast") if each.value not in everywhere]
     assert (add.value, lost.figures[0].value) == (missing[0], len(missing))
 
 
@@ -173,13 +177,13 @@ def test_the_scene_has_the_senders_log_of_that_moment():
             super().started()
             self.log("started")
 
-    record = recorded(Logs, replace(CUT, nodes=numbered(2), rate=5))
+    record = recorded(Logs, replace(CUT, nodes=numbered_nodes(2), rate=5))
     lost = judge(record).decisive
     add, read = lost.operations
     assert re.search(
         r"sent it 3 times, from \S+ s to \S+ s, into the partition, and never again$", lost.message
     )
-    (excerpt,) = scene_of(record, lost).logs
+    (excerpt,) = build_scene(record, lost).logs
     texts = [line.text.decode() for line in excerpt.lines]
     assert excerpt.node == add.member
     assert f"giving up on sending {add.value} to {read.member}" in texts
@@ -218,7 +222,7 @@ def bounded(record, bounds, **changes):
 def test_a_broadcast_must_stay_under_each_bound(two_hops):
     figures = {figure.name: figure.value for figure in judge(two_hops).figures}
     median, longest = figures["stableLatencyMedian"], figures["stableLatencyMax"]
-    messages = 2 * len(two_hops.named("broadcast")) / len(two_hops.operations)
+    messages = 2 * len(two_hops.get_operations("broadcast")) / len(two_hops.operations)
     assert figures["messagesPerOperation"] == round(messages, 1)
     assert 0 < median < longest <= 200
     assert bounded(two_hops, Bounds(messages + 0.01, median + 1, longest + 1)).verdict == "Pass"
@@ -280,7 +284,7 @@ def test_a_stale_final_read_of_seq_kv_fails_for_every_seed_and_the_scene_has_tha
     record = recorded(QueuedStaleRead, short("g-counter", 2, seed=seed))
     wrong = finding(judge(record), "addsUp")
     assert wrong.result == "fail"
-    scene = scene_of(record, wrong)
+    scene = build_scene(record, wrong)
     assert scene.stale in scene.messages
     assert (scene.stale.origin, scene.stale.dest) == ("seq-kv", wrong.operations[0].member)
     assert json.loads(scene.stale.body)["value"] == wrong.operations[0].result

@@ -86,7 +86,7 @@ async def test_a_peer_that_cannot_be_reached_is_not_looked_up_for_each_attempt(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """But often enough to find it at its new address."""
-    monkeypatch.setattr(link, "_RESOLVED_FOR_S", 3600)
+    monkeypatch.setattr(link, "_DNS_CACHE_S", 3600)
     pair = Members("a", "b")
     dead, lookups, attempts = free_port(), [], []
 
@@ -96,13 +96,13 @@ async def test_a_peer_that_cannot_be_reached_is_not_looked_up_for_each_attempt(
         return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", place)]
 
     monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", moves)
-    monkeypatch.setattr(link.PeerLink, "_complain", lambda self, _error: attempts.append(self.peer))
+    monkeypatch.setattr(link.PeerLink, "_log_failure", lambda self, _error: attempts.append(self.peer))
     try:
         a, _ = await pair.start("a"), await pair.start("b")
         await until(lambda: attempts.count("b") >= 3 or a.connected("b"))
         assert len(lookups) == len(set(lookups))
 
-        monkeypatch.setattr(link, "_RESOLVED_FOR_S", 0)
+        monkeypatch.setattr(link, "_DNS_CACHE_S", 0)
         await until(lambda: a.connected("b"))
     finally:
         await pair.stop()

@@ -9,7 +9,7 @@ from redis.asyncio import Redis
 
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.runtime.disk import DiskThread
-from faultlab.runtime.durations import Durations
+from faultlab.runtime.durations import DurationHistogram
 from faultlab.runtime.metrics import render
 from faultlab.systems.raft.member import RaftMember
 
@@ -28,10 +28,10 @@ def shown(text: bytes) -> dict[str, float]:
 
 
 def test_buckets_hold_all_that_took_no_longer_and_parts_are_added_up() -> None:
-    one, other = Durations(), Durations()
+    one, other = DurationHistogram(), DurationHistogram()
     for seconds in (0.0001, 0.0002, 99.0):
-        one.took(seconds)
-    other.took(0.0002)
+        one.observe(seconds)
+    other.observe(0.0002)
 
     found = shown(render({}, {}, {}, {"job_seconds": ("Jobs.", "", {"": [one, other]})}))
 

@@ -12,18 +12,18 @@ def make_ticker(max_catch_up: int = 5) -> Ticker:
 
 def test_a_tick_comes_for_each_interval_even_when_the_loop_is_a_little_late() -> None:
     ticker = make_ticker()
-    given = sum(ticker.due(now_ms / 1000) for now_ms in range(0, 1001, 7))
+    given = sum(ticker.take_due_ticks(now_ms / 1000) for now_ms in range(0, 1001, 7))
     assert given in (100, 101)
-    assert ticker.forgotten == 0
+    assert ticker.missed_ticks == 0
 
 
 def test_a_long_stall_gives_at_most_the_catch_up_and_is_then_forgotten() -> None:
     ticker = make_ticker(max_catch_up=5)
-    assert ticker.due(0.0) == 1
-    assert ticker.due(10.0) == 5
-    assert ticker.forgotten == 995
-    assert ticker.due(10.005) == 0
-    assert ticker.due(10.011) == 1
+    assert ticker.take_due_ticks(0.0) == 1
+    assert ticker.take_due_ticks(10.0) == 5
+    assert ticker.missed_ticks == 995
+    assert ticker.take_due_ticks(10.005) == 0
+    assert ticker.take_due_ticks(10.011) == 1
 
 
 def test_a_ticker_that_could_never_tick_is_refused() -> None:
@@ -55,4 +55,4 @@ async def test_every_watcher_is_woken_by_an_event_and_leaves_nothing_behind() ->
         ring.add(1)
         assert first.is_set()
         assert second.is_set()
-    assert not ring._changed
+    assert not ring._watchers

@@ -13,9 +13,9 @@ from faultlab.sim.shrink import shrink_list
 
 from .exercise import definitions
 from .student import CodeError, Student
-from .worlds.world import Disaster, Move, World
+from .worlds.world import Disaster, Harness, Move
 
-_CANDIDATES: Final = 3
+_DISASTERS_SHRUNK: Final = 3
 """Several disasters are shrunk, because shrinking only finds a local minimum."""
 _SHRINK_ATTEMPTS: Final = 150
 
@@ -39,7 +39,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rena
 class _Failure(NamedTuple):
     """A schedule that broke an invariant, and the number of steps that it took."""
 
-    world: type[World]
+    harness_type: type[Harness]
     seed: int
     moves: list[Move]
     invariant: str
@@ -52,7 +52,7 @@ def check(name: str, code: str) -> Result:
     It replaces functions of the protocols while it runs, so nothing else may use them in this process then.
     """
     definition = definitions()[name]
-    harness_types = [_world(class_path) for class_path in definition.worlds]
+    harness_types = [_load_harness_type(class_path) for class_path in definition.worlds]
     student = None
     try:
         student = Student(code, definition.functions)
@@ -63,31 +63,34 @@ def check(name: str, code: str) -> Result:
         return Result(outcome=error.outcome, message=error.message, line=error.line, output=output)
 
 
-def _world(name: str) -> type[World]:
+def _load_harness_type(name: str) -> type[Harness]:
     """Imports a harness that is named as `MODULE.CLASS`."""
     module, _, class_name = name.partition(".")
-    harness_type: type[World] = getattr(importlib.import_module(f"{__package__}.worlds.{module}"), class_name)
+    harness_type: type[Harness] = getattr(
+        importlib.import_module(f"{__package__}.worlds.{module}"), class_name
+    )
     return harness_type
 
 
-def _search(student: Student, worlds: Sequence[type[World]]) -> Result:
+def _search(student: Student, harness_types: Sequence[type[Harness]]) -> Result:
     """Returns the smallest disaster of the first harness that finds any, or else a pass."""
-    for harness_type in worlds:
+    for harness_type in harness_types:
         failures = [
-            _shrink(student, failure) for failure in islice(_failures(student, harness_type), _CANDIDATES)
+            _shrink(student, failure)
+            for failure in islice(_find_failures(student, harness_type), _DISASTERS_SHRUNK)
         ]
         if failures:
-            return _draw(student, min(failures, key=lambda failure: failure.steps))
-    runs = sum(harness_type.seeds for harness_type in worlds)
+            return _replay_as_result(student, min(failures, key=lambda failure: failure.steps))
+    runs = sum(harness_type.seeds for harness_type in harness_types)
     message = f"No invariant broke in {runs} simulated runs, and each of them made progress."
     return Result(outcome="passed", message=message, output=student.take_output())
 
 
-def _failures(student: Student, kind: type[World]) -> Iterator[_Failure]:
-    for seed in range(kind.seeds):
-        harness, moves = kind(student.load), kind.schedule(Random(seed))
+def _find_failures(student: Student, harness_type: type[Harness]) -> Iterator[_Failure]:
+    for seed in range(harness_type.seeds):
+        harness, moves = harness_type(student.load), harness_type.schedule(Random(seed))
         if disaster := _play(student, harness, moves):
-            yield _Failure(kind, seed, moves, disaster.invariant.name, harness.steps_taken)
+            yield _Failure(harness_type, seed, moves, disaster.invariant.name, harness.steps_taken)
 
 
 def _shrink(student: Student, failure: _Failure) -> _Failure:
@@ -100,7 +103,7 @@ def _shrink(student: Student, failure: _Failure) -> _Failure:
         Fewer moves can mean more steps, if they leave more for the harness's `finish` to do.
         """
         nonlocal steps
-        harness = failure.world(student.load)
+        harness = failure.harness_type(student.load)
         disaster = _play(student, harness, moves)
         if disaster is None or disaster.invariant.name != failure.invariant or harness.steps_taken > steps:
             return False
@@ -111,9 +114,9 @@ def _shrink(student: Student, failure: _Failure) -> _Failure:
     return failure._replace(moves=moves, steps=steps)
 
 
-def _draw(student: Student, failure: _Failure) -> Result:
+def _replay_as_result(student: Student, failure: _Failure) -> Result:
     """Plays a failure again while recording its steps, and returns it as a result."""
-    harness = failure.world(student.load)
+    harness = failure.harness_type(student.load)
     harness.begin_drawing()
     disaster = _play(student, harness, failure.moves)
     if disaster is None:
@@ -126,19 +129,21 @@ def _draw(student: Student, failure: _Failure) -> Result:
         message=disaster.description,
         invariant=disaster.invariant.name,
         rule=disaster.invariant.rule,
-        run=Run(origin="simulated", settings={}, facts={}, steps=harness.drawn(disaster), seed=failure.seed),
+        run=Run(
+            origin="simulated", settings={}, facts={}, steps=harness.get_steps(disaster), seed=failure.seed
+        ),
         output=student.take_output(),
     )
 
 
-def _play(student: Student, world: World, moves: Sequence[Move]) -> Disaster | None:
+def _play(student: Student, harness: Harness, moves: Sequence[Move]) -> Disaster | None:
     """Plays the moves with freshly loaded code, and returns the disaster or None."""
     student.take_output()
     student.load()
     try:
         for move in moves:
-            world.play(move)
-        world.finish()
+            harness.play(move)
+        harness.finish()
     except Disaster as disaster:
         return disaster
     except Exception as error:

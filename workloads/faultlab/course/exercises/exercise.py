@@ -74,14 +74,14 @@ def definitions() -> dict[str, Definition]:
 @cache
 def catalogue() -> tuple[Exercise, ...]:
     """Returns all exercises, in the order of the course."""
-    return tuple(_exercise(name, definition) for name, definition in definitions().items())
+    return tuple(_build_exercise(name, definition) for name, definition in definitions().items())
 
 
-def _exercise(name: str, definition: Definition) -> Exercise:
+def _build_exercise(name: str, definition: Definition) -> Exercise:
     stubs: list[str] = []
     solutions: list[str] = []
     for function in definition.functions:
-        signature, source = _read(function)
+        signature, source = _read_source(function)
         docstring = textwrap.indent(f'"""{function.contract.strip()}\n"""', "    ")
         stubs.append(f"{signature}\n{docstring}\n    raise NotImplementedError")
         solutions.append(source)
@@ -93,17 +93,17 @@ def _exercise(name: str, definition: Definition) -> Exercise:
         legend=definition.legend,
         hints=definition.hints,
         afterword=definition.afterword.strip(),
-        stub=_file(imports, stubs),
-        solution=_file(f"{definition.solution_imports}\n\n{imports}".strip(), solutions),
+        stub=_join_source(imports, stubs),
+        solution=_join_source(f"{definition.solution_imports}\n\n{imports}".strip(), solutions),
         source=definition.functions[0].path,
     )
 
 
-def _file(imports: str, functions: list[str]) -> str:
+def _join_source(imports: str, functions: list[str]) -> str:
     return "\n\n\n".join([imports, *functions]).lstrip() + "\n"
 
 
-def _read(function: Function) -> tuple[str, str]:
+def _read_source(function: Function) -> tuple[str, str]:
     """Returns a function's signature and its whole source, without importing its module."""
     text = (_PACKAGES / function.path).read_text(encoding="utf-8")
     body = ast.parse(text).body

@@ -24,15 +24,15 @@ from .exercise import Function
 
 FILE: Final = "<your code>"
 MAX_CODE_CHARACTERS: Final = 20_000
-MAX_TURNS: Final = 20_000
+MAX_ITERATIONS: Final = 20_000
 """The limit for all loops together, in one call."""
 MAX_PRINTED_CHARACTERS: Final = 5_000
 """The limit on what one call prints."""
 MAX_OUTPUT_LINES: Final = 30
 _MAX_MESSAGE_CHARACTERS: Final = 300
 
-_short = reprlib.Repr()
-_short.maxother = _short.maxstring = 160
+_short_repr = reprlib.Repr()
+_short_repr.maxother = _short_repr.maxstring = 160
 
 
 class CodeError(BaseException):
@@ -52,12 +52,12 @@ class Student:
         self._code = _compile(code)
         self._functions = functions
         self._namespace: dict[str, Any] = {}
-        self._turns = 0
+        self._iterations = 0
         self._return_line: int | None = None
         self._last_result: tuple[str, Any, int | None] | None = None
         self._coroutine: Any = None
         """The latest call of an `async` function."""
-        self._printed = _Printed()
+        self._printed = _OutputBuffer()
 
     @contextmanager
     def installed(self) -> Iterator[None]:
@@ -73,15 +73,15 @@ class Student:
                 real = getattr(owner, function.name)
                 self._check_definition(real)
                 stack.callback(setattr, owner, function.name, real)
-                setattr(owner, function.name, self._stand_in(real))
+                setattr(owner, function.name, self._make_replacement(real))
             yield
 
     def load(self) -> None:
         """Runs the file from its top, as a process that starts does: global variables are lost."""
         self._namespace = {
             "__name__": "exercise",
-            "__turn__": self._turn,
-            "__returns__": self._returns,
+            "__turn__": self._count_iteration,
+            "__returns__": self._note_return,
             "exit": sys.exit,  # The usual ones also close standard input.
             "quit": sys.exit,
             "input": _no_keyboard,
@@ -92,7 +92,7 @@ class Student:
         try:
             exec(self._code, self._namespace)
         except BaseException as error:
-            raise _explain(error, "Your code") from None
+            raise _explain_error(error, "Your code") from None
 
     def take_output(self) -> str:
         """Returns the last lines that were printed since the previous call."""
@@ -106,7 +106,7 @@ class Student:
         if self._last_result is None:
             return CodeError(message)
         name, result, line = self._last_result
-        return CodeError(f"{message} Just before, `{name}` had returned `{_short.repr(result)}`.", line)
+        return CodeError(f"{message} Just before, `{name}` had returned `{_short_repr.repr(result)}`.", line)
 
     def _check_definition(self, real: Callable[..., Any]) -> None:
         """Raises CodeError unless the student's code defines a function that can be called like `real`."""
@@ -124,22 +124,24 @@ class Student:
         if not fits:
             raise CodeError(f"The protocol calls your function as {expected_header}.", _first_line(own))
 
-    def _stand_in(self, real: Callable[..., Any]) -> Callable[..., Any]:
+    def _make_replacement(self, real: Callable[..., Any]) -> Callable[..., Any]:
         """Returns a replacement for `real` that calls the student's function and checks its result's type."""
         name, expected = real.__name__, typing.get_type_hints(real)["return"]
         parameters = list(inspect.signature(real).parameters)
-        accepts = _type_check(expected)
+        accepts = _make_type_check(expected)
 
         def explain_failure(error: BaseException, args: Sequence[Any]) -> CodeError:
-            arguments = [f"{key}={_short.repr(arg)}" for key, arg in zip(parameters, args, strict=True)]
+            arguments = [f"{key}={_short_repr.repr(arg)}" for key, arg in zip(parameters, args, strict=True)]
             readable = [argument for argument in arguments if "object at" not in argument]
-            return _explain(error, f"`{name}`", ", ".join(readable))
+            return _explain_error(error, f"`{name}`", ", ".join(readable))
 
         def check_result(result: Any) -> Any:
             line = self._return_line or _first_line(self._namespace[name])
             if not accepts(result):
                 mistake = (
-                    f"returned `{_short.repr(result)}`" if self._return_line else "ended without `return`"
+                    f"returned `{_short_repr.repr(result)}`"
+                    if self._return_line
+                    else "ended without `return`"
                 )
                 raise CodeError(f"`{name}` {mistake}, but it must return {_type_name(expected)}.", line)
             self._last_result = name, result, line
@@ -170,41 +172,43 @@ class Student:
         return call_async if inspect.iscoroutinefunction(real) else call
 
     def _begin_call(self) -> None:
-        self._turns = self._printed.in_this_call = 0
+        self._iterations = self._printed.in_this_call = 0
         self._return_line = None
 
-    def _turn(self, line: int) -> bool:
-        self._turns += 1
-        if self._turns > MAX_TURNS:
-            raise CodeError(f"This loop does not seem to end: it was stopped at turn {MAX_TURNS:,}.", line)
+    def _count_iteration(self, line: int) -> bool:
+        self._iterations += 1
+        if self._iterations > MAX_ITERATIONS:
+            raise CodeError(
+                f"This loop does not seem to end: it was stopped at turn {MAX_ITERATIONS:,}.", line
+            )
         return True
 
-    def _returns(self, line: int, value: Any) -> Any:
+    def _note_return(self, line: int, value: Any) -> Any:
         self._return_line = line
         return value
 
 
-class _Printed(io.TextIOBase):
+class _OutputBuffer(io.TextIOBase):
     """Keeps the end of what the student prints."""
 
     def __init__(self) -> None:
         self.in_this_call = 0
-        self._parts: deque[str] = deque(maxlen=20 * MAX_OUTPUT_LINES)
+        self._chunks: deque[str] = deque(maxlen=20 * MAX_OUTPUT_LINES)
 
     def write(self, text: str) -> int:
         self.in_this_call += len(text)
         if self.in_this_call > MAX_PRINTED_CHARACTERS:
             raise CodeError(f"This prints too much: over {MAX_PRINTED_CHARACTERS:,} characters in one call.")
-        self._parts.append(text)
+        self._chunks.append(text)
         return len(text)
 
     def take(self) -> str:
-        lines = "".join(self._parts).splitlines()[-MAX_OUTPUT_LINES:]
-        self._parts.clear()
+        lines = "".join(self._chunks).splitlines()[-MAX_OUTPUT_LINES:]
+        self._chunks.clear()
         return "\n".join(_printable(line) for line in lines)
 
 
-class _Counting(ast.NodeTransformer):
+class _Instrumenter(ast.NodeTransformer):
     """Adds `__turn__(LINE)` to each loop and function, and `__returns__` to each return statement."""
 
     def generic_visit(self, node: ast.AST) -> ast.AST:
@@ -212,24 +216,24 @@ class _Counting(ast.NodeTransformer):
         match node:
             case ast.While() | ast.For() | ast.FunctionDef() | ast.AsyncFunctionDef():
                 # At the top of the body, where a `try` inside the loop cannot catch what it raises.
-                node.body.insert(0, ast.Expr(_call("__turn__", node)))
+                node.body.insert(0, ast.Expr(_build_call("__turn__", node)))
             case ast.comprehension():
-                node.ifs.insert(0, _call("__turn__", node.iter))
+                node.ifs.insert(0, _build_call("__turn__", node.iter))
             case ast.Return():
-                node.value = _call("__returns__", node, node.value or ast.Constant(None))
+                node.value = _build_call("__returns__", node, node.value or ast.Constant(None))
         return node
 
 
-def _call(name: str, at: ast.stmt | ast.expr, *args: ast.expr) -> ast.expr:
-    call = ast.Call(ast.Name(name, ast.Load()), [ast.Constant(at.lineno), *args], [])
-    return ast.copy_location(call, at)
+def _build_call(name: str, location: ast.stmt | ast.expr, *args: ast.expr) -> ast.expr:
+    call = ast.Call(ast.Name(name, ast.Load()), [ast.Constant(location.lineno), *args], [])
+    return ast.copy_location(call, location)
 
 
 def _compile(code: str) -> Any:
     if len(code) > MAX_CODE_CHARACTERS:
         raise CodeError(f"Your code is longer than {MAX_CODE_CHARACTERS:,} characters. A few lines will do.")
     try:
-        tree = _Counting().visit(ast.parse(code, FILE))
+        tree = _Instrumenter().visit(ast.parse(code, FILE))
         return compile(ast.fix_missing_locations(tree), FILE, "exec", dont_inherit=True)
     except SyntaxError as error:
         raise CodeError(f"Python cannot read this: {error.msg}.", error.lineno) from None
@@ -241,7 +245,7 @@ def _no_keyboard(*_: object) -> NoReturn:
     raise CodeError("Nobody can type while the simulation runs. Use `print` to look at values.")
 
 
-def _explain(error: BaseException, subject: str, arguments: str = "") -> CodeError:
+def _explain_error(error: BaseException, subject: str, arguments: str = "") -> CodeError:
     """Converts an exception to a CodeError that points at the innermost line of the student's code."""
     lines = [
         line for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_code.co_filename == FILE
@@ -292,7 +296,7 @@ def _type_name(expected: Any) -> str:
     )
 
 
-def _type_check(expected: Any) -> Callable[[Any], bool]:
+def _make_type_check(expected: Any) -> Callable[[Any], bool]:
     """Returns a test for values of a type. It looks into a struct's fields, which Python does not check."""
     alternatives = _alternatives(expected)
     decoder = msgspec.msgpack.Decoder(expected)

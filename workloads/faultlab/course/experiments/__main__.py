@@ -16,7 +16,7 @@ def main() -> int:
         name, seed, *pairs = sys.argv[1:]
         lesson = catalogue.load(name)
         settings = lesson.resolve(dict(pair.split("=", 1) for pair in pairs))
-        run = run_experiment(lesson.experiment(settings), int(seed), settings)
+        run = run_experiment(lesson.build_experiment(settings), int(seed), settings)
     except ValueError as error:  # The errors of course and experiments, and malformed arguments.
         print(" ".join(str(error).split()), file=sys.stderr)
         return 2

@@ -12,13 +12,13 @@ from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.trace import EventKind
 from faultlab.sim.world import World
 
-from .experiment import ALL, ANY, Client, nanoseconds
+from .experiment import ALL, ANY, Client, ms_to_ns
 
-_DEFINITE = ("-NOTLEADER", "-BUSY", "-MOVED", "-ERR")
+_DEFINITE_ERRORS = ("-NOTLEADER", "-BUSY", "-MOVED", "-ERR")
 """The errors after which nothing has happened."""
 
 
-class Meaning(NamedTuple):
+class HistoryOperation(NamedTuple):
     """A command as the history records it: function, key and value."""
 
     f: str
@@ -54,13 +54,13 @@ class Call:
 class Service(Protocol):
     """The interface of a system that clients use. `Stage` explains each method."""
 
-    world: World[Any]
+    simulation: World[Any]
 
     def resolve(self, name: str) -> str: ...
-    def serving(self, words: list[str]) -> Sequence[str]: ...
+    def get_serving_members(self, words: list[str]) -> Sequence[str]: ...
     def submit(self, member: str, words: list[str], slot: Slot) -> None: ...
-    def meaning(self, words: list[str]) -> Meaning: ...
-    def believes(self, call: Call, result: Result) -> bool: ...
+    def to_history_operation(self, words: list[str]) -> HistoryOperation: ...
+    def accepts_result(self, call: Call, result: Result) -> bool: ...
     def on_request(self, call: Call) -> None: ...
     def on_answer(self, call: Call) -> None: ...
     def on_lost_answer(self, call: Call, member: str) -> None: ...
@@ -96,8 +96,8 @@ class Clients:
 class _Client:
     def __init__(self, clients: Clients, name: str, plan: Client) -> None:
         self._all, self._name, self._plan = clients, name, plan
-        self._service, self._world = clients.service, clients.service.world
-        self._rng = self._world.streams.stream(f"client/{name}")
+        self._service, self._simulation = clients.service, clients.service.simulation
+        self._rng = self._simulation.streams.stream(f"client/{name}")
         self._script = deque(sorted(plan.script, key=lambda request: request.at_ms))
         self._repeat = cycle(plan.repeat)
         self._process = next(clients.processes)
@@ -105,14 +105,14 @@ class _Client:
 
     def plan_next(self) -> None:
         """Schedules the next request: the script's next line, or a repeated command if that comes first."""
-        plan, loop = self._plan, self._world.loop
-        pause_ns = nanoseconds(plan.every_ms * self._rng.uniform(0.8, 1.2))
-        repeat_ns = max(loop.now + pause_ns, nanoseconds(plan.from_ms))
-        repeats = bool(plan.repeat) and repeat_ns < nanoseconds(plan.until_ms)
-        if self._script and not (repeats and repeat_ns < nanoseconds(self._script[0].at_ms)):
+        plan, loop = self._plan, self._simulation.loop
+        pause_ns = ms_to_ns(plan.every_ms * self._rng.uniform(0.8, 1.2))
+        repeat_ns = max(loop.now + pause_ns, ms_to_ns(plan.from_ms))
+        repeats = bool(plan.repeat) and repeat_ns < ms_to_ns(plan.until_ms)
+        if self._script and not (repeats and repeat_ns < ms_to_ns(self._script[0].at_ms)):
             request = self._script.popleft()
             # Strictly after the previous answer, so that the history shows the order.
-            at_ns = max(nanoseconds(request.at_ms), loop.now + 1000)
+            at_ns = max(ms_to_ns(request.at_ms), loop.now + 1000)
             loop.at(at_ns, self._send, request.send, request.member or plan.member, True)
         elif repeats:
             loop.at(repeat_ns, self._send, next(self._repeat), plan.member, False)
@@ -124,16 +124,18 @@ class _Client:
             if len(words) > 1 and words[0].upper() == "SET" and "{n}" in words[1]:
                 self._all.labels[words[1].replace("{n}", number)] = f"{self._name} #{number}"
             words = [word.replace("{n}", number) for word in words]
-        call = Call(self._name, words, self._targets(words, member), scripted, self._world.loop.now)
-        self._record(call, self._service.meaning(words).value)
+        call = Call(
+            self._name, words, self._choose_targets(words, member), scripted, self._simulation.loop.now
+        )
+        self._record(call, self._service.to_history_operation(words).value)
         self._attempt(call)
 
     def _attempt(self, call: Call) -> None:
         call.attempts += 1
         self._service.on_request(call)
         for target in call.targets:
-            self._carry(self._name, target, self._arrive, call, target)
-        self._world.loop.after(nanoseconds(self._plan.timeout_ms), self._time_out, call)
+            self._transmit(self._name, target, self._arrive, call, target)
+        self._simulation.loop.after(ms_to_ns(self._plan.timeout_ms), self._time_out, call)
 
     def _time_out(self, call: Call) -> None:
         if call.outcome == "invoke" and call.attempts <= self._plan.retries:
@@ -141,35 +143,35 @@ class _Client:
         else:
             self._end(call, "info")
 
-    def _targets(self, words: list[str], member: str) -> Sequence[str]:
-        serving = self._service.serving(words)
+    def _choose_targets(self, words: list[str], member: str) -> Sequence[str]:
+        serving = self._service.get_serving_members(words)
         if member == ALL:
             return serving
         if member == ANY:
             return [serving[self._failures % len(serving)]]
         return [self._service.resolve(member)]
 
-    def _carry(self, source: str, target: str, action: Callable[..., None], *args: Any) -> None:
+    def _transmit(self, source: str, target: str, action: Callable[..., None], *args: Any) -> None:
         """Runs `action` when a message from `source` reaches `target`, unless the network loses it."""
-        network = self._world.network
+        network = self._simulation.network
 
         def arrive() -> None:
             if network.hears(target, source):
                 action(*args)
 
         for at_ns in network.arrivals(network.channel(source, target), repeatable=False):
-            self._world.loop.at(at_ns, arrive)
+            self._simulation.loop.at(at_ns, arrive)
 
     def _arrive(self, call: Call, member: str) -> None:
         def answer(result: Result) -> None:
-            if self._world.network.hears(self._name, member):
-                self._carry(member, self._name, self._answered, call, member, result)
+            if self._simulation.network.hears(self._name, member):
+                self._transmit(member, self._name, self._on_answer, call, member, result)
             else:
                 self._service.on_lost_answer(call, member)
 
         self._service.submit(member, call.words, _Slot(answer))
 
-    def _answered(self, call: Call, member: str, result: Result) -> None:
+    def _on_answer(self, call: Call, member: str, result: Result) -> None:
         if call.outcome != "invoke":
             return
         if isinstance(result, Versioned):
@@ -177,18 +179,20 @@ class _Client:
         if isinstance(result, str) and result.startswith("-"):
             if len(call.targets) == 1:
                 call.member, call.result = member, result
-                self._end(call, "fail" if result.startswith(_DEFINITE) and call.attempts == 1 else "info")
+                self._end(
+                    call, "fail" if result.startswith(_DEFINITE_ERRORS) and call.attempts == 1 else "info"
+                )
             return
         call.results[member] = result
-        if self._service.believes(call, result):
-            call.member, call.result = member, plain(result)
+        if self._service.accepts_result(call, result):
+            call.member, call.result = member, decode_reply(result)
             self._end(call, "ok")
 
     def _end(self, call: Call, outcome: EventType) -> None:
         if call.outcome != "invoke":
             return
         call.outcome = outcome
-        operation = self._service.meaning(call.words)
+        operation = self._service.to_history_operation(call.words)
         answers_with_value = outcome == "ok" and operation.f not in ("write", "append")
         self._record(call, call.result if answers_with_value else operation.value)
         if outcome == "info":
@@ -200,19 +204,21 @@ class _Client:
         self.plan_next()
 
     def _record(self, call: Call, value: Any) -> None:
-        f, key, _ = self._service.meaning(call.words)
-        now, member = self._world.loop.now, call.member or call.targets[0]
+        f, key, _ = self._service.to_history_operation(call.words)
+        now, member = self._simulation.loop.now, call.member or call.targets[0]
         self._all.history.append(
             Event(self._process, call.outcome, f, key, value, now, member=member, session=self._name)
         )
         kind: EventKind = "invoke" if call.outcome == "invoke" else "complete"
-        self._world.recorder.record(kind, member, number=self._process, text=f"{call.command} {call.result}")
+        self._simulation.recorder.record(
+            kind, member, number=self._process, text=f"{call.command} {call.result}"
+        )
 
 
-def plain(result: Any) -> Any:
+def decode_reply(result: Any) -> Any:
     """Returns a reply as plain values: bytes as text, and `+OK` as `OK`."""
     if isinstance(result, bytes):
         return result.decode(errors="replace")
     if isinstance(result, list):
-        return [plain(element) for element in result]
+        return [decode_reply(element) for element in result]
     return result.removeprefix("+") if isinstance(result, str) else result

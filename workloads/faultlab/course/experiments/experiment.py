@@ -131,14 +131,14 @@ class Experiment(Table, frozen=True, kw_only=True):
     faults: Annotated[dict[str, Fault], Meta(max_length=16)] = {}
 
 
-def decode(table: Mapping[str, Any], shape: type[Shape], place: str = "simulated") -> Shape:
+def decode(table: Mapping[str, Any], shape: type[Shape], field_path: str = "simulated") -> Shape:
     """Converts plain values to `shape`; raises ExperimentError."""
     try:
         return msgspec.convert(table, shape)
     except msgspec.ValidationError as error:
-        raise ExperimentError(f"{place}: {error}") from error
+        raise ExperimentError(f"{field_path}: {error}") from error
 
 
-def nanoseconds(milliseconds: float) -> int:
+def ms_to_ns(milliseconds: float) -> int:
     """Converts milliseconds to nanoseconds, the simulator's unit."""
     return round(milliseconds * 1_000_000)

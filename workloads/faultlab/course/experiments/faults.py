@@ -6,11 +6,11 @@ from typing import Any, NamedTuple
 from faultlab.sim.hardware.network import Channel
 from faultlab.sim.world import World
 
-from .experiment import ExperimentError, Fault, nanoseconds
-from .storyboard import listed
+from .experiment import ExperimentError, Fault, ms_to_ns
+from .storyboard import format_list
 
 
-class Injected(NamedTuple):
+class ActiveFault(NamedTuple):
     """A fault that has begun."""
 
     text: str
@@ -20,10 +20,10 @@ class Injected(NamedTuple):
     """The text of the step in which the fault ends; empty if its end cannot be seen."""
 
 
-class Aim(NamedTuple):
+class FaultTarget(NamedTuple):
     """A fault, and the members that its names refer to when it begins."""
 
-    world: World[Any]
+    simulation: World[Any]
     fault: Fault
     members: Sequence[str]
     others: Sequence[str]
@@ -34,14 +34,14 @@ class Aim(NamedTuple):
         for member in self.members:
             for other in self.others:
                 if self.fault.direction != "receive":
-                    affected.append(self.world.network.channel(member, other))
+                    affected.append(self.simulation.network.channel(member, other))
                 if self.fault.direction != "send":
-                    affected.append(self.world.network.channel(other, member))
+                    affected.append(self.simulation.network.channel(other, member))
         return affected
 
-    def links(self) -> str:
+    def describe_links(self) -> str:
         """Describes the affected links, as in `between a and b` or `from a to b`."""
-        near, far = listed(self.members), listed(self.others)
+        near, far = format_list(self.members), format_list(self.others)
         if self.fault.direction == "both":
             several = len(self.members) > 1 or len(self.others) > 1
             return (
@@ -51,37 +51,39 @@ class Aim(NamedTuple):
             )
         return f"from {near} to {far}" if self.fault.direction == "send" else f"from {far} to {near}"
 
-    def subject(self, one: str, several: str) -> str:
+    def with_verb(self, singular: str, plural: str) -> str:
         """Returns the members' names with the verb that fits their number."""
-        return f"{listed(self.members)} {one if len(self.members) == 1 else several}"
+        return f"{format_list(self.members)} {singular if len(self.members) == 1 else plural}"
 
 
-def _change_links(aim: Aim, field: str, by: float) -> Callable[[], None]:
+def _change_links(target: FaultTarget, field: str, by: float) -> Callable[[], None]:
     """Adds `by` to a field of each affected link, and returns the function that undoes it."""
 
     def change(amount: float) -> None:
-        for channel in aim.channels():
+        for channel in target.channels():
             setattr(channel, field, getattr(channel, field) + amount)
 
     change(by)
     return lambda: change(-by)
 
 
-def _partition(aim: Aim) -> Injected:
-    undo = _change_links(aim, "cuts", 1)
-    text = f"The network stops carrying messages {aim.links()}."
-    return Injected(text, undo, f"Messages get through again {aim.links()}.")
+def _partition(target: FaultTarget) -> ActiveFault:
+    undo = _change_links(target, "cuts", 1)
+    text = f"The network stops carrying messages {target.describe_links()}."
+    return ActiveFault(text, undo, f"Messages get through again {target.describe_links()}.")
 
 
-def _loss(aim: Aim) -> Injected:
-    text = f"The network starts to lose {aim.fault.amount:.0%} of the messages {aim.links()}."
-    return Injected(text, _change_links(aim, "loss", aim.fault.amount), "The network stops losing messages.")
+def _loss(target: FaultTarget) -> ActiveFault:
+    text = f"The network starts to lose {target.fault.amount:.0%} of the messages {target.describe_links()}."
+    return ActiveFault(
+        text, _change_links(target, "loss", target.fault.amount), "The network stops losing messages."
+    )
 
 
-def _delay(aim: Aim) -> Injected:
-    text = f"Messages {aim.links()} now take about {aim.fault.amount:g} ms longer."
-    undo = _change_links(aim, "delay_ns", nanoseconds(aim.fault.amount))
-    return Injected(text, undo, "The network is fast again.")
+def _delay(target: FaultTarget) -> ActiveFault:
+    text = f"Messages {target.describe_links()} now take about {target.fault.amount:g} ms longer."
+    undo = _change_links(target, "delay_ns", ms_to_ns(target.fault.amount))
+    return ActiveFault(text, undo, "The network is fast again.")
 
 
 class _Bottleneck:
@@ -96,8 +98,8 @@ class _Bottleneck:
         return (self._free_ns,)
 
 
-def _bandwidth(aim: Aim) -> Injected:
-    limits = [(channel, _Bottleneck(aim.fault.amount)) for channel in aim.channels()]
+def _bandwidth(target: FaultTarget) -> ActiveFault:
+    limits = [(channel, _Bottleneck(target.fault.amount)) for channel in target.channels()]
     for channel, limit in limits:
         channel.faults.append(limit)
 
@@ -105,25 +107,25 @@ def _bandwidth(aim: Aim) -> Injected:
         for channel, limit in limits:
             channel.faults.remove(limit)
 
-    text = f"Each link {aim.links()} now carries only {aim.fault.amount / 1000:g} kB a second."
-    return Injected(text, undo, "The links have their full bandwidth again.")
+    text = f"Each link {target.describe_links()} now carries only {target.fault.amount / 1000:g} kB a second."
+    return ActiveFault(text, undo, "The links have their full bandwidth again.")
 
 
-def _stop(aim: Aim) -> Injected:
-    power = aim.fault.kind == "power"
-    for member in aim.members:
-        aim.world.end(member, power=power, reason=aim.fault.kind)
+def _stop(target: FaultTarget) -> ActiveFault:
+    power = target.fault.kind == "power"
+    for member in target.members:
+        target.simulation.end(member, power=power, reason=target.fault.kind)
 
     def restart() -> None:
-        for member in aim.members:
-            aim.world.start(member)
+        for member in target.members:
+            target.simulation.start(member)
 
-    clause = aim.subject("loses power", "lose power") if power else aim.subject("crashes", "crash")
-    return Injected(f"{clause}.", restart, f"{aim.subject('starts', 'start')} again.")
+    clause = target.with_verb("loses power", "lose power") if power else target.with_verb("crashes", "crash")
+    return ActiveFault(f"{clause}.", restart, f"{target.with_verb('starts', 'start')} again.")
 
 
-def _pause(aim: Aim) -> Injected:
-    machines = [aim.world.machines[member] for member in aim.members]
+def _pause(target: FaultTarget) -> ActiveFault:
+    machines = [target.simulation.machines[member] for member in target.members]
     for machine in machines:
         machine.pause()
 
@@ -131,51 +133,53 @@ def _pause(aim: Aim) -> Injected:
         for machine in machines:
             machine.resume()
 
-    return Injected(f"{aim.subject('freezes', 'freeze')}.", resume, f"{aim.subject('runs', 'run')} again.")
+    return ActiveFault(
+        f"{target.with_verb('freezes', 'freeze')}.", resume, f"{target.with_verb('runs', 'run')} again."
+    )
 
 
-def _drift(aim: Aim) -> Injected:
+def _drift(target: FaultTarget) -> ActiveFault:
     def set_rate(rate: float) -> None:
-        for member in aim.members:
-            aim.world.machines[member].clock.drift(rate)
+        for member in target.members:
+            target.simulation.machines[member].clock.drift(rate)
 
-    set_rate(aim.fault.amount)
-    clock = f"The clock of {listed(aim.members)}"
-    text = f"{clock} now runs at {aim.fault.amount:.0%} of the right speed."
-    return Injected(text, lambda: set_rate(1.0), f"{clock} runs at the right speed again.")
+    set_rate(target.fault.amount)
+    clock = f"The clock of {format_list(target.members)}"
+    text = f"{clock} now runs at {target.fault.amount:.0%} of the right speed."
+    return ActiveFault(text, lambda: set_rate(1.0), f"{clock} runs at the right speed again.")
 
 
-def _jump(aim: Aim) -> Injected:
+def _jump(target: FaultTarget) -> ActiveFault:
     def jump(by_ms: float) -> None:
-        for member in aim.members:
-            aim.world.machines[member].clock.jump(nanoseconds(by_ms))
+        for member in target.members:
+            target.simulation.machines[member].clock.jump(ms_to_ns(by_ms))
 
-    by_ms = aim.fault.amount
+    by_ms = target.fault.amount
     jump(by_ms)
-    clock = f"The clock of {listed(aim.members)}"
+    clock = f"The clock of {format_list(target.members)}"
     text = f"{clock} is set {abs(by_ms):g} ms {'ahead' if by_ms > 0 else 'back'}."
-    return Injected(text, lambda: jump(-by_ms), f"{clock} is corrected.")
+    return ActiveFault(text, lambda: jump(-by_ms), f"{clock} is corrected.")
 
 
-ON_LINKS: dict[str, Callable[[Aim], Injected]] = {
+LINK_FAULTS: dict[str, Callable[[FaultTarget], ActiveFault]] = {
     "partition": _partition,
     "loss": _loss,
     "delay": _delay,
     "bandwidth": _bandwidth,
 }
-ON_MACHINES: dict[str, Callable[[Aim], Injected]] = {
+MACHINE_FAULTS: dict[str, Callable[[FaultTarget], ActiveFault]] = {
     "crash": _stop,
     "power": _stop,
     "pause": _pause,
     "drift": _drift,
     "jump": _jump,
 }
-_AMOUNTS = {"loss": (0, 1), "delay": (0, 60_000), "bandwidth": (1, 1e9), "drift": (0.01, 100)}
+_AMOUNT_RANGES = {"loss": (0, 1), "delay": (0, 60_000), "bandwidth": (1, 1e9), "drift": (0.01, 100)}
 
 
 def check_amount(name: str, fault: Fault) -> None:
     """Raises ExperimentError for an amount that makes no sense for the kind."""
-    minimum, maximum = _AMOUNTS.get(fault.kind, (fault.amount, fault.amount))
+    minimum, maximum = _AMOUNT_RANGES.get(fault.kind, (fault.amount, fault.amount))
     if not minimum <= fault.amount <= maximum:
         raise ExperimentError(
             f"faults.{name}.amount is {fault.amount:g}; it must be {minimum:g} to {maximum:g}"

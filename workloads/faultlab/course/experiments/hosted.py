@@ -16,7 +16,7 @@ from faultlab.sim.hosted.world import HostedWorld
 from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace, TraceEvent
 
-from .experiment import ExperimentError, nanoseconds
+from .experiment import ExperimentError, ms_to_ns
 from .stage import Stage
 
 
@@ -27,12 +27,12 @@ class HostedStage(Stage):
     """
 
     simulated: ClassVar[Simulated]
-    world: HostedWorld
+    simulation: HostedWorld
 
     @property
     def protocols(self) -> dict[str, Any]:
         """The protocol of each member's latest process, to read its state from."""
-        return self.world.protocols
+        return self.simulation.protocols
 
     def system_settings(self) -> dict[str, Any]:
         """Returns the settings for the protocol."""
@@ -54,7 +54,7 @@ class HostedStage(Stage):
         options = Options(
             roles=experiment.members,
             network=network,
-            disk_ns=nanoseconds(experiment.disk_ms),
+            disk_ns=ms_to_ns(experiment.disk_ms),
             drift=0.0,
             settings=self.system_settings(),
         )
@@ -62,11 +62,11 @@ class HostedStage(Stage):
         marks, rule = simulated.marks, experiment.rule or None
         return HostedWorld(watched, simulated.observer, marks, streams, options, rule, trace, simulated.fakes)
 
-    def serving(self, words: list[str]) -> Sequence[str]:
+    def get_serving_members(self, words: list[str]) -> Sequence[str]:
         commands = self.simulated.system.commands
         if words[0] not in commands:
             raise ExperimentError(f"there is no command {words[0]!r}; choose from {', '.join(commands)}")
-        command, group = commands[words[0]], self.world.options.group
+        command, group = commands[words[0]], self.simulation.options.group
         arity = command.spec.arity
         if len(words) < abs(arity) or 0 < arity < len(words):
             raise ExperimentError(f"{' '.join(words)!r} has the wrong number of arguments")
@@ -78,20 +78,20 @@ class HostedStage(Stage):
         return members
 
     def submit(self, member: str, words: list[str], slot: Slot) -> None:
-        process = self.world.machines[member].process
-        if member not in self.serving(words):
+        process = self.simulation.machines[member].process
+        if member not in self.get_serving_members(words):
             slot.resolve(f"-ERR {member} does not accept {words[0]}", None, None)
         elif process is not None:
             request = encode_request([word.encode() for word in words])
             process.enter(process.node.submit, Kind.WRITE, request, slot)
 
-    def unpack(self, frame: TraceEvent) -> Sequence[Any]:
+    def decode_messages(self, frame: TraceEvent) -> Sequence[Any]:
         return self.decode_frame(frame.data)
 
-    def at_moment(self, member: str, moment: str, strike: Callable[[], None]) -> None:
-        if moment not in self.simulated.system.moments:
-            super().at_moment(member, moment, strike)
-        self.world.traps[member, moment] = strike
+    def at_failpoint(self, member: str, failpoint: str, strike: Callable[[], None]) -> None:
+        if failpoint not in self.simulated.system.moments:
+            super().at_failpoint(member, failpoint, strike)
+        self.simulation.traps[member, failpoint] = strike
 
     @cached_property
     def decode_frame(self) -> Callable[[bytes], Sequence[Any]]:

@@ -20,12 +20,12 @@ from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.sim.world import World
 
-from .clients import Call, Clients, Meaning
-from .experiment import ALL, ANY, LEADER, Experiment, ExperimentError, Fault, decode, nanoseconds
-from .faults import ON_LINKS, ON_MACHINES, Aim, Injected, check_amount
-from .storyboard import Picture, Storyboard, listed
+from .clients import Call, Clients, HistoryOperation
+from .experiment import ALL, ANY, LEADER, Experiment, ExperimentError, Fault, decode, ms_to_ns
+from .faults import LINK_FAULTS, MACHINE_FAULTS, ActiveFault, FaultTarget, check_amount
+from .storyboard import Snapshot, Storyboard, format_list
 
-_CAPTION_LENGTH = 16
+_MAX_CAPTION_LENGTH = 16
 _DELAYS_IN_A_ROUND = 4
 _TONES: dict[str, Tone] = {"ok": "good", "fail": "bad", "info": "warn"}
 
@@ -52,22 +52,22 @@ class Stage:
         self.changes_ns: list[int] = []
         """The times at which faults have begun or ended so far."""
         self._in_flight: dict[int, TraceEvent] = {}
-        network = NetworkOptions(delay_ns=nanoseconds(experiment.network.delay_ms), asymmetry=1.0)
+        network = NetworkOptions(delay_ns=ms_to_ns(experiment.network.delay_ms), asymmetry=1.0)
         try:
-            self.world = self.build(Streams(seed), network, self._traced)
+            self.simulation = self.build(Streams(seed), network, self._on_trace_event)
         except ValueError as error:
             raise ExperimentError(str(error)) from error
-        self.names = tuple(self.world.machines)
+        self.names = tuple(self.simulation.machines)
         delays_ms = [
             experiment.network.delay_ms,
             *(link.delay_ms for link in experiment.network.links.values()),
         ]
-        round_ns = nanoseconds(_DELAYS_IN_A_ROUND * (max(delays_ms) + experiment.disk_ms))
+        round_ns = ms_to_ns(_DELAYS_IN_A_ROUND * (max(delays_ms) + experiment.disk_ms))
         self.story = Storyboard(
-            self.world.loop, self._picture, nanoseconds(experiment.show_from_ms), round_ns
+            self.simulation.loop, self._take_snapshot, ms_to_ns(experiment.show_from_ms), round_ns
         )
         self.clients = Clients(self, experiment.clients)
-        self._check()
+        self._validate()
 
     # What a system must provide.
 
@@ -75,7 +75,7 @@ class Stage:
         """Returns the simulation, with no member started. Raises ValueError for bad members or settings."""
         raise NotImplementedError
 
-    def serving(self, words: list[str]) -> Sequence[str]:
+    def get_serving_members(self, words: list[str]) -> Sequence[str]:
         """Returns the members that accept a command. Raises ExperimentError for one that none accepts."""
         raise NotImplementedError
 
@@ -83,15 +83,15 @@ class Stage:
         """Hands a client's command to a member, if the member is running."""
         raise NotImplementedError
 
-    def unpack(self, frame: TraceEvent) -> Sequence[Any]:
+    def decode_messages(self, frame: TraceEvent) -> Sequence[Any]:
         """Decodes the messages of a frame."""
         raise NotImplementedError
 
-    def member(self, name: str) -> Member:
+    def describe_member(self, name: str) -> Member:
         """Returns the role, caption and tone of a running member."""
         raise NotImplementedError
 
-    def state(self) -> tuple[Panel, ...]:
+    def build_panels(self) -> tuple[Panel, ...]:
         """Returns the panels that show the state behind the members' behaviour."""
         return ()
 
@@ -100,13 +100,13 @@ class Stage:
     def start(self) -> None:
         """Starts the members."""
         for name in self.names:
-            self.world.start(name)
+            self.simulation.start(name)
 
-    def opening(self) -> str:
+    def describe_opening(self) -> str:
         """Returns the text of the first step."""
-        return f"{listed(self.names)} {'is' if len(self.names) == 1 else 'are'} running."
+        return f"{format_list(self.names)} {'is' if len(self.names) == 1 else 'are'} running."
 
-    def closing(self) -> str:
+    def describe_closing(self) -> str:
         """Returns the text of the last step."""
         return "The run ends."
 
@@ -121,7 +121,7 @@ class Stage:
         if call.scripted:
             arrows = [Message(source=call.client, target=to, label=call.command) for to in call.targets]
             sends = "sends" if call.attempts == 1 else "has heard nothing, and again sends"
-            self.story.add(f"{call.client} {sends} {call.command} to {listed(call.targets)}.", arrows)
+            self.story.add(f"{call.client} {sends} {call.command} to {format_list(call.targets)}.", arrows)
 
     def on_answer(self, call: Call) -> None:
         """Called when a request has ended."""
@@ -136,34 +136,34 @@ class Stage:
                 f"{member} answers {call.client}'s {call.command}. The answer does not arrive.", [arrow]
             )
 
-    def meaning(self, words: list[str]) -> Meaning:
+    def to_history_operation(self, words: list[str]) -> HistoryOperation:
         """Returns a command as the history records it."""
         match words:
             case ["GET", key]:
-                return Meaning("read", key)
+                return HistoryOperation("read", key)
             case ["SET", key, value]:
-                return Meaning("write", key, value)
-        return Meaning(words[0].lower(), words[1] if len(words) > 1 else None, words[2:])
+                return HistoryOperation("write", key, value)
+        return HistoryOperation(words[0].lower(), words[1] if len(words) > 1 else None, words[2:])
 
-    def believes(self, call: Call, result: Result) -> bool:
+    def accepts_result(self, call: Call, result: Result) -> bool:
         """Decides whether a client that asked several members accepts `result`, given `call.results`."""
         del call, result
         return True
 
-    def inject(self, aim: Aim) -> Injected:
+    def inject(self, target: FaultTarget) -> ActiveFault:
         """Begins a fault."""
-        return (ON_LINKS | ON_MACHINES)[aim.fault.kind](aim)
+        return (LINK_FAULTS | MACHINE_FAULTS)[target.fault.kind](target)
 
-    def at_moment(self, member: str, moment: str, strike: Callable[[], None]) -> None:
+    def at_failpoint(self, member: str, failpoint: str, strike: Callable[[], None]) -> None:
         """Calls `strike` when a member next reaches a failpoint of its protocol."""
         del member, strike
-        raise ExperimentError(f"{self.experiment.system} has no moment {moment!r}")
+        raise ExperimentError(f"{self.experiment.system} has no moment {failpoint!r}")
 
-    def facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+    def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         """Returns the run's facts, given the clients' history."""
         return client_facts(operations, self.fault_ns)
 
-    def series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
+    def compute_series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
         """Returns the quantities to draw over time."""
         del operations
         return ()
@@ -174,7 +174,7 @@ class Stage:
         """Returns the member that `name` means now. Without a leader, `leader` is the first member."""
         if name != LEADER:
             return name
-        leader = self.world.leader()
+        leader = self.simulation.leader()
         return self.names[0] if leader is None else leader.machine.name
 
     def show_answer(self, call: Call) -> None:
@@ -182,7 +182,7 @@ class Stage:
         if not call.member:
             self.story.add(f"{call.client} gets no answer to {call.command} in time, and gives up.")
             return
-        answer = shown(call)
+        answer = format_result(call)
         arrow = Message(source=call.member, target=call.client, label=answer)
         if call.outcome == "ok":
             self.story.add(f"{call.member} answers {call.client}'s {call.command}: {answer}.", [arrow])
@@ -191,77 +191,77 @@ class Stage:
 
     def play(self) -> Run:
         """Runs the experiment to its end."""
-        experiment, simulation = self.experiment, self.world
+        experiment, simulation = self.experiment, self.simulation
         for link in experiment.network.links.values():
             slow = Fault(kind="delay", at_ms=0, members=link.members, others=link.others)
-            for channel in self._aim(slow).channels():
-                channel.delay_ns = nanoseconds(link.delay_ms)
+            for channel in self._resolve_target(slow).channels():
+                channel.delay_ns = ms_to_ns(link.delay_ms)
         self.start()
-        simulation.loop.at(nanoseconds(experiment.show_from_ms), lambda: self.story.add(self.opening()))
+        simulation.loop.at(ms_to_ns(experiment.show_from_ms), lambda: self.story.add(self.describe_opening()))
         for fault in experiment.faults.values():
             if fault.kind != "none":
-                simulation.loop.at(nanoseconds(fault.at_ms), self._arm, fault)
+                simulation.loop.at(ms_to_ns(fault.at_ms), self._arm, fault)
         self.clients.start()
-        self._run_until(nanoseconds(experiment.lasts_ms))
-        self.story.add(self.closing())
+        self._run_until(ms_to_ns(experiment.lasts_ms))
+        self.story.add(self.describe_closing())
         self._run_until(simulation.loop.now)
         operations = pair_events(self.clients.history)
         run = Run(
             origin="simulated",
             settings={},
-            facts=self.facts(operations),
+            facts=self.compute_facts(operations),
             steps=self.story.steps(),
-            series=self.series(operations),
+            series=self.compute_series(operations),
             hash=simulation.recorder.digest(),
         )
         simulation.close()
         return run
 
     def _run_until(self, end_ns: int) -> None:
-        loop = self.world.loop
+        loop = self.simulation.loop
         loop.run(end_ns)
         while loop.stopped:  # A violation stops the simulator. Each round handles at least one event.
             loop.stopped = False
             loop.run(end_ns)
 
-    def _aim(self, fault: Fault) -> Aim:
+    def _resolve_target(self, fault: Fault) -> FaultTarget:
         members = [self.resolve(name) for name in fault.members]
         others = [self.resolve(name) for name in fault.others] or self.names
-        return Aim(self.world, fault, members, [name for name in others if name not in members])
+        return FaultTarget(self.simulation, fault, members, [name for name in others if name not in members])
 
     def _arm(self, fault: Fault) -> None:
         """Begins a fault now, or when its first member reaches the fault's failpoint."""
-        target = self._aim(fault)
+        target = self._resolve_target(fault)
         if fault.moment:
-            self.at_moment(target.members[0], fault.moment, lambda: self._begin(target))
+            self.at_failpoint(target.members[0], fault.moment, lambda: self._begin(target))
         else:
             self._begin(target)
 
-    def _begin(self, aim: Aim) -> None:
-        loop, for_ms = self.world.loop, aim.fault.for_ms
+    def _begin(self, target: FaultTarget) -> None:
+        loop, for_ms = self.simulation.loop, target.fault.for_ms
         self.changes_ns.append(loop.now)
-        injected = self.inject(aim)
-        self.world.recorder.record("action", text=injected.text)
-        self.story.add(aim.fault.text or injected.text)
-        end_ns = nanoseconds(self.experiment.lasts_ms)
+        injected = self.inject(target)
+        self.simulation.recorder.record("action", text=injected.text)
+        self.story.add(target.fault.text or injected.text)
+        end_ns = ms_to_ns(self.experiment.lasts_ms)
         if for_ms is not None:
-            end_ns = min(end_ns, loop.now + nanoseconds(for_ms))
-            loop.after(nanoseconds(for_ms), self._heal, injected)
+            end_ns = min(end_ns, loop.now + ms_to_ns(for_ms))
+            loop.after(ms_to_ns(for_ms), self._heal, injected)
         first_ns, last_ns = self.fault_ns or (loop.now, end_ns)
         self.fault_ns = (first_ns, max(last_ns, end_ns))
 
-    def _heal(self, injected: Injected) -> None:
-        self.changes_ns.append(self.world.loop.now)
+    def _heal(self, injected: ActiveFault) -> None:
+        self.changes_ns.append(self.simulation.loop.now)
         if injected.end_text:
             self.story.add(injected.end_text)
         injected.undo()
 
-    def _traced(self, event: TraceEvent) -> None:
+    def _on_trace_event(self, event: TraceEvent) -> None:
         if event.kind == "sent":
             self._in_flight[event.number] = event
         elif event.kind in ("received", "dropped") and event.number in self._in_flight:
             arrow = Message(source=event.member, target=event.other, lost=event.kind == "dropped")
-            for message in self.unpack(self._in_flight.pop(event.number)):
+            for message in self.decode_messages(self._in_flight.pop(event.number)):
                 self.on_message(message, arrow)
         elif event.kind == "started":
             self._listen_to(event.member)
@@ -270,7 +270,7 @@ class Stage:
 
     def _listen_to(self, name: str) -> None:
         """Stamps a new process's events with its member's logical clocks, and passes them to `on_event`."""
-        machine = self.world.machines[name]
+        machine = self.simulation.machines[name]
         assert machine.process is not None
 
         def stamp(event: MemberEvent) -> MemberEvent:
@@ -280,28 +280,28 @@ class Stage:
 
         machine.process.watch.events.stamp_with(stamp)
 
-    def _picture(self) -> Picture:
+    def _take_snapshot(self) -> Snapshot:
         members: list[Member] = []
-        for name, machine in self.world.machines.items():
+        for name, machine in self.simulation.machines.items():
             if machine.process is None:
                 members.append(Member(name=name, state="down"))
             else:
-                described = self.member(name)
+                described = self.describe_member(name)
                 state: Any = "paused" if machine.paused else "up"
-                caption = _shortened(described.caption)
+                caption = _shorten(described.caption)
                 members.append(
                     Member(name=name, role=described.role, caption=caption, tone=described.tone, state=state)
                 )
         for name in self.experiment.clients:
             call = self.clients.latest.get(name)
-            caption, tone = (_shortened(shown(call)), _TONES[call.outcome]) if call else ("", "plain")
+            caption, tone = (_shorten(format_result(call)), _TONES[call.outcome]) if call else ("", "plain")
             members.append(Member(name=name, role="client", caption=caption, tone=tone))
         names = [member.name for member in members]
-        hears = self.world.network.hears
+        hears = self.simulation.network.hears
         cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
-        return Picture(tuple(members), cut, self.state())
+        return Snapshot(tuple(members), cut, self.build_panels())
 
-    def _check(self) -> None:
+    def _validate(self) -> None:
         """Raises ExperimentError if the experiment names unknown members, topics, commands or faults."""
         experiment = self.experiment
         everybody = (*self.names, *experiment.clients)
@@ -309,39 +309,41 @@ class Stage:
             raise ExperimentError("there must be a member, and no client may have a member's name")
         if experiment.show_from_ms > experiment.lasts_ms:
             raise ExperimentError("show_from_ms is after the end of the run, lasts_ms")
-        _among("show", experiment.show, self.topics)
+        _check_choices("show", experiment.show, self.topics)
         for name, link in experiment.network.links.items():
-            _among(f"network.links.{name}", (*link.members, *link.others), everybody)
+            _check_choices(f"network.links.{name}", (*link.members, *link.others), everybody)
         for name, client in experiment.clients.items():
             recipients = [client.member, *(request.member for request in client.script if request.member)]
-            _among(f"clients.{name}.member", recipients, (*self.names, LEADER, ANY, ALL))
+            _check_choices(f"clients.{name}.member", recipients, (*self.names, LEADER, ANY, ALL))
             for command in (*client.repeat, *(request.send for request in client.script)):
-                self.serving(command.split() or [""])
+                self.get_serving_members(command.split() or [""])
         for name, fault in experiment.faults.items():
-            _among(f"faults.{name}.kind", [fault.kind], (*ON_LINKS, *ON_MACHINES, *self.own_faults, "none"))
+            _check_choices(
+                f"faults.{name}.kind", [fault.kind], (*LINK_FAULTS, *MACHINE_FAULTS, *self.own_faults, "none")
+            )
             if fault.kind != "none":
-                allowed = everybody if fault.kind in ON_LINKS else self.names
-                _among(f"faults.{name}", (*fault.members, *fault.others), (*allowed, LEADER))
+                allowed = everybody if fault.kind in LINK_FAULTS else self.names
+                _check_choices(f"faults.{name}", (*fault.members, *fault.others), (*allowed, LEADER))
                 check_amount(name, fault)
-                target = self._aim(fault)
-                if not target.members or (fault.kind in ON_LINKS and not target.others):
+                target = self._resolve_target(fault)
+                if not target.members or (fault.kind in LINK_FAULTS and not target.others):
                     raise ExperimentError(f"faults.{name} affects nobody: check its members and others")
 
 
-def shown(call: Call) -> str:
+def format_result(call: Call) -> str:
     """Describes the outcome of a request in a word or two."""
     if call.outcome != "ok":
         return "error" if call.member else "no answer"
     return "nothing" if call.result is None else str(call.result)
 
 
-def _shortened(caption: str) -> str:
-    return caption if len(caption) <= _CAPTION_LENGTH else f"{caption[: _CAPTION_LENGTH - 1]}…"
+def _shorten(caption: str) -> str:
+    return caption if len(caption) <= _MAX_CAPTION_LENGTH else f"{caption[: _MAX_CAPTION_LENGTH - 1]}…"
 
 
-def _among(place: str, names: Sequence[str], allowed: Sequence[str]) -> None:
+def _check_choices(field_path: str, names: Sequence[str], allowed: Sequence[str]) -> None:
     for name in names:
         if name not in allowed:
             raise ExperimentError(
-                f"{place}: there is no {name!r}; choose from {', '.join(allowed) or 'none'}"
+                f"{field_path}: there is no {name!r}; choose from {', '.join(allowed) or 'none'}"
             )

@@ -9,10 +9,10 @@ from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Message, Step
 from faultlab.sim.loop import MS, Loop
 
-MOST_STEPS = 30
+MAX_STEPS = 30
 
 
-class Picture(NamedTuple):
+class Snapshot(NamedTuple):
     """What a step shows besides its messages."""
 
     members: tuple[Member, ...] = ()
@@ -27,16 +27,18 @@ class _Draft:
     essential: bool
     routine: bool = False
     arrows: list[Message] = field(default_factory=list)
-    snapshot: Picture = field(default_factory=Picture)
+    snapshot: Snapshot = field(default_factory=Snapshot)
 
 
 class Storyboard:
     """The steps of one run."""
 
-    def __init__(self, loop: Loop, picture: Callable[[], Picture], from_ns: int, round_ns: int) -> None:
+    def __init__(
+        self, loop: Loop, take_snapshot: Callable[[], Snapshot], from_ns: int, round_ns: int
+    ) -> None:
         """Steps before `from_ns` are dropped. `round_ns` is how far apart the arrows of one round may be."""
         self._round_ns = round_ns
-        self._loop, self._picture, self._from_ns = loop, picture, from_ns
+        self._loop, self._take_snapshot, self._from_ns = loop, take_snapshot, from_ns
         self._drafts: list[_Draft] = []
         self._topics: Counter[object] = Counter()
         self._rounds: dict[object, _Draft] = {}
@@ -45,16 +47,16 @@ class Storyboard:
         """Adds a step at the current time. An inessential step is left out if the run has too many."""
         if self._loop.now >= self._from_ns:
             self._drafts.append(_Draft(self._loop.now, text, essential, arrows=list(arrows)))
-            self._draw_soon(self._drafts[-1])
+            self._snapshot_soon(self._drafts[-1])
 
     def add_at_once(self, text: str, arrows: Iterable[Message]) -> None:
         """Adds an inessential step whose snapshot does not yet show what the arrows cause."""
         if self._loop.now >= self._from_ns:
             self._drafts.append(
-                _Draft(self._loop.now, text, False, arrows=list(arrows), snapshot=self._picture())
+                _Draft(self._loop.now, text, False, arrows=list(arrows), snapshot=self._take_snapshot())
             )
 
-    def first(self, topic: object, times: int = 1) -> bool:
+    def count_occurrence(self, topic: object, times: int = 1) -> bool:
         """Counts an occurrence of `topic`, and returns whether it is among the first `times`."""
         if self._loop.now < self._from_ns:
             return False
@@ -65,7 +67,7 @@ class Storyboard:
         self,
         round_: object,
         arrow: Message,
-        words: Callable[[Sequence[Message]], str],
+        describe: Callable[[Sequence[Message]], str],
         *,
         routine: bool = False,
     ) -> None:
@@ -82,10 +84,10 @@ class Storyboard:
         draft = self._rounds[round_]
         if arrow not in draft.arrows:
             draft.arrows.append(arrow)
-            draft.text = words(draft.arrows)
+            draft.text = describe(draft.arrows)
             if draft is self._drafts[-1]:
                 draft.at_ns = self._loop.now
-                self._draw_soon(draft)
+                self._snapshot_soon(draft)
 
     def steps(self) -> tuple[Step, ...]:
         """Returns at most `MAX_STEPS` steps.
@@ -93,7 +95,7 @@ class Storyboard:
         The latest inessential steps are dropped first, and then the steps just before the last.
         """
         kept = list(self._drafts)
-        while len(kept) > MOST_STEPS:
+        while len(kept) > MAX_STEPS:
             inessential = [index for index, draft in enumerate(kept) if not draft.essential]
             del kept[inessential[-1] if inessential else -2]
         return tuple(
@@ -109,21 +111,21 @@ class Storyboard:
             for draft in kept
         )
 
-    def _draw_soon(self, draft: _Draft) -> None:
+    def _snapshot_soon(self, draft: _Draft) -> None:
         # The simulator reports a message before its receiver has handled it, and a step shows the result.
         def take() -> None:
-            draft.snapshot = self._picture()
+            draft.snapshot = self._take_snapshot()
 
         self._loop.after(0, take)
 
 
-def listed(names: Iterable[str]) -> str:
+def format_list(names: Iterable[str]) -> str:
     """Returns `a`, `a and b` or `a, b and c`, without repeats."""
     *others, last = dict.fromkeys(names)
     return f"{', '.join(others)} and {last}" if others else last
 
 
-def exchange(arrows: Sequence[Message], what: str = "") -> str:
+def describe_exchange(arrows: Sequence[Message], phrase: str = "") -> str:
     """Describes arrows with one label: `a sends Prepare to b and c. Nothing arrives at c.`
 
     `phrase` replaces the label.
@@ -132,9 +134,7 @@ def exchange(arrows: Sequence[Message], what: str = "") -> str:
     targets = sorted({arrow.target for arrow in arrows} - {*senders})
     if any(arrow.target in senders for arrow in arrows):
         targets.insert(0, "each other")
-    text = (
-        f"{listed(senders)} send{'s' * (len(senders) == 1)} {what or arrows[0].label} to {listed(targets)}."
-    )
+    text = f"{format_list(senders)} send{'s' * (len(senders) == 1)} {phrase or arrows[0].label} to {format_list(targets)}."
     lost = [arrow for arrow in arrows if arrow.lost]
     if not lost:
         return text
@@ -142,5 +142,5 @@ def exchange(arrows: Sequence[Message], what: str = "") -> str:
         return f"{text} {'It does not arrive' if len(lost) == 1 else 'None arrives'}."
     unreached = {arrow.target for arrow in lost}
     if unreached.isdisjoint(arrow.target for arrow in arrows if not arrow.lost):
-        return f"{text} Nothing arrives at {listed(sorted(unreached))}."
+        return f"{text} Nothing arrives at {format_list(sorted(unreached))}."
     return f"{text} Not all of them arrive."

@@ -23,7 +23,7 @@ class Fact(NamedTuple):
     """What it means, as the heading of a row when two runs are compared: `Longest time without a write`."""
 
 
-def declarations() -> Iterator[tuple[str, Fact]]:
+def iter_declarations() -> Iterator[tuple[str, Fact]]:
     """Yields a (module name, fact) pair for every declared fact."""
     for module in pkgutil.iter_modules(__path__):
         for fact in getattr(importlib.import_module(f"{__name__}.{module.name}"), "FACTS", ()):
@@ -31,6 +31,6 @@ def declarations() -> Iterator[tuple[str, Fact]]:
 
 
 @functools.cache
-def declared() -> Mapping[str, Fact]:
+def get_declared_facts() -> Mapping[str, Fact]:
     """Returns every declared fact by its name."""
-    return {fact.name: fact for _, fact in declarations()}
+    return {fact.name: fact for _, fact in iter_declarations()}

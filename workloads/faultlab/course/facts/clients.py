@@ -46,7 +46,7 @@ _MODELS = {
     "read_your_writes": "readYourWrites",
     "monotonic_reads": "monotonicReads",
 }
-_POINTS = 40
+_SERIES_POINTS = 40
 
 
 def client_facts(
@@ -57,18 +57,20 @@ def client_facts(
     A latency is absent if no operation of its kind succeeded. Gaps leave out the operations that began
     before `gaps_from_ns`, when real clients were still connecting.
     """
-    facts: dict[str, Value] = {"fault_s": 0.0 if fault is None else _seconds(fault[1] - fault[0])}
+    facts: dict[str, Value] = {"fault_s": 0.0 if fault is None else _ns_to_seconds(fault[1] - fault[0])}
     # A request that is still open when the run ends has neither succeeded nor failed.
     ended = [operation for operation in operations if operation.completed is not None]
     for kind, is_write in (("write", True), ("read", False)):
         own = [operation for operation in ended if operation.is_write == is_write]
         facts |= _counts_and_latencies(kind, own, fault)
-        facts[f"{kind}_gap_s"] = _seconds(_longest_gap([op for op in own if op.start >= gaps_from_ns]))
+        facts[f"{kind}_gap_s"] = _ns_to_seconds(
+            _longest_gap_ns([op for op in own if op.start >= gaps_from_ns])
+        )
     by_key: dict[str | None, list[Operation]] = defaultdict(list)
     for operation in operations:
         by_key[operation.key].append(operation)
-    facts["stale_reads"] = sum(map(_stale_reads, by_key.values()))
-    facts["lost_writes"] = sum(map(_lost_writes, by_key.values()))
+    facts["stale_reads"] = sum(map(_count_stale_reads, by_key.values()))
+    facts["lost_writes"] = sum(map(_count_lost_writes, by_key.values()))
     return facts
 
 
@@ -78,22 +80,22 @@ def _counts_and_latencies(
     """Returns the facts about operations of one kind, "read" or "write", that have all ended."""
     before, during = operations, []
     if fault is not None:
-        before = [operation for operation in operations if _completed(operation) < fault[0]]
-        during = [op for op in operations if fault[0] <= op.start and _completed(op) <= fault[1]]
+        before = [operation for operation in operations if _completed_ns(operation) < fault[0]]
+        during = [op for op in operations if fault[0] <= op.start and _completed_ns(op) <= fault[1]]
     facts: dict[str, Value] = {}
     for suffix, subset in (("", operations), ("_in_fault", during)):
-        answered = sum(map(_answered, subset))
+        answered = sum(map(_was_answered, subset))
         facts[f"{kind}s_ok{suffix}"] = answered
         facts[f"{kind}s_failed{suffix}"] = len(subset) - answered
     for suffix, subset in (("", before), ("_in_fault", during)):
-        if latencies := [_completed(op) - op.start for op in subset if _answered(op)]:
+        if latencies := [_completed_ns(op) - op.start for op in subset if _was_answered(op)]:
             facts[f"{kind}_ms{suffix}"] = round(median(latencies) / 1e6, 1)
     return facts
 
 
 def consistency_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     """Asks the checker which models the history satisfies. One that it cannot decide is absent."""
-    verdicts = {"linearizable": check(_events(operations), "mixed").result}
+    verdicts = {"linearizable": check(_restore_events(operations), "mixed").result}
     for fact, model in _MODELS.items():
         verdicts[fact] = check_consistency(operations, model).result
     return {fact: verdict == "valid" for fact, verdict in verdicts.items() if verdict != "unknown"}
@@ -102,11 +104,11 @@ def consistency_facts(operations: Sequence[Operation]) -> dict[str, Value]:
 def write_rate(operations: Sequence[Operation]) -> Series:
     """Returns the acknowledged writes a second, in the history's time."""
     end_ns = max((operation.completed or operation.start for operation in operations), default=0) + 1
-    width_ns = end_ns / _POINTS
-    counts = [0] * _POINTS
+    width_ns = end_ns / _SERIES_POINTS
+    counts = [0] * _SERIES_POINTS
     for operation in operations:
         if operation.is_write and operation.outcome == "ok":
-            counts[int(_completed(operation) / width_ns)] += 1
+            counts[int(_completed_ns(operation) / width_ns)] += 1
     points = [
         (round((bucket + 0.5) * width_ns / 1e6, 1), round(count * 1e9 / width_ns, 1))
         for bucket, count in enumerate(counts)
@@ -114,39 +116,39 @@ def write_rate(operations: Sequence[Operation]) -> Series:
     return Series(title="Acknowledged writes a second", points=tuple(points))
 
 
-def _seconds(nanoseconds: int) -> float:
+def _ns_to_seconds(nanoseconds: int) -> float:
     return round(nanoseconds / 1e9, 2)
 
 
-def _completed(operation: Operation) -> int:
+def _completed_ns(operation: Operation) -> int:
     assert operation.completed is not None
     return operation.completed
 
 
-def _answered(operation: Operation) -> bool:
+def _was_answered(operation: Operation) -> bool:
     """Returns whether an operation was served, which includes a compare-and-set that found another value."""
     return operation.outcome == "ok" or operation.error == CAS_MISMATCH
 
 
-def _longest_gap(operations: Sequence[Operation]) -> int:
+def _longest_gap_ns(operations: Sequence[Operation]) -> int:
     """Returns the longest time without a success, from the first request to the end of the last."""
     if not operations:
         return 0
-    successes = [_completed(operation) for operation in operations if _answered(operation)]
-    ends = [min(operation.start for operation in operations), max(map(_completed, operations))]
+    successes = [_completed_ns(operation) for operation in operations if _was_answered(operation)]
+    ends = [min(operation.start for operation in operations), max(map(_completed_ns, operations))]
     return max(later - earlier for earlier, later in pairwise(sorted(successes + ends)))
 
 
-def _written(operation: Operation) -> Any:
+def _get_written_value(operation: Operation) -> Any:
     return operation.value[1] if operation.f == "cas" else operation.value
 
 
-def _acknowledged(operations: Sequence[Operation]) -> list[Operation]:
+def _get_acknowledged_writes(operations: Sequence[Operation]) -> list[Operation]:
     writes = [op for op in operations if op.outcome == "ok" and op.f in ("write", "cas", "delete", "append")]
-    return sorted(writes, key=_completed)
+    return sorted(writes, key=_completed_ns)
 
 
-def _reads(operations: Sequence[Operation]) -> list[Operation]:
+def _get_successful_reads(operations: Sequence[Operation]) -> list[Operation]:
     return [operation for operation in operations if operation.outcome == "ok" and not operation.is_write]
 
 
@@ -158,7 +160,7 @@ def _write_ends(operations: Sequence[Operation]) -> dict[Any, float]:
     ends: dict[Any, float] = {None: -1}
     for operation in operations:
         if operation.is_write and operation.outcome != "fail":
-            value = freeze(_written(operation))
+            value = freeze(_get_written_value(operation))
             ends[value] = max(ends.get(value, -1), float("inf") if operation.end is None else operation.end)
     return ends
 
@@ -170,13 +172,13 @@ def _parse_elements(result: Any) -> set[Any]:
     return set(map(freeze, result or ()))
 
 
-def _stale_reads(operations: Sequence[Operation]) -> int:
+def _count_stale_reads(operations: Sequence[Operation]) -> int:
     """Counts the reads of one key that missed a write which was acknowledged before they began."""
-    writes, ends = _acknowledged(operations), _write_ends(operations)
-    acknowledged_at = [_completed(write) for write in writes]
+    writes, ends = _get_acknowledged_writes(operations), _write_ends(operations)
+    acknowledged_at = [_completed_ns(write) for write in writes]
     latest_start = list(accumulate((write.start for write in writes), max))
     stale = 0
-    for read in _reads(operations):
+    for read in _get_successful_reads(operations):
         known = bisect_left(acknowledged_at, read.start)
         if known and writes[0].f == "append":
             stale += not {freeze(write.value) for write in writes[:known]} <= _parse_elements(read.result)
@@ -186,14 +188,14 @@ def _stale_reads(operations: Sequence[Operation]) -> int:
     return stale
 
 
-def _lost_writes(operations: Sequence[Operation]) -> int:
+def _count_lost_writes(operations: Sequence[Operation]) -> int:
     """Counts the acknowledged writes of one key that its last read should show, and does not.
 
     Only a read after the key's last acknowledged write counts: an earlier one may merely be stale.
     """
-    writes = _acknowledged(operations)
-    last = max(_reads(operations), key=lambda read: read.start, default=None)
-    if not writes or last is None or last.start <= _completed(writes[-1]):
+    writes = _get_acknowledged_writes(operations)
+    last = max(_get_successful_reads(operations), key=lambda read: read.start, default=None)
+    if not writes or last is None or last.start <= _completed_ns(writes[-1]):
         return 0
     if writes[0].f == "append":
         surviving = _parse_elements(last.result)
@@ -202,7 +204,7 @@ def _lost_writes(operations: Sequence[Operation]) -> int:
     return sum(write.start > survivor_end for write in writes)
 
 
-def _events(operations: Sequence[Operation]) -> list[Event]:
+def _restore_events(operations: Sequence[Operation]) -> list[Event]:
     """Restores the history, which is what the check of linearizability takes."""
     numbered: list[tuple[int, Event]] = []
     for op in operations:
@@ -210,7 +212,7 @@ def _events(operations: Sequence[Operation]) -> list[Event]:
             (op.index, Event(op.process, "invoke", op.f, op.key, op.value, op.start, model=op.model))
         )
         if op.completion is not None:
-            end = _completed(op) if op.end is None else op.end
+            end = _completed_ns(op) if op.end is None else op.end
             numbered.append(
                 (op.completion, Event(op.process, op.outcome, op.f, op.key, op.result, end, error=op.error))
             )

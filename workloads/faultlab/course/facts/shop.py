@@ -55,14 +55,14 @@ class ModelState(NamedTuple):
 
 def request_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
     """Returns the facts about what customers saw. The operations are those of the workload `customer`."""
-    orders, reads = placements(operations), customers_reads(operations)
+    orders, reads = find_placements(operations), find_customer_reads(operations)
     half_done: set[str] = set()
     for customer_read in reads:
-        half_done.update(half_done_in(customer_read))
+        half_done.update(find_half_done_orders(customer_read))
     facts: dict[str, Value] = {
         "orders_blocked": sum(LOCKED in (operation.error or "") for operation in operations),
         "half_done_seen": len(half_done),
-        "own_orders_missed": sum(bool(own_orders_missing(read, orders)) for read in reads),
+        "own_orders_missed": sum(bool(find_missing_own_orders(read, orders)) for read in reads),
         "slowest_order_read_ms": max(map(_duration_ms, reads), default=0),
     }
     if fault is None:
@@ -149,12 +149,12 @@ def replay_facts(states: Iterable[ModelState]) -> dict[str, Value]:
     return {"earlier_states_compared": compared, "earlier_states_differing": differing}
 
 
-def placements(operations: Sequence[Operation]) -> dict[str, Operation]:
+def find_placements(operations: Sequence[Operation]) -> dict[str, Operation]:
     """Returns the request that placed each order, by the order's id."""
     return {operation.value["order"]: operation for operation in operations if operation.f == "order"}
 
 
-def customers_reads(operations: Sequence[Operation]) -> list[Operation]:
+def find_customer_reads(operations: Sequence[Operation]) -> list[Operation]:
     """Returns the answered reads, without the audits, which have no value."""
     return [
         operation
@@ -163,12 +163,12 @@ def customers_reads(operations: Sequence[Operation]) -> list[Operation]:
     ]
 
 
-def half_done_in(read: Operation) -> list[str]:
+def find_half_done_orders(read: Operation) -> list[str]:
     """Returns the orders that a read showed between two steps."""
     return [order for order, state in read.result.items() if state in ("reserved", "charged")]
 
 
-def own_orders_missing(read: Operation, orders: dict[str, Operation]) -> list[str]:
+def find_missing_own_orders(read: Operation, orders: dict[str, Operation]) -> list[str]:
     """Returns the customer's orders that were acknowledged before a read began, but are missing from its
     result.
 

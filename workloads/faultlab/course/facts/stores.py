@@ -47,15 +47,15 @@ FACTS: Final = (
     Fact("keys_counted", "count", "Keys that the query counted"),
 )
 
-_MOST_STAMPS: Final = 600
+_MAX_STAMPS: Final = 600
 """Every pair of events is compared, so of a long run only the latest count."""
 
 
-def _percent(part: float, whole: float) -> float:
-    return round(100 * part / whole, 1)
+def _percent(amount: float, total: float) -> float:
+    return round(100 * amount / total, 1)
 
 
-def _served(operations: Sequence[Operation]) -> float:
+def _percent_served(operations: Sequence[Operation]) -> float:
     return _percent(sum(operation.outcome == "ok" for operation in operations), len(operations))
 
 
@@ -68,7 +68,7 @@ def side_facts(
         if operation.completed is not None and fault[0] <= operation.start <= operation.completed <= fault[1]:
             side = "minority_served" if operation.last_member in cut_off else "majority_served"
             sides[side].append(operation)
-    return {side: _served(requests) for side, requests in sides.items()}
+    return {side: _percent_served(requests) for side, requests in sides.items()}
 
 
 def request_facts(operations: Sequence[Operation]) -> dict[str, Value]:
@@ -77,7 +77,7 @@ def request_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     took_ns = [op.end - op.start for op in ended if op.outcome == "ok" and op.end is not None]
     if not took_ns:
         return {"requests_served": 0.0}
-    return {"requests_served": _served(ended), "slowest_request_ms": round(max(took_ns) / 1e6, 1)}
+    return {"requests_served": _percent_served(ended), "slowest_request_ms": round(max(took_ns) / 1e6, 1)}
 
 
 def copy_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
@@ -92,17 +92,17 @@ def copy_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -
         "failed_writes_read": sum((read.key, freeze(read.result)) in failed for read in reads),
         "keys_stored": len({op.key for op in operations if op.is_write and op.outcome == "ok"}),
         "most_siblings": max(siblings, default=0),
-        "reads_went_back": _reads_went_back(reads),
+        "reads_went_back": _count_regressing_reads(reads),
     }
     if any(operation.f in ("update", "incr") for operation in operations):
-        facts["lost_writes"] = _lost_changes(operations)
+        facts["lost_writes"] = _count_lost_changes(operations)
     eventual = check_consistency(operations, "eventual", healed_ns=fault[1] if fault else 0)
     if eventual.result != "unknown":
         facts |= {"copies_agree": eventual.result == "valid", "keys_differing": eventual.diverged_keys}
     return facts
 
 
-def _lost_changes(operations: Sequence[Operation]) -> int:
+def _count_lost_changes(operations: Sequence[Operation]) -> int:
     """Counts the acknowledged increments and siblings that the last read of their key lacks."""
     last_reads = {op.key: op for op in operations if op.outcome == "ok" and not op.is_write}
     changes: dict[str | None, list[Operation]] = defaultdict(list)
@@ -123,7 +123,7 @@ def _lost_changes(operations: Sequence[Operation]) -> int:
     return lost
 
 
-def _reads_went_back(reads: Iterable[Operation]) -> int:
+def _count_regressing_reads(reads: Iterable[Operation]) -> int:
     """Counts the reads with a lower version than a read, by any client, that had ended before."""
     by_key: dict[str | None, list[Operation]] = defaultdict(list)
     for read in sorted(reads, key=lambda read: read.end or 0):
@@ -152,7 +152,7 @@ def repair_facts(reports: Iterable[Repairs]) -> dict[str, Value]:
 
 def clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
     """Compares wall clocks and Lamport times with the true order, which the vectors give."""
-    stamps = stamps[-_MOST_STAMPS:]
+    stamps = stamps[-_MAX_STAMPS:]
     by_wall_clock: set[int] = set()
     by_lamport_time: set[int] = set()
     concurrent = ordered = 0
@@ -179,10 +179,10 @@ def clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
     }
 
 
-def load_facts(pictures: Iterable[LoadSample]) -> dict[str, Value]:
+def load_facts(snapshots: Iterable[LoadSample]) -> dict[str, Value]:
     """Compares the busiest node with an even load, over all these snapshots together."""
     loads: dict[str, float] = defaultdict(float)
-    for snapshot in pictures:
+    for snapshot in snapshots:
         for node, load in snapshot.nodes.items():
             loads[node] += load
     total = sum(loads.values())

@@ -11,13 +11,13 @@ from typing import Final
 import msgspec
 
 from faultlab.course.errors import CourseError
-from faultlab.course.lesson import Lesson, spelled
+from faultlab.course.lesson import Lesson, format_setting_value
 from faultlab.course.run import Run, Value
 
 FOLDER: Final = Path(__file__).parent
 
 
-def offered(lesson: Lesson) -> list[dict[str, Value]]:
+def list_setting_combinations(lesson: Lesson) -> list[dict[str, Value]]:
     """Returns every combination of values for the lesson's settings."""
     names = [setting.name for setting in lesson.settings]
     all_choices = itertools.product(*(setting.values for setting in lesson.settings))
@@ -33,7 +33,9 @@ def path_of(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Path
 
     Raises CourseError for a setting that is not offered.
     """
-    return FOLDER / ".".join([lesson.name, *map(spelled, lesson.resolve(settings).values()), "json"])
+    return FOLDER / ".".join(
+        [lesson.name, *map(format_setting_value, lesson.resolve(settings).values()), "json"]
+    )
 
 
 def load(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Run:

@@ -8,9 +8,9 @@ from faultlab.course.errors import CourseError
 
 TICK_MS: Final = 10
 """Waiting goes in multiples of this."""
-MOST_TIME_MS: Final = 120_000
+MAX_TIME_MS: Final = 120_000
 """The virtual time at which a sandbox stops."""
-_LONGEST_QUOTE: Final = 40
+_MAX_QUOTE_LENGTH: Final = 40
 
 
 class Action(NamedTuple):
@@ -25,7 +25,7 @@ class Action(NamedTuple):
         return " ".join([self.verb, *self.members, *number])
 
 
-class _Form(NamedTuple):
+class _ActionSyntax(NamedTuple):
     """How many members a verb names, and the number that may or must follow them."""
 
     members: int
@@ -33,51 +33,51 @@ class _Form(NamedTuple):
     needs_number: bool = False
 
 
-_PLACES_ON_A_LINK: Final = range(1, 1000)
-_FORMS: Final = {
-    "wait": _Form(0, range(TICK_MS, MOST_TIME_MS + 1, TICK_MS), needs_number=True),
-    "step": _Form(0),
-    "write": _Form(1),
-    "read": _Form(1),
-    "crash": _Form(1),
-    "restart": _Form(1),
-    "pause": _Form(1),
-    "resume": _Form(1),
-    "isolate": _Form(1),
-    "reconnect": _Form(1),
-    "cut": _Form(2),
-    "mend": _Form(2),
-    "heal": _Form(0),
+_LINK_POSITIONS: Final = range(1, 1000)
+_SYNTAX: Final = {
+    "wait": _ActionSyntax(0, range(TICK_MS, MAX_TIME_MS + 1, TICK_MS), needs_number=True),
+    "step": _ActionSyntax(0),
+    "write": _ActionSyntax(1),
+    "read": _ActionSyntax(1),
+    "crash": _ActionSyntax(1),
+    "restart": _ActionSyntax(1),
+    "pause": _ActionSyntax(1),
+    "resume": _ActionSyntax(1),
+    "isolate": _ActionSyntax(1),
+    "reconnect": _ActionSyntax(1),
+    "cut": _ActionSyntax(2),
+    "mend": _ActionSyntax(2),
+    "heal": _ActionSyntax(0),
     # The number says which of the messages in flight on that link, from the oldest on. By default it is 1.
-    "drop": _Form(2, _PLACES_ON_A_LINK),
-    "delay": _Form(2, _PLACES_ON_A_LINK),
-    "timeout": _Form(1),
-    "add": _Form(1),
-    "remove": _Form(1),
-    "clock": _Form(1, range(-10_000, 10_001), needs_number=True),
+    "drop": _ActionSyntax(2, _LINK_POSITIONS),
+    "delay": _ActionSyntax(2, _LINK_POSITIONS),
+    "timeout": _ActionSyntax(1),
+    "add": _ActionSyntax(1),
+    "remove": _ActionSyntax(1),
+    "clock": _ActionSyntax(1, range(-10_000, 10_001), needs_number=True),
 }
-VERBS: Final = tuple(_FORMS)
-MEMBER_VERBS: Final = tuple(verb for verb, form in _FORMS.items() if form.members == 1)
+VERBS: Final = tuple(_SYNTAX)
+MEMBER_VERBS: Final = tuple(verb for verb, form in _SYNTAX.items() if form.members == 1)
 
 
 def parse_action(text: str, verbs: Collection[str], members: Collection[str]) -> Action:
     """Reads an action that has one of these verbs and names only these members. Raises CourseError."""
     verb, *words = text.split(" ")
     if verb not in verbs:
-        raise CourseError(f"there is no action {quoted(verb)} here; choose from {', '.join(verbs)}")
-    form = _FORMS[verb]
+        raise CourseError(f"there is no action {quote(verb)} here; choose from {', '.join(verbs)}")
+    form = _SYNTAX[verb]
     named, rest = words[: form.members], words[form.members :]
     has_too_many = len(rest) > (0 if form.numbers is None else 1)
     if len(named) < form.members or has_too_many or (form.needs_number and not rest):
-        raise CourseError(f"the action {quoted(text)} should have the form “{_usage(verb)}”")
+        raise CourseError(f"the action {quote(text)} should have the form “{_format_usage(verb)}”")
     for name in named:
         if name not in members:
-            raise CourseError(f"there is no member {quoted(name)}; choose from {', '.join(members)}")
+            raise CourseError(f"there is no member {quote(name)}; choose from {', '.join(members)}")
     if len(set(named)) < len(named):
-        raise CourseError(f"the action {quoted(text)} needs two different members")
+        raise CourseError(f"the action {quote(text)} needs two different members")
     if form.numbers is None or not rest:
         return Action(verb, tuple(named))
-    return Action(verb, tuple(named), parse_number(rest[0], form.numbers, f"the number in {quoted(text)}"))
+    return Action(verb, tuple(named), parse_number(rest[0], form.numbers, f"the number in {quote(text)}"))
 
 
 def parse_number(text: str, allowed: range, subject: str) -> int:
@@ -88,14 +88,14 @@ def parse_number(text: str, allowed: range, subject: str) -> int:
     raise CourseError(f"{subject} must be {kind} from {allowed[0]} to {allowed[-1]}")
 
 
-def quoted(text: str) -> str:
+def quote(text: str) -> str:
     """Quotes text from a link for an error message: shortened, and without unprintable characters."""
-    printable = "".join(letter if letter.isprintable() else "?" for letter in text[:_LONGEST_QUOTE])
-    return f"“{printable}{'…' if len(text) > _LONGEST_QUOTE else ''}”"
+    printable = "".join(letter if letter.isprintable() else "?" for letter in text[:_MAX_QUOTE_LENGTH])
+    return f"“{printable}{'…' if len(text) > _MAX_QUOTE_LENGTH else ''}”"
 
 
-def _usage(verb: str) -> str:
-    form = _FORMS[verb]
+def _format_usage(verb: str) -> str:
+    form = _SYNTAX[verb]
     words = [verb, *["MEMBER"] * form.members]
     if form.numbers is not None:
         words.append("NUMBER" if form.needs_number else "[NUMBER]")

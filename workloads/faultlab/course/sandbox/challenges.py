@@ -10,7 +10,7 @@ import msgspec
 from faultlab.course.errors import CourseError
 from faultlab.course.run import Value
 
-from .actions import quoted
+from .actions import quote
 
 
 class _Table(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -63,15 +63,15 @@ class Challenge(_Table, frozen=True, kw_only=True):
 
 
 @cache
-def challenges() -> tuple[Challenge, ...]:
+def load_challenges() -> tuple[Challenge, ...]:
     """Returns all challenges, the easiest of each system first."""
     tables = tomllib.loads(Path(__file__).with_name("challenges.toml").read_text(encoding="utf-8"))
     return msgspec.convert(tables["challenges"], tuple[Challenge, ...])
 
 
-def challenge_named(name: str, system: str) -> Challenge:
+def get_challenge(name: str, system: str) -> Challenge:
     """Returns a system's challenge by name. Raises CourseError if there is none."""
-    known = {challenge.name: challenge for challenge in challenges() if challenge.system == system}
+    known = {challenge.name: challenge for challenge in load_challenges() if challenge.system == system}
     if name not in known:
-        raise CourseError(f"{system} has no challenge {quoted(name)}; choose from {', '.join(known)}")
+        raise CourseError(f"{system} has no challenge {quote(name)}; choose from {', '.join(known)}")
     return known[name]

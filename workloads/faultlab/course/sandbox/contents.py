@@ -1,6 +1,6 @@
 """The sandbox's systems and challenges, for the page's menu."""
 
-from .challenges import challenges
+from .challenges import load_challenges
 from .documents import ChallengeEntry, SystemEntry
 from .links import Start, link
 from .systems import SYSTEMS
@@ -17,7 +17,7 @@ def contents() -> list[SystemEntry]:
                 short_title=challenge.short_title,
                 link=link(Start(system=system.name, challenge=challenge.name)),
             )
-            for challenge in challenges()
+            for challenge in load_challenges()
             if challenge.system == system.name
         )
         entries.append(

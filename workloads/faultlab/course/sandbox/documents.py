@@ -2,11 +2,11 @@
 
 from typing import Literal
 
-from faultlab.course.mechanism import Panel, Part, Tone
+from faultlab.course.mechanism import Panel, RunDocument, Tone
 from faultlab.course.run import Member
 
 
-class Wire(Part, frozen=True, kw_only=True):
+class Wire(RunDocument, frozen=True, kw_only=True):
     """The link between two members that exchange messages."""
 
     one: str
@@ -14,7 +14,7 @@ class Wire(Part, frozen=True, kw_only=True):
     cut: bool
 
 
-class Flight(Part, frozen=True, kw_only=True):
+class Flight(RunDocument, frozen=True, kw_only=True):
     """A message on its way."""
 
     number: int
@@ -33,7 +33,7 @@ class Flight(Part, frozen=True, kw_only=True):
     left_ms: float
 
 
-class Note(Part, frozen=True, kw_only=True):
+class Note(RunDocument, frozen=True, kw_only=True):
     """Something that has happened."""
 
     position: int
@@ -44,7 +44,7 @@ class Note(Part, frozen=True, kw_only=True):
     by_student: bool = False
 
 
-class Request(Part, frozen=True, kw_only=True):
+class Request(RunDocument, frozen=True, kw_only=True):
     """A client's read or write."""
 
     text: str
@@ -56,7 +56,7 @@ class Request(Part, frozen=True, kw_only=True):
     """Whether the request is among the few that the checker names as its proof."""
 
 
-class Check(Part, frozen=True, kw_only=True):
+class Check(RunDocument, frozen=True, kw_only=True):
     """An invariant, and how it was first broken, if it was."""
 
     name: str
@@ -64,7 +64,7 @@ class Check(Part, frozen=True, kw_only=True):
     broken: str = ""
 
 
-class Verdict(Part, frozen=True, kw_only=True):
+class Verdict(RunDocument, frozen=True, kw_only=True):
     """What the checkers say of the run so far."""
 
     result: Literal["valid", "invalid", "unknown"]
@@ -73,14 +73,14 @@ class Verdict(Part, frozen=True, kw_only=True):
     checks: tuple[Check, ...]
 
 
-class Option(Part, frozen=True, kw_only=True):
+class Option(RunDocument, frozen=True, kw_only=True):
     """One value of a setting."""
 
     spelled: str
     title: str
 
 
-class Control(Part, frozen=True, kw_only=True):
+class Control(RunDocument, frozen=True, kw_only=True):
     """A setting."""
 
     name: str
@@ -89,14 +89,14 @@ class Control(Part, frozen=True, kw_only=True):
     options: tuple[Option, ...]
 
 
-class Progress(Part, frozen=True, kw_only=True):
+class Progress(RunDocument, frozen=True, kw_only=True):
     """A goal of a challenge."""
 
     text: str
     reached: bool
 
 
-class Task(Part, frozen=True, kw_only=True):
+class Task(RunDocument, frozen=True, kw_only=True):
     """The challenge, and how far the student has come."""
 
     name: str
@@ -115,7 +115,7 @@ class Task(Part, frozen=True, kw_only=True):
     """A note on the current actions, during a replay of the solution."""
 
 
-class View(Part, frozen=True, kw_only=True):
+class View(RunDocument, frozen=True, kw_only=True):
     """The sandbox at one position."""
 
     link: str
@@ -149,7 +149,7 @@ class View(Part, frozen=True, kw_only=True):
     verdict: Verdict
 
 
-class ChallengeEntry(Part, frozen=True, kw_only=True):
+class ChallengeEntry(RunDocument, frozen=True, kw_only=True):
     """A challenge in a list."""
 
     name: str
@@ -158,7 +158,7 @@ class ChallengeEntry(Part, frozen=True, kw_only=True):
     link: str
 
 
-class SystemEntry(Part, frozen=True, kw_only=True):
+class SystemEntry(RunDocument, frozen=True, kw_only=True):
     """What the page shows of a system before the simulator has loaded."""
 
     name: str

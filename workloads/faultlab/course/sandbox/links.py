@@ -12,15 +12,15 @@ import msgspec
 from faultlab.course.errors import CourseError
 from faultlab.course.run import Value
 
-from .actions import MOST_TIME_MS, TICK_MS, Action, parse_action, parse_number, quoted
-from .challenges import Challenge, challenge_named
-from .systems import System, spell, system_named
+from .actions import MAX_TIME_MS, TICK_MS, Action, parse_action, parse_number, quote
+from .challenges import Challenge, get_challenge
+from .systems import System, format_setting_value, get_system
 
-MOST_ACTIONS: Final = 1000
-MOST_REQUESTS: Final = 100
-MOST_CHARACTERS: Final = 36_000
+MAX_ACTIONS: Final = 1000
+MAX_REQUESTS: Final = 100
+MAX_CHARACTERS: Final = 36_000
 """The limit on a link's length. It is enough for the most actions, each of the longest kind."""
-_POSITIONS: Final = range(MOST_ACTIONS + MOST_TIME_MS // TICK_MS + 1)
+_POSITIONS: Final = range(MAX_ACTIONS + MAX_TIME_MS // TICK_MS + 1)
 
 
 class Start(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -59,16 +59,16 @@ class Setup(NamedTuple):
         return [parse_action(text, verbs, machines) for text in texts]
 
 
-def setup_of(start: Start) -> Setup:
+def resolve_setup(start: Start) -> Setup:
     """Looks up the system, settings and challenge that a start names. Raises CourseError."""
-    system = system_named(start.system)
+    system = get_system(start.system)
     if not start.challenge:
         if start.safe:
             raise CourseError("only a challenge can be run as safe")
         if start.replay:
             raise CourseError("only a challenge has a solution to replay")
         return Setup(system, system.resolve(start.settings), None)
-    challenge = challenge_named(start.challenge, system.name)
+    challenge = get_challenge(start.challenge, system.name)
     if start.settings:
         raise CourseError(f"the challenge {challenge.name} has its own settings, and takes no others")
     settings = challenge.settings | (challenge.safe_settings if start.safe else {})
@@ -77,17 +77,17 @@ def setup_of(start: Start) -> Setup:
 
 def check_limits(actions: list[Action]) -> None:
     """Raises CourseError if these are more than one sandbox may do."""
-    if len(actions) > MOST_ACTIONS:
-        raise CourseError(f"a sandbox takes at most {MOST_ACTIONS} actions")
-    if sum(action.verb in ("read", "write") for action in actions) > MOST_REQUESTS:
-        raise CourseError(f"a sandbox takes at most {MOST_REQUESTS} reads and writes")
-    if sum(action.number or 0 for action in actions if action.verb == "wait") > MOST_TIME_MS:
-        raise CourseError(f"a sandbox runs for at most {MOST_TIME_MS // 1000} s of simulated time")
+    if len(actions) > MAX_ACTIONS:
+        raise CourseError(f"a sandbox takes at most {MAX_ACTIONS} actions")
+    if sum(action.verb in ("read", "write") for action in actions) > MAX_REQUESTS:
+        raise CourseError(f"a sandbox takes at most {MAX_REQUESTS} reads and writes")
+    if sum(action.number or 0 for action in actions if action.verb == "wait") > MAX_TIME_MS:
+        raise CourseError(f"a sandbox runs for at most {MAX_TIME_MS // 1000} s of simulated time")
 
 
 def check(start: Start) -> None:
     """Raises CourseError unless the sandbox can show this state."""
-    actions = setup_of(start).parse(*start.actions)
+    actions = resolve_setup(start).parse(*start.actions)
     check_limits(actions)
     end = sum((action.number or 0) // TICK_MS if action.verb == "wait" else 1 for action in actions)
     if start.at is not None and not 0 <= start.at <= end:
@@ -97,12 +97,14 @@ def check(start: Start) -> None:
 def link(start: Start) -> str:
     """Returns the fragment that leads to this state from the course's page. Raises CourseError."""
     check(start)
-    return spell_link(start)
+    return format_link(start)
 
 
-def spell_link(start: Start) -> str:
+def format_link(start: Start) -> str:
     """Returns the fragment for a state that is known to be valid, without checking it as `link` does."""
-    fields = {"sandbox": start.system} | {name: spell(value) for name, value in start.settings.items()}
+    fields = {"sandbox": start.system} | {
+        name: format_setting_value(value) for name, value in start.settings.items()
+    }
     if start.challenge:
         fields["challenge"] = start.challenge
     if start.safe:
@@ -120,12 +122,12 @@ def spell_link(start: Start) -> str:
 
 def parse_link(fragment: str) -> Start:
     """Returns the state that a link's fragment names. Raises CourseError."""
-    if len(fragment) > MOST_CHARACTERS:
-        raise CourseError(f"the link is longer than {MOST_CHARACTERS} characters")
+    if len(fragment) > MAX_CHARACTERS:
+        raise CourseError(f"the link is longer than {MAX_CHARACTERS} characters")
     fields: dict[str, str] = {}
     for name, value in parse_qsl(fragment.removeprefix("#"), keep_blank_values=True):
         if name in fields:
-            raise CourseError(f"the link has {quoted(name)} twice")
+            raise CourseError(f"the link has {quote(name)} twice")
         fields[name] = value
     system, challenge, actions = (fields.pop(name, "") for name in ("sandbox", "challenge", "do"))
     safe, replay = (_parse_flag(name, fields.pop(name, "false")) for name in ("safe", "replay"))
@@ -150,5 +152,5 @@ def _split_actions(text: str) -> tuple[str, ...]:
 
 def _parse_flag(name: str, text: str) -> bool:
     if text not in ("true", "false"):
-        raise CourseError(f"{name} must be true or false, not {quoted(text)}")
+        raise CourseError(f"{name} must be true or false, not {quote(text)}")
     return text == "true"

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from faultlab.course.errors import CourseError
 from faultlab.course.run import Value
 
-from .actions import VERBS, quoted
+from .actions import VERBS, quote
 
 Settings = Mapping[str, Value]
 
@@ -49,27 +49,27 @@ class System(NamedTuple):
         for name, value in given.items():
             setting = next((candidate for candidate in self.settings if candidate.name == name), None)
             if setting is None:
-                raise CourseError(f"{self.name} has no setting {quoted(name)}; it has {', '.join(resolved)}")
-            offered = {spell(choice): choice for choice in setting.choices}
-            if spell(value) not in offered:
+                raise CourseError(f"{self.name} has no setting {quote(name)}; it has {', '.join(resolved)}")
+            offered = {format_setting_value(choice): choice for choice in setting.choices}
+            if format_setting_value(value) not in offered:
                 raise CourseError(
-                    f"the setting {name} cannot be {quoted(spell(value))}; it can be {', '.join(offered)}"
+                    f"the setting {name} cannot be {quote(format_setting_value(value))}; it can be {', '.join(offered)}"
                 )
-            resolved[name] = offered[spell(value)]
+            resolved[name] = offered[format_setting_value(value)]
         if self.name == "quorum":
             _check_quorums(resolved)
         return resolved
 
 
-def spell(value: Value) -> str:
+def format_setting_value(value: Value) -> str:
     """Formats a setting's value as it is written in a link."""
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def system_named(name: str) -> System:
+def get_system(name: str) -> System:
     """Returns a system of the sandbox by name. Raises CourseError if there is none."""
     if name not in SYSTEMS:
-        raise CourseError(f"the sandbox has no system {quoted(name)}; choose from {', '.join(SYSTEMS)}")
+        raise CourseError(f"the sandbox has no system {quote(name)}; choose from {', '.join(SYSTEMS)}")
     return SYSTEMS[name]
 
 
@@ -83,15 +83,15 @@ def _check_quorums(settings: Settings) -> None:
         raise CourseError("a sloppy quorum needs hinted handoff")
 
 
-def _named(role: str, count: Value) -> tuple[str, ...]:
+def _member_names(role: str, count: Value) -> tuple[str, ...]:
     return tuple(f"{role}-{number}" for number in range(int(count)))
 
 
-def _count(name: str, title: str, default: int, *counts: int) -> Setting:
+def _count_setting(name: str, title: str, default: int, *counts: int) -> Setting:
     return Setting(name, title, default, {count: str(count) for count in counts})
 
 
-def _switch(name: str, title: str, *, default: bool) -> Setting:
+def _switch_setting(name: str, title: str, *, default: bool) -> Setting:
     return Setting(name, title, default, {True: "on", False: "off"})
 
 
@@ -115,13 +115,13 @@ _RAFT = System(
                 "staleReads": "read check: the leader reads alone",
             },
         ),
-        _switch("pre_vote", "PreVote", default=True),
-        _switch("check_quorum", "CheckQuorum", default=True),
+        _switch_setting("pre_vote", "PreVote", default=True),
+        _switch_setting("check_quorum", "CheckQuorum", default=True),
         Setting("reads", "Reads", "linearizable", {"linearizable": "ReadIndex", "stale": "local"}),
         Setting("election_timeout_ms", "Election timeout", 300, {300: "0.3 to 0.6 s", 3000: "3 to 6 s"}),
-        _count("members", "Members", 5, 3, 5),
+        _count_setting("members", "Members", 5, 3, 5),
     ),
-    lambda settings: _named("node", int(settings["members"]) + SPARES),
+    lambda settings: _member_names("node", int(settings["members"]) + SPARES),
     ("clock",),
     "There is no clock to set, because Raft's safety does not depend on the time of day.",
 )
@@ -131,9 +131,9 @@ _QUORUM = System(
     "There is no leader. Any member sends a request to the N copies, and answers once W have stored the"
     " write or R have replied to the read.",
     (
-        _count("n", "Copies, N", 3, 1, 2, 3, 4, 5),
-        _count("w", "Write quorum, W", 2, 1, 2, 3, 4, 5),
-        _count("r", "Read quorum, R", 2, 1, 2, 3, 4, 5),
+        _count_setting("n", "Copies, N", 3, 1, 2, 3, 4, 5),
+        _count_setting("w", "Write quorum, W", 2, 1, 2, 3, 4, 5),
+        _count_setting("r", "Read quorum, R", 2, 1, 2, 3, 4, 5),
         Setting(
             "versions",
             "Order of writes",
@@ -146,12 +146,12 @@ _QUORUM = System(
             "blocking",
             {"blocking": "before the answer", "background": "after the answer", "none": "off"},
         ),
-        _switch("sloppy", "Sloppy quorum", default=False),
-        _switch("hints", "Hinted handoff", default=True),
-        _switch("anti_entropy", "Anti-entropy", default=False),
-        _count("members", "Members", 3, 3, 5),
+        _switch_setting("sloppy", "Sloppy quorum", default=False),
+        _switch_setting("hints", "Hinted handoff", default=True),
+        _switch_setting("anti_entropy", "Anti-entropy", default=False),
+        _count_setting("members", "Members", 3, 3, 5),
     ),
-    lambda settings: _named("node", settings["members"]),
+    lambda settings: _member_names("node", settings["members"]),
     ("timeout", "add", "remove"),
     "This store has no election timers. Its members are fixed, so choose their number in the settings.",
 )
@@ -171,9 +171,12 @@ _PAXOS = System(
                 "forgetPromise": "promise: accept lower ballots too",
             },
         ),
-        _count("acceptors", "Acceptors", 3, 3, 5),
+        _count_setting("acceptors", "Acceptors", 3, 3, 5),
     ),
-    lambda settings: (*_named("proposer", PROPOSERS), *_named("acceptor", settings["acceptors"])),
+    lambda settings: (
+        *_member_names("proposer", PROPOSERS),
+        *_member_names("acceptor", settings["acceptors"]),
+    ),
     ("add", "remove", "clock"),
     "Only proposers take requests and have a timer. Paxos uses no time of day. Its members are fixed, so"
     " choose the number of acceptors in the settings.",

@@ -12,29 +12,29 @@ from faultlab.maelstrom.judge.general import ANSWERS, AVAILABLE, PROTOCOL
 from faultlab.maelstrom.protocol import read_body
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import ARRIVED, LogLine, Message
-from faultlab.maelstrom.tracebacks import LoggedError, logged_errors
-from faultlab.maelstrom.words import excerpt, shown
-from faultlab.runtime.logical_clocks import Carried, LogicalClocks
+from faultlab.maelstrom.tracebacks import LoggedError, find_logged_errors
+from faultlab.maelstrom.words import excerpt, format_value
+from faultlab.runtime.logical_clocks import CarriedClocks, LogicalClocks
 from faultlab.sim import diagram
 from faultlab.sim.loop import MS
 from faultlab.sim.trace import EventKind, TraceEvent
 from faultlab.sim.words import TraceFormatter
 
-MOST_MESSAGES: Final = 40
+MAX_MESSAGES: Final = 40
 MAX_OPERATIONS: Final = 12
-MOST_MOMENTS: Final = 4
-LINES_PER_MOMENT: Final = 8
+MAX_LOG_POINTS: Final = 4
+LINES_PER_LOG_POINT: Final = 8
 LINES_AT_THE_END: Final = 32
-LINES_OF_A_TRACEBACK: Final = 40
+MAX_TRACEBACK_LINES: Final = 40
 """The middle of a longer traceback is left out."""
 _LINES_BEFORE_AN_ERROR: Final = 4
 _AROUND_NS: Final = 500 * MS
 _BURST_NS: Final = 1500 * MS
-_MOST_IN_FOCUS: Final = 24
-_PLUMBING: Final = ("type", "msg_id", "in_reply_to")
-_OVERVIEW: Final = 300
+_MAX_MESSAGES_IN_FOCUS: Final = 24
+_ENVELOPE_FIELDS: Final = ("type", "msg_id", "in_reply_to")
+_OVERVIEW_MESSAGES: Final = 300
 """The number of messages in the diagram of a run that did not fail."""
-_STOPS: Final[Mapping[str, tuple[EventKind, EventKind]]] = {
+_NODE_FAULT_EVENTS: Final[Mapping[str, tuple[EventKind, EventKind]]] = {
     "kill": ("crashed", "started"),
     "pause": ("paused", "resumed"),
 }
@@ -59,7 +59,7 @@ class Scene(NamedTuple):
     """An error in a node's log, if the finding quotes none. It may have nothing to do with the failure."""
 
 
-def scene_of(record: Record, finding: Finding) -> Scene:
+def build_scene(record: Record, finding: Finding) -> Scene:
     """Picks the requests and replies of a finding's operations, their nodes' messages meanwhile, and log
     lines.
     """
@@ -67,23 +67,23 @@ def scene_of(record: Record, finding: Finding) -> Scene:
     own: list[Message] = []
     for operation in operations:
         own += record.history.messages.get(operation.index, ())
-    meanwhile = list(_meanwhile(record, finding))
+    meanwhile = list(_find_concurrent_messages(record, finding))
     between = meanwhile if finding.messages is None else finding.messages
-    room = MOST_MESSAGES - len(own)
+    room = MAX_MESSAGES - len(own)
     if len(between) > room:
         between = [*between[: room // 2], *between[-(room // 2) :]]
     # An old state explains a wrong value, but not a crash or a missing answer.
-    stale = None if finding.check in (PROTOCOL, ANSWERS, AVAILABLE) else _stale_answer(meanwhile)
+    stale = None if finding.check in (PROTOCOL, ANSWERS, AVAILABLE) else _find_stale_reply(meanwhile)
     messages = {message.id: message for message in (*own, *between, *filter(None, [stale]))}
     other_error = None
     if record.error:
-        excerpts = [_end_of_log(record, record.error.node, finding.logged)]
+        excerpts = [_excerpt_end_of_log(record, record.error.node, finding.logged)]
     else:
-        other_error = None if finding.logged else _first_error(record, finding)
+        other_error = None if finding.logged else _find_first_error(record, finding)
         dropped = [(message.origin, message.sent_ns) for message in between if message.dropped]
         log_points = [*finding.blamed, *dropped[:1]]
         log_points += [(str(operation.member), operation.start) for operation in operations]
-        excerpts = list(_excerpts(record, log_points[:MOST_MOMENTS], finding.logged or other_error))
+        excerpts = list(_excerpt_logs(record, log_points[:MAX_LOG_POINTS], finding.logged or other_error))
     return Scene(
         [messages[key] for key in sorted(messages)],
         [log_excerpt for log_excerpt in excerpts if log_excerpt.lines],
@@ -92,13 +92,13 @@ def scene_of(record: Record, finding: Finding) -> Scene:
     )
 
 
-def overview(record: Record) -> Scene:
+def build_overview(record: Record) -> Scene:
     """Returns the scene of a run with nothing to explain, which shows how its load began."""
     first = record.history.messages.get(1)
-    return Scene(record.journal.messages[first[0].id :][:_OVERVIEW] if first else ())
+    return Scene(record.journal.messages[first[0].id :][:_OVERVIEW_MESSAGES] if first else ())
 
 
-def _meanwhile(record: Record, finding: Finding) -> Iterator[Message]:
+def _find_concurrent_messages(record: Record, finding: Finding) -> Iterator[Message]:
     """Yields what each operation's node exchanged with other nodes and services while it handled the
     operation.
     """
@@ -116,7 +116,7 @@ def _meanwhile(record: Record, finding: Finding) -> Iterator[Message]:
                 yield message
 
 
-def _stale_answer(meanwhile: Sequence[Message]) -> Message | None:
+def _find_stale_reply(meanwhile: Sequence[Message]) -> Message | None:
     """Returns seq-kv's last stale reply, unless its node asked for that key again and got a fresh one."""
     keys: dict[tuple[str, str], str] = {}
     last: dict[tuple[str, str | None], Message] = {}
@@ -130,40 +130,40 @@ def _stale_answer(meanwhile: Sequence[Message]) -> Message | None:
     return max((reply for reply in last.values() if reply.note), key=lambda reply: reply.id, default=None)
 
 
-def _first_error(record: Record, finding: Finding) -> LoggedError | None:
+def _find_first_error(record: Record, finding: Finding) -> LoggedError | None:
     """Returns the first traceback in the logs of the blamed nodes, the operations' nodes, or any node."""
     operation_nodes = [str(operation.member) for operation in finding.operations]
     for node in dict.fromkeys([*(node for node, _ in finding.blamed), *operation_nodes, *record.logs]):
-        errors = logged_errors(node, record.logs[node], 0, record.end_ns) if node in record.logs else ()
+        errors = find_logged_errors(node, record.logs[node], 0, record.end_ns) if node in record.logs else ()
         # Programs log a line like `Error: timeout` in the ordinary course of a fault.
         if error := next((candidate for candidate in errors if len(candidate.lines) > 1), None):
             return error
     return None
 
 
-def _end_of_log(record: Record, node: str, error: LoggedError | None) -> Excerpt:
+def _excerpt_end_of_log(record: Record, node: str, error: LoggedError | None) -> Excerpt:
     """Returns the last lines of a node's log, or else the error if they do not contain all of it."""
     lines = record.logs[node].lines(0, record.end_ns, LINES_AT_THE_END) if node in record.logs else []
     if error and error.lines[0] not in lines:
-        return _traceback(record, error)
+        return _excerpt_traceback(record, error)
     return Excerpt(node, lines)
 
 
-def _traceback(record: Record, error: LoggedError) -> Excerpt:
+def _excerpt_traceback(record: Record, error: LoggedError) -> Excerpt:
     """Returns an error with the lines that led to it.
 
     Both its ends are kept, since either may name the error.
     """
     near = record.logs[error.node].lines(error.at_ns - _AROUND_NS, error.at_ns)
     before = list(takewhile(lambda line: line != error.lines[0], near))[-_LINES_BEFORE_AN_ERROR:]
-    lines, half = list(error.lines), LINES_OF_A_TRACEBACK // 2
-    if (hidden := len(lines) - LINES_OF_A_TRACEBACK) > 1:
+    lines, half = list(error.lines), MAX_TRACEBACK_LINES // 2
+    if (hidden := len(lines) - MAX_TRACEBACK_LINES) > 1:
         lines[half:-half] = [LogLine(lines[half].at_ns, f"({hidden:,} lines left out)".encode())]
     return Excerpt(error.node, [*before, *lines])
 
 
-def _excerpts(
-    record: Record, moments: Sequence[tuple[str, int]], error: LoggedError | None
+def _excerpt_logs(
+    record: Record, log_points: Sequence[tuple[str, int]], error: LoggedError | None
 ) -> Iterator[Excerpt]:
     """Yields the error, and the lines nearest to each (node, time).
 
@@ -173,64 +173,70 @@ def _excerpts(
     errors_seen: set[str] = set()
 
     def take_traceback(error: LoggedError) -> Excerpt:
-        traceback = _traceback(record, error)
+        traceback = _excerpt_traceback(record, error)
         errors_seen.add(error.text)
         seen_lines.update((error.node, line) for line in traceback.lines)
         return traceback
 
     if error:
         yield take_traceback(error)
-    for node, at_ns in moments:
+    for node, at_ns in log_points:
         if node not in record.logs:
             continue
         log, from_ns, to_ns = record.logs[node], at_ns - _AROUND_NS, at_ns + _AROUND_NS
         lines = log.lines(from_ns, to_ns)
-        nearest = set(sorted(lines, key=lambda line: abs(line.at_ns - at_ns))[:LINES_PER_MOMENT])
-        for nearby_error in logged_errors(node, log, from_ns - _AROUND_NS, to_ns + _AROUND_NS):
+        nearest = set(sorted(lines, key=lambda line: abs(line.at_ns - at_ns))[:LINES_PER_LOG_POINT])
+        for nearby_error in find_logged_errors(node, log, from_ns - _AROUND_NS, to_ns + _AROUND_NS):
             if not nearest.isdisjoint(nearby_error.lines):
                 nearest.difference_update(nearby_error.lines)
                 if nearby_error.text not in errors_seen:
                     yield take_traceback(nearby_error)
         new = [line for line in lines if line in nearest and (node, line) not in seen_lines][
-            :LINES_PER_MOMENT
+            :LINES_PER_LOG_POINT
         ]
         seen_lines.update((node, line) for line in new)
         yield Excerpt(node, new)
 
 
-def drawn(record: Record, scene: Scene, headline: diagram.Headline) -> str:
+def render_scene(record: Record, scene: Scene, headline: diagram.Headline) -> str:
     """Renders a scene as a page with a diagram. Its vector clocks cover only the messages that are drawn."""
     origins = {message.origin for message in scene.messages}
     destinations = {message.dest for message in scene.messages}
     lanes = sorted(origins | destinations)
     events = [TraceEvent(at_ns=0, kind="started", member=lane, other=lane) for lane in lanes]
-    events += _frames(scene.messages)
+    events += _build_trace_events(scene.messages)
     last_ns = max((event.at_ns for event in events), default=0)
     for number, fault in enumerate(record.injections):
         if fault.start_ns > last_ns:
             continue
-        events.append(TraceEvent(at_ns=fault.start_ns, kind="action", number=number, text=fault.does))
+        events.append(TraceEvent(at_ns=fault.start_ns, kind="action", number=number, text=fault.description))
         events.append(TraceEvent(at_ns=min(fault.end_ns, last_ns), kind="undone", number=number))
         if fault.node in lanes:
-            begins, ends = _STOPS[fault.kind]
+            begins, ends = _NODE_FAULT_EVENTS[fault.kind]
             events.append(TraceEvent(at_ns=fault.start_ns, kind=begins, member=fault.node))
             events.append(TraceEvent(at_ns=min(fault.end_ns, last_ns), kind=ends, member=fault.node))
-    formatter = TraceFormatter(lambda event: _label(event.data), lambda _: False, {"up": "follower"}, "up")
+    formatter = TraceFormatter(
+        lambda event: _format_label(event.data), lambda _: False, {"up": "follower"}, "up"
+    )
     events.sort(key=lambda event: event.at_ns)
-    return diagram.render(headline, events, formatter, _focus(scene))
+    return diagram.render(headline, events, formatter, _find_focus(scene))
 
 
-def _label(body: bytes) -> str:
+def _format_label(body: bytes) -> str:
     """Formats a body like `broadcast message=17`. The ids are left out, since the arrows show them."""
     try:
         fields = msgspec.json.decode(body)
-        rest = [f"{name}={shown(value, 60)}" for name, value in fields.items() if name not in _PLUMBING]
+        rest = [
+            f"{name}={format_value(value, 60)}"
+            for name, value in fields.items()
+            if name not in _ENVELOPE_FIELDS
+        ]
     except (ValueError, RecursionError):
         return excerpt(body)
     return " ".join([str(fields.get("type", "")), *rest])[:200].strip()
 
 
-def _focus(scene: Scene) -> tuple[int, int] | None:
+def _find_focus(scene: Scene) -> tuple[int, int] | None:
     """Returns the (start, end) in ns of the burst of messages that the diagram should zoom in on.
 
     That is the burst around the first dropped message, or else the stale reply, or else the very first
@@ -242,14 +248,14 @@ def _focus(scene: Scene) -> tuple[int, int] | None:
         (message for message in scene.messages if message.dropped), scene.stale or scene.messages[0]
     )
     near = [message for message in scene.messages if abs(message.sent_ns - anchor.sent_ns) < _BURST_NS]
-    near = sorted(near, key=lambda message: abs(message.sent_ns - anchor.sent_ns))[:_MOST_IN_FOCUS]
+    near = sorted(near, key=lambda message: abs(message.sent_ns - anchor.sent_ns))[:_MAX_MESSAGES_IN_FOCUS]
     first = min(message.sent_ns for message in near)
     last = max(max(message.sent_ns, message.ended_ns) for message in near)
     span = max(last - first, MS)
     return first - span // 10, last + span // 3  # Labels are to the right of their arrows.
 
 
-def _frames(messages: Sequence[Message]) -> Iterator[TraceEvent]:
+def _build_trace_events(messages: Sequence[Message]) -> Iterator[TraceEvent]:
     """Yields a trace event for each message's sending and for its arrival or loss, in order of time."""
     steps = [(message.sent_ns, message.id, False, message) for message in messages]
     steps += [
@@ -258,7 +264,7 @@ def _frames(messages: Sequence[Message]) -> Iterator[TraceEvent]:
         if message.fate == ARRIVED or message.dropped
     ]
     clocks: dict[str, LogicalClocks] = {}
-    carried: dict[int, Carried] = {}
+    carried: dict[int, CarriedClocks] = {}
     for at_ns, number, has_ended, message in sorted(steps, key=lambda step: step[:3]):
         host = message.dest if has_ended else message.origin
         own = clocks.setdefault(host, LogicalClocks(host))

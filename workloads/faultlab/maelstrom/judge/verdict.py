@@ -25,7 +25,7 @@ class Judgement(NamedTuple):
 @pause_garbage_collector()
 def judge(record: Record) -> Judgement:
     """Runs all checks on a record, and sums their findings up in a verdict."""
-    findings = _findings(record)
+    findings = _run_checks(record)
     figures: list[Figure] = []
     for finding in findings:
         figures += finding.figures
@@ -37,16 +37,16 @@ def judge(record: Record) -> Judgement:
     return Judgement("Inconclusive" if undecided else "Pass", findings, undecided, figures)
 
 
-def _findings(record: Record) -> list[Finding]:
+def _run_checks(record: Record) -> list[Finding]:
     if record.error:
         # The history is cut short, so the other checks would report losses that did not happen.
-        return [general.broken_protocol(record, record.error)]
+        return [general.report_broken_protocol(record, record.error)]
     workload = WORKLOADS[record.options.workload]
-    answers = general.answers(record, workload.rpcs)
+    answers = general.check_answers(record, workload.rpcs)
     findings = [
-        general.protocol(record),
+        general.check_protocol(record),
         answers,
         *workload.judge(record),
-        *general.available(record),
+        *general.check_availability(record),
     ]
-    return [*findings, *general.faults_hit(record, record.fault_kinds)]
+    return [*findings, *general.check_faults_hit(record, record.fault_kinds)]

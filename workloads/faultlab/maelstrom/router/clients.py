@@ -10,7 +10,7 @@ from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.protocol import Reply, Rpc, read_body, read_reply
 from faultlab.maelstrom.router.journal import Message
 from faultlab.maelstrom.router.network import Network
-from faultlab.maelstrom.words import SECOND, excerpt, seconds, shown
+from faultlab.maelstrom.words import SECOND, excerpt, format_seconds, format_value
 from faultlab.sim.loop import Loop
 
 GRACE_NS: Final = SECOND
@@ -25,11 +25,11 @@ class Request(NamedTuple):
     fields: Mapping[str, Any] = {}
     value: Any = None
     key: str | None = None
-    fit: Callable[[Reply], Reply] | None = None
+    convert_reply: Callable[[Reply], Reply] | None = None
     """Converts a reply to what the history should record. Raises `ReplyMismatch`."""
 
 
-class Misfit(Exception):
+class ReplyMismatch(Exception):
     """A well-formed reply that does not belong to its request. The message says why, as a clause."""
 
 
@@ -37,7 +37,7 @@ class Wait(NamedTuple):
     duration_ns: int
 
 
-Turn = Generator[Request | Wait, Reply, None]
+ClientScript = Generator[Request | Wait, Reply, None]
 """A generator for one operation of a client. It yields requests and waits, and is sent the replies."""
 
 
@@ -79,11 +79,11 @@ class Client:
         """Whether its last request got no reply."""
         self._network, self._loop, self._history = network, loop, history
         self._process = number
-        self._turn: Turn | None = None
-        self._open: Request | None = None
+        self._script: ClientScript | None = None
+        self._open_request: Request | None = None
         self._msg_id = 0
         self._index = 0
-        self._unnumbered: Message | None = None
+        self._reply_without_id: Message | None = None
         """A message that would answer the open request if it had the right in_reply_to."""
         self._gets_extras = False
         """Whether the node has sent such a message in addition to a proper reply."""
@@ -91,35 +91,35 @@ class Client:
 
     @property
     def busy(self) -> bool:
-        return self._turn is not None
+        return self._script is not None
 
     @property
     def now(self) -> int:
         return self._loop.now
 
-    def start(self, turn: Turn) -> None:
+    def start(self, script: ClientScript) -> None:
         """Starts a script, and abandons the current one if there is any."""
-        self._turn, self._open = turn, None
-        self._proceed(turn, None)
+        self._script, self._open_request = script, None
+        self._resume_script(script, None)
 
-    def _proceed(self, turn: Turn, reply: Reply | None) -> None:
+    def _resume_script(self, script: ClientScript, reply: Reply | None) -> None:
         """Resumes the script with a reply, and carries out the request or wait that it yields next."""
-        if turn is not self._turn:
+        if script is not self._script:
             return
         try:
-            step = next(turn) if reply is None else turn.send(reply)
+            step = next(script) if reply is None else script.send(reply)
         except StopIteration:
-            self._turn = None
+            self._script = None
             if self.on_free:
                 self.on_free(self)
             return
         if isinstance(step, Wait):
-            self._loop.after(step.duration_ns, self._proceed, turn, None)
+            self._loop.after(step.duration_ns, self._resume_script, script, None)
         else:
             self._send(step)
 
     def _send(self, request: Request) -> None:
-        self._open, self._unnumbered = request, None
+        self._open_request, self._reply_without_id = request, None
         self._msg_id += 1
         kind, history = request.rpc.type, self._history
         if history:
@@ -138,11 +138,11 @@ class Client:
 
     def _give_up(self, msg_id: int, reply: Reply | None) -> None:
         """Completes a request that is still open, with `reply` or else as timed out."""
-        self._insist_on_number(msg_id)
-        if self._open and msg_id == self._msg_id:
-            error = f"no answer in {seconds(self.timeout_ns)}"
-            timeout = Reply("info" if self._open.rpc.changes else "fail", None, None, error, False)
-            self._complete(self._open, reply or timeout)
+        self._raise_if_reply_lacks_id(msg_id)
+        if self._open_request and msg_id == self._msg_id:
+            error = f"no answer in {format_seconds(self.timeout_ns)}"
+            timeout = Reply("info" if self._open_request.rpc.changes else "fail", None, None, error, False)
+            self._complete(self._open_request, reply or timeout)
 
     def _receive(self, message: Message) -> None:
         body = read_body(message.origin, message.body)
@@ -150,15 +150,15 @@ class Client:
         if type(in_reply_to) is not int or not 1 <= in_reply_to <= self._msg_id:
             self._receive_stray(message, body.get("type"))
             return
-        request = self._open
+        request = self._open_request
         if request is None or in_reply_to != self._msg_id:
             return
         if self._history:
             self._history.messages[self._index].append(message)
             self._history.reply_bytes += len(message.body)
-        self._gets_extras |= self._unnumbered is not None
+        self._gets_extras |= self._reply_without_id is not None
         try:
-            reply = self._fitted(request, message, body)
+            reply = self._parse_reply(request, message, body)
         except NodeError as error:
             error.messages = self._with_request(message)
             raise
@@ -166,18 +166,20 @@ class Client:
 
     def _receive_stray(self, message: Message, kind: object) -> None:
         """Takes a message that names none of this client's requests."""
-        if self._open is None:
+        if self._open_request is None:
             self._gets_extras |= not self.unanswered and str(kind).endswith("_ok")
-        elif kind in (f"{self._open.rpc.type}_ok", "error") and not (self._unnumbered or self._gets_extras):
-            self._unnumbered = message
-            self._loop.after(GRACE_NS, self._insist_on_number, self._msg_id)
+        elif kind in (f"{self._open_request.rpc.type}_ok", "error") and not (
+            self._reply_without_id or self._gets_extras
+        ):
+            self._reply_without_id = message
+            self._loop.after(GRACE_NS, self._raise_if_reply_lacks_id, self._msg_id)
 
-    def _insist_on_number(self, msg_id: int) -> None:
+    def _raise_if_reply_lacks_id(self, msg_id: int) -> None:
         """Raises NodeError if the request `msg_id` is still open, and has only a reply without its id."""
-        if self._open and msg_id == self._msg_id and (reply := self._unnumbered):
+        if self._open_request and msg_id == self._msg_id and (reply := self._reply_without_id):
             raise NodeError(
                 reply.origin,
-                f"{reply.origin} answered {self._open.rpc.type} with `{excerpt(reply.body)}`, but "
+                f"{reply.origin} answered {self._open_request.rpc.type} with `{excerpt(reply.body)}`, but "
                 f"in_reply_to must be the request's msg_id, {msg_id}",
                 messages=self._with_request(reply),
             )
@@ -186,21 +188,23 @@ class Client:
         assert self.request
         return [self.request, reply]
 
-    def _fitted(self, request: Request, message: Message, body: dict[str, Any]) -> Reply:
+    def _parse_reply(self, request: Request, message: Message, body: dict[str, Any]) -> Reply:
         """Validates a reply and converts it for the history.
 
         Raises NodeError if it does not match the request.
         """
         reply = read_reply(message.origin, request.rpc, body)
         try:
-            return request.fit(reply) if request.fit else reply
-        except Misfit as mismatch:
-            request_text = f"{request.rpc.type} {shown(request.value)}"
-            sentence = f"{message.origin} answered {request_text} with {shown(reply.value)}, but {mismatch}"
+            return request.convert_reply(reply) if request.convert_reply else reply
+        except ReplyMismatch as mismatch:
+            request_text = f"{request.rpc.type} {format_value(request.value)}"
+            sentence = (
+                f"{message.origin} answered {request_text} with {format_value(reply.value)}, but {mismatch}"
+            )
             raise NodeError(message.origin, sentence) from None
 
     def _complete(self, request: Request, reply: Reply) -> None:
-        self._open, self.unanswered = None, not reply.answered
+        self._open_request, self.unanswered = None, not reply.answered
         if history := self._history:
             kind, key = request.rpc.type, request.key
             value = reply.value if reply.outcome == "ok" and request.rpc.answer else request.value
@@ -210,5 +214,5 @@ class Client:
             if reply.outcome == "info":
                 # Its operation may still happen, so the client goes on as a new process.
                 self._process += len(self._network.clients)
-        if self._turn:
-            self._proceed(self._turn, reply)
+        if self._script:
+            self._resume_script(self._script, reply)

@@ -42,11 +42,11 @@ class Journal:
         self.messages: list[Message] = []
         self.full_at_ns: int | None = None
         """When the journal became full, or None. No message sent later was kept."""
-        self._room = MAX_BODY_BYTES
+        self._bytes_left = MAX_BODY_BYTES
 
     def add(self, message: Message) -> None:
-        self._room -= len(message.body)
-        if self._room >= 0 and message.id < MAX_MESSAGES:
+        self._bytes_left -= len(message.body)
+        if self._bytes_left >= 0 and message.id < MAX_MESSAGES:
             self.messages.append(message)
         elif self.full_at_ns is None:
             self.full_at_ns = message.sent_ns
@@ -63,13 +63,13 @@ class Log:
     def __init__(self, limit: int) -> None:
         self.truncated = False
         self._chunks: deque[tuple[int, bytes]] = deque()
-        self._room = limit
+        self._bytes_left = limit
 
     def add(self, at_ns: int, data: bytes) -> None:
         self._chunks.append((at_ns, data))
-        self._room -= len(data) + _CHUNK_OVERHEAD
-        while self._room < 0:
-            self._room += len(self._chunks.popleft()[1]) + _CHUNK_OVERHEAD
+        self._bytes_left -= len(data) + _CHUNK_OVERHEAD
+        while self._bytes_left < 0:
+            self._bytes_left += len(self._chunks.popleft()[1]) + _CHUNK_OVERHEAD
             self.truncated = True
 
     def chunks(self) -> Iterator[bytes]:

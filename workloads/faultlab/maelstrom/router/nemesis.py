@@ -11,10 +11,10 @@ from typing import Final, NamedTuple
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.router.host import Host
 from faultlab.maelstrom.router.network import Injection, Network
-from faultlab.maelstrom.words import SECOND, listed
+from faultlab.maelstrom.words import SECOND, format_list
 from faultlab.sim.topologies import Cut, named_cut
 
-ON_NODES: Final = ("pause", "kill")
+NODE_FAULTS: Final = ("pause", "kill")
 """The kinds of fault that act on nodes. The other kinds act on links."""
 _SHAPES: Final = ("isolate", "minority", "ring", "bridge")
 _ON_ALL_LINKS: Final = {
@@ -34,11 +34,11 @@ class Fault(NamedTuple):
     """0 for the last of its kind. Decides its shape and its target."""
 
 
-def plan(options: Options) -> list[Fault]:
+def plan_faults(options: Options) -> list[Fault]:
     """Returns the faults of a run in order of time. A single node gets no faults of links."""
     length_ns = int(min(options.nemesis_interval, options.time_limit / 2) * SECOND)
     ends = range(int(options.time_limit * SECOND), length_ns - 1, -2 * length_ns)
-    kinds = [kind for kind in dict.fromkeys(options.nemesis) if kind in ON_NODES or len(options.nodes) > 1]
+    kinds = [kind for kind in dict.fromkeys(options.nemesis) if kind in NODE_FAULTS or len(options.nodes) > 1]
     faults: list[Fault] = []
     for nth_last, end_ns in enumerate(ends):
         faults += [Fault(kind, end_ns - length_ns, end_ns, nth_last) for kind in kinds]
@@ -69,30 +69,30 @@ class Nemesis:
             # The node that talks most is the leader or the hub, if there is one.
             order.insert(0, order.pop(order.index(max(order, key=sent.__getitem__))))
         # Two faults on one node would hide each other: a dead node does not notice that it is cut off.
-        aimed_at = {active.singles_out for active in self._network.faults}
+        aimed_at = {active.target for active in self._network.faults}
         order.sort(key=aimed_at.__contains__)
         injection = Injection(fault.kind, loop.now, end_ns)
-        if fault.kind in ON_NODES:
+        if fault.kind in NODE_FAULTS:
             taken = {active.node for active in self._network.faults}
-            injection.node = injection.singles_out = next((node for node in order if node not in taken), None)
+            injection.node = injection.target = next((node for node in order if node not in taken), None)
             if injection.node is None:
                 return
             self._stop(injection, injection.node)
         elif fault.kind in _ON_ALL_LINKS:
-            injection.does = _ON_ALL_LINKS[fault.kind]
+            injection.description = _ON_ALL_LINKS[fault.kind]
         else:
-            injection.cut, injection.does = _cut(fault, order, rng)
-            injection.singles_out = order[0]
+            injection.cut, injection.description = _choose_cut(fault, order, rng)
+            injection.target = order[0]
         self.injections.append(injection)
         self._network.faults.append(injection)
         loop.at(end_ns, self._heal, injection)
 
     def _stop(self, injection: Injection, node: str) -> None:
         if injection.kind == "kill":
-            injection.does = f"{node} is killed, and started again"
+            injection.description = f"{node} is killed, and started again"
             self._host.kill(node)
         else:
-            injection.does = f"{node} is paused"
+            injection.description = f"{node} is paused"
             self._network.hold(node)
             self._host.pause(node)
 
@@ -108,7 +108,7 @@ class Nemesis:
             self._network.release(injection.node)
 
 
-def _cut(fault: Fault, order: list[str], rng: Random) -> tuple[Cut, str]:
+def _choose_cut(fault: Fault, order: list[str], rng: Random) -> tuple[Cut, str]:
     """Returns a cut that is aimed at the first node of `order`, and its description."""
     first = order[0]
     if fault.kind == "one-way":
@@ -122,4 +122,4 @@ def _cut(fault: Fault, order: list[str], rng: Random) -> tuple[Cut, str]:
     if shape == "bridge":
         return cut, f"only {next(node for node in order if node not in cut)} reaches both halves"
     side = sorted(node for node in order if node not in cut[first])
-    return cut, f"{listed(side)} {'is' if len(side) == 1 else 'are'} cut off from the other nodes"
+    return cut, f"{format_list(side)} {'is' if len(side) == 1 else 'are'} cut off from the other nodes"

@@ -11,14 +11,14 @@ from typing import Final, NamedTuple
 
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.options import SERVICES, Options
-from faultlab.maelstrom.protocol import bad_line, decode_envelope
+from faultlab.maelstrom.protocol import decode_envelope, explain_bad_line
 from faultlab.maelstrom.router.host import Host
 from faultlab.maelstrom.router.journal import ARRIVED, Journal, Message
-from faultlab.maelstrom.words import excerpt, shown
+from faultlab.maelstrom.words import excerpt, format_value
 from faultlab.sim.loop import MS
 from faultlab.sim.topologies import Cut
 
-SHARE: Final = 0.25
+DISTURBED_SHARE: Final = 0.25
 """The share of messages that a fault loses or duplicates."""
 REORDER_NS: Final = 500 * MS
 MAX_WAITING_BYTES: Final = 128 << 20
@@ -37,11 +37,11 @@ class Injection:
     kind: str
     start_ns: int
     end_ns: int
-    does: str = ""
+    description: str = ""
     """A clause such as `n1 is cut off from the others`."""
     node: str | None = None
     """The target of a pause or a kill."""
-    singles_out: str | None = None
+    target: str | None = None
     """The node that is paused or killed, or at which a cut is aimed."""
     cut: Cut = field(default_factory=dict)
     hits: int = 0
@@ -86,49 +86,49 @@ class Network:
         At a constant latency, all that are sent in one iteration of the loop share a timer.
         """
         self._waiting_bytes = 0
-        self._allowed = FREE_MESSAGES
+        self._message_budget = FREE_MESSAGES
         self._latest: dict[tuple[str, str], int] = {}
         """The highest id that has arrived on each link while messages are reordered."""
-        host.on_line = self._printed
+        host.on_line = self._on_line
 
     @property
     def traffic(self) -> Traffic:
         of_clients = self._arrived_of_clients
         return Traffic(self._client_messages, of_clients, self.server_messages, self._arrived - of_clients)
 
-    def _printed(self, node: str, line: bytes) -> None:
+    def _on_line(self, node: str, line: bytes) -> None:
         """Validates a line that a node printed, and sends it as a message. Raises NodeError."""
         try:
             envelope = decode_envelope(line)
         except (ValueError, RecursionError):
             if not line.strip():
                 return
-            raise bad_line(node, line) from None
+            raise explain_bad_line(node, line) from None
         src, dest, body = envelope.src, envelope.dest, bytes(envelope.body)
         if not body.startswith(b"{"):
-            raise bad_line(node, line)
+            raise explain_bad_line(node, line)
         if src != node and src not in self.sent_to_peers and src not in self.clients:
             raise NodeError(
-                node, f"{node} sent a message from {shown(src)}: set src to the node_id from init"
+                node, f"{node} sent a message from {format_value(src)}: set src to the node_id from init"
             )
-        if self.sent > self._allowed:
-            raise self._flood(f"the nodes sent {self.sent:,} messages")
+        if self.sent > self._message_budget:
+            raise self._flood_error(f"the nodes sent {self.sent:,} messages")
         if dest in self.sent_to_peers:
             if dest != node:
                 self.sent_to_peers[node] += 1
         elif dest not in self.clients and dest not in self.services:
             raise NodeError(
                 node,
-                f"{node} sent `{excerpt(body, 60)}` to {shown(dest)}, who does not exist: dest must be "
+                f"{node} sent `{excerpt(body, 60)}` to {format_value(dest)}, who does not exist: dest must be "
                 f"one of the node_ids, the src of a request, or a service ({', '.join(SERVICES)})",
             )
         self.send(node, src, dest, body)
 
     def request(self, client: str, node: str, body: bytes, *, jump_queue: bool = False) -> Message:
         """Sends a client's request. With `jump_queue`, it reaches a node whose other messages are held."""
-        self._allowed += MESSAGES_PER_REQUEST
+        self._message_budget += MESSAGES_PER_REQUEST
         self._client_messages += 1
-        message = self._new(client, client, node, body)
+        message = self._create_message(client, client, node, body)
         if jump_queue:
             self._hand_over(message)
         else:
@@ -137,15 +137,15 @@ class Network:
 
     def send(self, origin: str, src: str, dest: str, body: bytes, note: str = "") -> None:
         """Sends a message of a node or a service."""
-        message = self._new(origin, src, dest, body)
+        message = self._create_message(origin, src, dest, body)
         message.note = note
         if dest in self.clients:
             self._client_messages += 1
             self._hand_over(message)
             return
         self.server_messages += 1
-        delay_ns = self._delay() if self._latency_ns else 0
-        if self.faults and self._between_nodes(message):
+        delay_ns = self._draw_latency_ns() if self._latency_ns else 0
+        if self.faults and self._is_between_nodes(message):
             delay_ns += self._disturb(message)
         if delay_ns:
             self._deliver_after(delay_ns, message)
@@ -168,7 +168,7 @@ class Network:
     def is_down(self, node: str) -> bool:
         return any(fault.kind == "kill" and fault.node == node for fault in self.faults)
 
-    def _new(self, origin: str, src: str, dest: str, body: bytes) -> Message:
+    def _create_message(self, origin: str, src: str, dest: str, body: bytes) -> Message:
         message = Message(self.sent, self._loop.now, origin, src, dest, body)
         self.sent += 1
         self.journal.add(message)
@@ -176,11 +176,11 @@ class Network:
             self.on_sent(message)
         return message
 
-    def _between_nodes(self, message: Message) -> bool:
+    def _is_between_nodes(self, message: Message) -> bool:
         nodes = self.sent_to_peers
         return message.origin in nodes and message.dest in nodes and message.origin != message.dest
 
-    def _delay(self) -> int:
+    def _draw_latency_ns(self) -> int:
         if self._distribution == "constant":
             return self._latency_ns
         if self._distribution == "uniform":
@@ -193,15 +193,15 @@ class Network:
         for fault in self.faults:
             if fault.kind == "reorder":
                 delay_ns += self._rng.randrange(REORDER_NS)
-            elif fault.kind == "duplicate" and self._rng.random() < SHARE:
+            elif fault.kind == "duplicate" and self._rng.random() < DISTURBED_SHARE:
                 fault.hits += 1
-                copy = self._new(message.origin, message.src, message.dest, message.body)
+                copy = self._create_message(message.origin, message.src, message.dest, message.body)
                 copy.note = "a duplicate that the network made"
-                self._deliver_after(self._delay() + self._rng.randrange(100 * MS), copy)
+                self._deliver_after(self._draw_latency_ns() + self._rng.randrange(100 * MS), copy)
         return delay_ns
 
     def _deliver_after(self, delay_ns: int, message: Message) -> None:
-        self._wait(message)
+        self._count_waiting(message)
         due_ns = self._loop.now + delay_ns
         if due_ns in self._due:
             self._due[due_ns].append(message)
@@ -209,11 +209,13 @@ class Network:
             self._due[due_ns] = [message]
             self._loop.at(due_ns, self._arrive, due_ns)
 
-    def _wait(self, message: Message) -> None:
+    def _count_waiting(self, message: Message) -> None:
         """Adds a message to the waiting bytes. Raises NodeError if they exceed the limit."""
         self._waiting_bytes += len(message.body) + _OVERHEAD
         if self._waiting_bytes > MAX_WAITING_BYTES:
-            raise self._flood(f"more than {MAX_WAITING_BYTES >> 20} MiB of messages were under way at once")
+            raise self._flood_error(
+                f"more than {MAX_WAITING_BYTES >> 20} MiB of messages were under way at once"
+            )
 
     def _arrive(self, due_ns: int) -> None:
         for message in self._due.pop(due_ns):
@@ -222,7 +224,7 @@ class Network:
 
     def _deliver(self, message: Message) -> None:
         """Handles a message that has crossed the network: drops it, holds it, or hands it over."""
-        if self.faults and (fault := self._dropped_by(message)):
+        if self.faults and (fault := self._find_dropping_fault(message)):
             fault.hits += 1
             message.fate, message.ended_ns = fault.kind, self._loop.now
         elif message.dest not in self._held or message.origin in self.services:
@@ -231,21 +233,21 @@ class Network:
             # As a socket's buffer overflows: it is not the senders' fault that this node does not read.
             message.fate, message.ended_ns = "pause", self._loop.now
         else:
-            self._wait(message)
+            self._count_waiting(message)
             self._held[message.dest].append(message)
 
-    def _dropped_by(self, message: Message) -> Injection | None:
+    def _find_dropping_fault(self, message: Message) -> Injection | None:
         """Returns the fault that drops this message, if any. Also counts the message if it was reordered."""
         # A kill comes first: a cut proves nothing by dropping what a dead node would not have got.
         for fault in self.faults:
             if fault.kind == "kill" and fault.node == message.dest:
                 return fault
-        if not self._between_nodes(message):
+        if not self._is_between_nodes(message):
             return None
         for fault in self.faults:
             if message.origin in fault.cut.get(message.dest, ()):
                 return fault
-            if fault.kind == "loss" and self._rng.random() < SHARE:
+            if fault.kind == "loss" and self._rng.random() < DISTURBED_SHARE:
                 return fault
             if fault.kind == "reorder":
                 link = (message.origin, message.dest)
@@ -267,10 +269,10 @@ class Network:
         else:
             (self.clients.get(dest) or self.services[dest])(message)
 
-    def _flood(self, what: str) -> NodeError:
+    def _flood_error(self, symptom: str) -> NodeError:
         latest = self.journal.messages[-1]
         return NodeError(
             latest.origin,
-            f"{what}, such as `{excerpt(latest.body, 60)}` from {latest.origin} to {latest.dest}: look for a "
+            f"{symptom}, such as `{excerpt(latest.body, 60)}` from {latest.origin} to {latest.dest}: look for a "
             "loop, as when a node forwards what it already has, answers an answer, or retries at once",
         )

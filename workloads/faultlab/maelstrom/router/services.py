@@ -11,7 +11,7 @@ from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.protocol import MALFORMED, NO_SUCH_KEY, NOT_SUPPORTED, PRECONDITION_FAILED, read_body
 from faultlab.maelstrom.router.journal import Message
 from faultlab.maelstrom.router.network import Network
-from faultlab.maelstrom.words import excerpt, seconds
+from faultlab.maelstrom.words import excerpt, format_seconds
 from faultlab.sim.loop import MS, Loop
 
 STATES_KEPT: Final = 32
@@ -19,7 +19,7 @@ STATES_KEPT: Final = 32
 GOSSIP_NS: Final = 100 * MS
 """How long a write to one replica of `lww-kv` takes to reach the other."""
 MAX_STORE_BYTES: Final = 256 << 20
-_NEEDS: Final = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "from", "to")}
+_REQUIRED_FIELDS: Final = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "from", "to")}
 _ENTRY_OVERHEAD: Final = 128
 
 Body = dict[str, Any]
@@ -66,7 +66,7 @@ class Service:
         self._network.send(self.name, self.name, message.src, msgspec.json.encode(reply), note)
 
 
-class Timestamps(Service):
+class TimestampService(Service):
     """`lin-tso`: 0, 1, 2, ..."""
 
     def __init__(self, name: str, network: Network) -> None:
@@ -89,10 +89,10 @@ class Store(Service):
 
     def answer(self, sender: str, request: Body) -> tuple[Body, str]:
         kind = request.get("type")
-        if not isinstance(kind, str) or kind not in _NEEDS:
+        if not isinstance(kind, str) or kind not in _REQUIRED_FIELDS:
             return _error(NOT_SUPPORTED, f"{self.name} knows the types read, write and cas"), ""
-        if not all(field in request for field in _NEEDS[kind]):
-            return _error(MALFORMED, f"{kind} needs {', '.join(_NEEDS[kind])}"), ""
+        if not all(field in request for field in _REQUIRED_FIELDS[kind]):
+            return _error(MALFORMED, f"{kind} needs {', '.join(_REQUIRED_FIELDS[kind])}"), ""
         return self.run(sender, _canonical(request["key"]), request)
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:
@@ -126,21 +126,21 @@ class SequentialStore(Store):
         self._loop, self._rng = loop, rng
         self._newest = 0
         self._changes: deque[_Change] = deque(maxlen=STATES_KEPT - 1)
-        self._seen: dict[str, int] = {}
-        self._asked: set[tuple[str, bytes, str]] | None = None
+        self._last_state_by_sender: dict[str, int] = {}
+        self._answered_from_oldest: set[tuple[str, bytes, str]] | None = None
 
     def answer_from_oldest(self) -> None:
         """Answers each sender's next request of each kind for a key from the oldest state that is allowed.
 
         A final read that does nothing to be fresh would otherwise be right by chance.
         """
-        self._asked = set()
+        self._answered_from_oldest = set()
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:
-        state = max(self._seen.get(sender, 0), self._newest - len(self._changes))
+        state = max(self._last_state_by_sender.get(sender, 0), self._newest - len(self._changes))
         request_key = (sender, key, request["type"])
-        if self._asked is not None and request_key not in self._asked:
-            self._asked.add(request_key)
+        if self._answered_from_oldest is not None and request_key not in self._answered_from_oldest:
+            self._answered_from_oldest.add(request_key)
         else:
             state = self._rng.randint(state, self._newest)
         later = list(self._changes)[len(self._changes) - (self._newest - state) :]
@@ -149,21 +149,21 @@ class SequentialStore(Store):
         old_value = missed[0].before if missed else current
         reply, value = _apply(request, old_value)
         if value == old_value:
-            self._seen[sender] = state
-            return reply, self._stale(state, missed, current) if old_value != current else ""
+            self._last_state_by_sender[sender] = state
+            return reply, self._describe_stale_reply(state, missed, current) if old_value != current else ""
         reply, value = _apply(request, current)
         if value is not None and value != current:
             self.put(sender, key, value)
             self._changes.append(_Change(self._loop.now, sender, key, current))
             self._newest += 1
-        self._seen[sender] = self._newest
+        self._last_state_by_sender[sender] = self._newest
         return reply, ""
 
-    def _stale(self, state: int, missed: list[_Change], current: bytes | None) -> str:
+    def _describe_stale_reply(self, state: int, missed: list[_Change], current: bytes | None) -> str:
         first = missed[0]
         return (
             f"{self.name} answered from state {state:,} of {self._newest:,}, before {first.sender}'s "
-            f"write at {seconds(first.at_ns, 2)}, although {excerpt(first.key, 40)} had become "
+            f"write at {format_seconds(first.at_ns, 2)}, although {excerpt(first.key, 40)} had become "
             f"{excerpt(current or b'missing', 40)}"
         )
 
@@ -202,4 +202,4 @@ class Services:
         self.linearizable = Store("lin-kv", network)
         self.sequential = SequentialStore("seq-kv", network, loop, rng)
         self.last_write_wins = LastWriteWinsStore("lww-kv", network, loop, rng)
-        self.timestamps = Timestamps("lin-tso", network)
+        self.timestamps = TimestampService("lin-tso", network)

@@ -8,7 +8,7 @@ from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import Reply, Rpc
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Request, Turn, Wait
+from faultlab.maelstrom.router.clients import Client, ClientScript, Request, Wait
 from faultlab.maelstrom.words import SECOND
 
 FINAL_ATTEMPTS: Final = 3
@@ -31,15 +31,15 @@ class Workload:
         """Returns the requests that each node gets after `init`."""
         return []
 
-    def turn(self, client: Client) -> Turn:
+    def next_operation(self, client: Client) -> ClientScript:
         """Returns the script for a client's next operation of the load."""
         raise NotImplementedError
 
-    def last_turn(self) -> Turn | None:
+    def last_operation(self) -> ClientScript | None:
         """Returns the script of an operation that follows all others, before the wait for the final reads."""
         return None
 
-    def final_turn(self, client: Client) -> Turn:
+    def final_read(self, client: Client) -> ClientScript:
         """Returns the script of one client's final read. Called only if `has_final_reads`."""
         raise NotImplementedError
 
@@ -49,7 +49,7 @@ class Workload:
         raise NotImplementedError
 
 
-def until_ok(request: Request) -> Turn:
+def retry_until_ok(request: Request) -> ClientScript:
     """Sends a request until it succeeds, at most FINAL_ATTEMPTS times."""
     for _ in range(FINAL_ATTEMPTS):
         reply = yield request
@@ -58,7 +58,7 @@ def until_ok(request: Request) -> Turn:
         yield Wait(SECOND // 10)
 
 
-def errors_are_unknown(reply: Reply) -> Reply:
+def treat_error_as_unknown(reply: Reply) -> Reply:
     """Gives every error reply an unknown outcome.
 
     Maelstrom's sets and counters ignore an error's code, so nodes written for them do not choose it with

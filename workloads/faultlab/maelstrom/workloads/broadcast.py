@@ -9,10 +9,10 @@ from typing import Final
 from faultlab.contract.lesson import Figure
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.options import Bounds, Options
-from faultlab.maelstrom.protocol import Answer, Rpc
+from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Request, Turn
-from faultlab.maelstrom.workloads.base import Workload, until_ok
+from faultlab.maelstrom.router.clients import Client, ClientScript, Request
+from faultlab.maelstrom.workloads.base import Workload, retry_until_ok
 from faultlab.maelstrom.workloads.sets import NOTHING_INVENTED, NOTHING_LOST, GrowingSet, null_as_empty
 from faultlab.sim.loop import MS
 
@@ -26,7 +26,7 @@ READ: Final = Rpc(
     "read",
     "Asks for all integers that this node has, in any order.",
     {},
-    Answer("messages", list[int] | None, [3, 17]),
+    ReplyField("messages", list[int] | None, [3, 17]),
     changes=False,
 )
 FEW_MESSAGES: Final = Check("fewMessages", "In 3d and 3e: were the messages per operation under the bound?")
@@ -35,7 +35,7 @@ BUSY_NS: Final = 5 * MS
 """The machine is busy if one in a hundred of the router's timers is later than this."""
 
 
-def neighbours(nodes: Sequence[str], topology: str) -> dict[str, list[str]]:
+def build_topology(nodes: Sequence[str], topology: str) -> dict[str, list[str]]:
     """Returns each node's neighbours. Links are two-way, and grids and trees are filled row by row."""
     width = math.ceil(math.sqrt(len(nodes)))
     links: dict[str, list[str]] = {node: [] for node in nodes}
@@ -73,17 +73,17 @@ class Broadcast(Workload):
         self._messages = count()
 
     def setup(self) -> list[Request]:
-        return [Request(TOPOLOGY, {"topology": neighbours(self.options.nodes, self.options.topology)})]
+        return [Request(TOPOLOGY, {"topology": build_topology(self.options.nodes, self.options.topology)})]
 
-    def turn(self, _client: Client) -> Turn:
+    def next_operation(self, _client: Client) -> ClientScript:
         if self.rng.random() < 0.5:
-            yield Request(READ, fit=null_as_empty)
+            yield Request(READ, convert_reply=null_as_empty)
         else:
             message = next(self._messages)
             yield Request(BROADCAST, {"message": message}, message)
 
-    def final_turn(self, _client: Client) -> Turn:
-        return until_ok(Request(READ, fit=null_as_empty))
+    def final_read(self, _client: Client) -> ClientScript:
+        return retry_until_ok(Request(READ, convert_reply=null_as_empty))
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
@@ -102,27 +102,27 @@ class Broadcast(Workload):
         )
         yield invented
         if bounds := record.options.bounds:
-            yield _few_messages(record, bounds)
-            yield _fast_enough(record, values, latencies, bounds)
+            yield _check_message_count(record, bounds)
+            yield _check_latency(record, values, latencies, bounds)
 
 
-def _load_was_held_back(record: Record) -> bool:
+def _was_load_held_back(record: Record) -> bool:
     offered = record.options.rate * record.options.time_limit
-    return record.lateness.p99_ns > BUSY_NS and record.turns < 0.8 * offered
+    return record.lateness.p99_ns > BUSY_NS and record.operation_count < 0.8 * offered
 
 
-def _few_messages(record: Record, bounds: Bounds) -> Finding:
+def _check_message_count(record: Record, bounds: Bounds) -> Finding:
     measured, bound = record.messages_per_operation, bounds.messages_per_operation
     text = f"{measured:.1f} messages between servers for each operation, where the bound is {bound:g}"
     if measured < bound:
         return FEW_MESSAGES.passed(text)
-    if _load_was_held_back(record):
+    if _was_load_held_back(record):
         return FEW_MESSAGES.unknown(f"{text}, but the machine was too busy to offer the whole load")
     advice = "Replies count too. Send a value over fewer links, or several values in one message."
     return FEW_MESSAGES.failed(text, advice=advice)
 
 
-def _fast_enough(record: Record, values: GrowingSet, latencies: Sequence[int], bounds: Bounds) -> Finding:
+def _check_latency(record: Record, values: GrowingSet, latencies: Sequence[int], bounds: Bounds) -> Finding:
     median, longest = quantile(latencies, 0.5), latencies[-1]
     text = (
         f"values took {median:,} ms to reach all nodes in the median and {longest:,} ms at most, where the "

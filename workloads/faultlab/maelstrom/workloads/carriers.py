@@ -19,11 +19,11 @@ _VALUES_COMPARED: Final = 7
 _CLIENTS_FIELDS: Final = ("message", "element")
 
 
-class Carried(NamedTuple):
+class CarryingMessages(NamedTuple):
     """The messages that carried one value."""
 
     messages: Sequence[Message]
-    doubtful: bool
+    ambiguous: bool
     """Whether further messages have its number, but perhaps by chance."""
 
 
@@ -32,36 +32,38 @@ class _Field(NamedTuple):
     is_collection: bool
 
 
-class Carriers:
+class CarrierSearch:
     """Searches the messages of one run."""
 
     def __init__(self, record: Record, adds: Mapping[int, Sequence[Operation]]) -> None:
         """`adds` maps each value to its adds that may have happened, in order of time."""
         self._record, self._adds = record, adds
-        self._has: dict[tuple[_Field, int], bool] = {}
+        self._field_has_value: dict[tuple[_Field, int], bool] = {}
 
-    def of(self, value: int) -> Carried:
+    def find(self, value: int) -> CarryingMessages:
         """Returns the messages between servers that carry the value."""
         until_ns = self._record.journal.full_at_ns or self._record.end_ns
         others = [other for other, adds in self._adds.items() if other != value and adds[0].start < until_ns]
-        sample = spread(others, _VALUES_COMPARED)
+        sample = sample_evenly(others, _VALUES_COMPARED)
         messages: list[Message] = []
         ambiguous = False
-        for message, fields in self._sightings(value):
+        for message, fields in self._find_sightings(value):
             if any(self._carries_most(field, sample) for field in fields):
                 messages.append(message)
             else:
                 ambiguous = True
-        return Carried(messages, ambiguous)
+        return CarryingMessages(messages, ambiguous)
 
     def _carries_most(self, field: _Field, values: Sequence[int]) -> bool:
         """Returns whether more than half of the values appear in this field of some message."""
         for value in values:
-            if (field, value) not in self._has:
-                self._has[field, value] = any(field in fields for _, fields in self._sightings(value))
-        return sum(self._has[field, value] for value in values) > len(values) / 2
+            if (field, value) not in self._field_has_value:
+                self._field_has_value[field, value] = any(
+                    field in fields for _, fields in self._find_sightings(value)
+                )
+        return sum(self._field_has_value[field, value] for value in values) > len(values) / 2
 
-    def _sightings(self, value: int) -> Iterator[tuple[Message, set[_Field]]]:
+    def _find_sightings(self, value: int) -> Iterator[tuple[Message, set[_Field]]]:
         """Yields the messages that have the number, from a sender who could know it, with its fields.
 
         A heartbeat's counter passes every number in time. So a lone integer counts only in a field that the
@@ -76,7 +78,7 @@ class Carriers:
                 continue
             if message.sent_ns < known_since_ns.get(message.origin, record.end_ns + 1):
                 continue
-            fields = _fields_with(message.body, value)
+            fields = _find_fields_with(message.body, value)
             if message.origin == adds[0].member and message.sent_ns < adds[0].start + _PROMPT_NS:
                 lone_names |= {field.name for field in fields if not field.is_collection}
             if not (fields := {field for field in fields if field.is_collection or field.name in lone_names}):
@@ -88,14 +90,14 @@ class Carriers:
             yield message, fields
 
 
-def spread(values: Sequence[int], most: int) -> Sequence[int]:
+def sample_evenly(values: Sequence[int], count: int) -> Sequence[int]:
     """Returns at most `count` evenly spaced values, including the first and the last."""
-    if len(values) <= most:
+    if len(values) <= count:
         return values
-    return [values[step * (len(values) - 1) // (most - 1)] for step in range(most)]
+    return [values[step * (len(values) - 1) // (count - 1)] for step in range(count)]
 
 
-def _fields_with(body: bytes, number: int) -> set[_Field]:
+def _find_fields_with(body: bytes, number: int) -> set[_Field]:
     """Returns the fields whose value is the number, or that contain it as an item or a key at any depth."""
     try:
         todo: list[tuple[str, Any]] = [("", msgspec.json.decode(body))]

@@ -4,14 +4,14 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.protocol import Answer, Rpc
+from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Request, Turn
-from faultlab.maelstrom.words import counted, seconds, shown
+from faultlab.maelstrom.router.clients import Client, ClientScript, Request
+from faultlab.maelstrom.words import format_count, format_seconds, format_value
 from faultlab.maelstrom.workloads.base import Workload
 
 ECHO: Final = Rpc(
-    "echo", "Asks for its text back.", {"echo": "Please echo 35"}, Answer("echo", Any, "Please echo 35")
+    "echo", "Asks for its text back.", {"echo": "Please echo 35"}, ReplyField("echo", Any, "Please echo 35")
 )
 ECHOED: Final = Check("echoed", "Did every request get its own text back?")
 
@@ -22,7 +22,7 @@ class Echo(Workload):
     rpcs = (ECHO,)
     checks = (ECHOED,)
 
-    def turn(self, _client: Client) -> Turn:
+    def next_operation(self, _client: Client) -> ClientScript:
         text = f"Please echo {self.rng.randrange(128)}"
         yield Request(ECHO, {"echo": text}, text)
 
@@ -31,15 +31,15 @@ class Echo(Workload):
         judged = [
             operation
             for operation in record.operations
-            if operation.outcome == "ok" or not record.stopped(operation)
+            if operation.outcome == "ok" or not record.was_node_stopped(operation)
         ]
         mismatches = (operation for operation in judged if operation.result != operation.value)
         wrong = max(
             mismatches, key=record.was_answered, default=None
         )  # A wrong answer proves more than none.
         if wrong is None:
-            yield ECHOED.passed(f"{counted(len(judged), 'text')} came back")
+            yield ECHOED.passed(f"{format_count(len(judged), 'text')} came back")
             return
-        got = shown(wrong.result) if wrong.outcome == "ok" else wrong.error
-        sent = f"{wrong.member} was sent {shown(wrong.value)} at {seconds(wrong.start)}"
-        yield record.explained(ECHOED.failed(f"{sent}, and the client got {got}", wrong))
+        got = format_value(wrong.result) if wrong.outcome == "ok" else wrong.error
+        sent = f"{wrong.member} was sent {format_value(wrong.value)} at {format_seconds(wrong.start)}"
+        yield record.explain_failure(ECHOED.failed(f"{sent}, and the client got {got}", wrong))

@@ -7,4 +7,4 @@ class GrowOnlyCounter(Counter):
     """A counter to which clients add 0 to 4. Only the final reads are judged."""
 
     deltas = range(5)
-    reads = 2 / 3
+    read_share = 2 / 3

@@ -6,15 +6,19 @@ from typing import Final
 
 from faultlab.maelstrom.findings import Finding
 from faultlab.maelstrom.options import Options
-from faultlab.maelstrom.protocol import Answer, Rpc
+from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Request, Turn
-from faultlab.maelstrom.workloads.base import Workload, errors_are_unknown, until_ok
+from faultlab.maelstrom.router.clients import Client, ClientScript, Request
+from faultlab.maelstrom.workloads.base import Workload, retry_until_ok, treat_error_as_unknown
 from faultlab.maelstrom.workloads.sets import NOTHING_INVENTED, NOTHING_LOST, GrowingSet, null_as_empty
 
 ADD: Final = Rpc("add", "Adds an integer to the set.", {"element": 17})
 READ: Final = Rpc(
-    "read", "Asks for the set, in any order.", {}, Answer("value", list[int] | None, [3, 17]), changes=False
+    "read",
+    "Asks for the set, in any order.",
+    {},
+    ReplyField("value", list[int] | None, [3, 17]),
+    changes=False,
 )
 
 
@@ -29,19 +33,19 @@ class GrowOnlySet(Workload):
         super().__init__(options, rng)
         self._added = 0
 
-    def turn(self, _client: Client) -> Turn:
+    def next_operation(self, _client: Client) -> ClientScript:
         if self.rng.random() < 0.5:
-            yield Request(READ, fit=null_as_empty)
+            yield Request(READ, convert_reply=null_as_empty)
             return
         if self._added and self.rng.random() < 0.1:
             element = self.rng.randrange(self._added)
         else:
             element = self._added
             self._added += 1
-        yield Request(ADD, {"element": element}, element, fit=errors_are_unknown)
+        yield Request(ADD, {"element": element}, element, convert_reply=treat_error_as_unknown)
 
-    def final_turn(self, _client: Client) -> Turn:
-        return until_ok(Request(READ, fit=null_as_empty))
+    def final_read(self, _client: Client) -> ClientScript:
+        return retry_until_ok(Request(READ, convert_reply=null_as_empty))
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:

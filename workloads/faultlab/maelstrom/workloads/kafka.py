@@ -7,26 +7,26 @@ from typing import Final
 
 from faultlab.maelstrom.findings import Finding
 from faultlab.maelstrom.options import Options
-from faultlab.maelstrom.protocol import Answer, Reply, Rpc
+from faultlab.maelstrom.protocol import Reply, ReplyField, Rpc
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Misfit, Request, Turn, Wait
-from faultlab.maelstrom.words import SECOND, shown
+from faultlab.maelstrom.router.clients import Client, ClientScript, ReplyMismatch, Request, Wait
+from faultlab.maelstrom.words import SECOND, format_value
 from faultlab.maelstrom.workloads import logs, offsets
 from faultlab.maelstrom.workloads.base import Workload
-from faultlab.maelstrom.workloads.keys import Keys
+from faultlab.maelstrom.workloads.keys import KeyChooser
 
 SEND: Final = Rpc(
     "send",
     "Appends an integer to a key's log, and returns its offset. Offsets grow, and may have gaps.",
     {"key": "7", "msg": 3},
-    Answer("offset", int, 12),
+    ReplyField("offset", int, 12),
 )
 POLL: Final = Rpc(
     "poll",
     "Asks for each key's messages from an offset on, as pairs of offset and message. A reply may stop "
     "early or leave a key out, but must skip nothing.",
     {"offsets": {"7": 11}},
-    Answer("msgs", dict[str, list[tuple[int, int]] | None] | None, {"7": [[11, 2], [12, 3]]}),
+    ReplyField("msgs", dict[str, list[tuple[int, int]] | None] | None, {"7": [[11, 2], [12, 3]]}),
     changes=False,
 )
 COMMIT: Final = Rpc(
@@ -38,18 +38,18 @@ LIST: Final = Rpc(
     "list_committed_offsets",
     "Asks for the committed offsets of some keys. A key without one is left out.",
     {"keys": ["7", "8"]},
-    Answer("offsets", dict[str, int | None] | None, {"7": 12}),
+    ReplyField("offsets", dict[str, int | None] | None, {"7": 12}),
     changes=False,
 )
-_BATCH: Final = 16
+_BATCH_KEYS: Final = 16
 """The keys in one final request, so that a node which fetches each message from a service answers in time."""
 _TIMEOUT_NS: Final = 10 * SECOND
-_LONGEST_NS: Final = 60 * SECOND
+_MAX_FINAL_NS: Final = 60 * SECOND
 """Final requests end after `_TIMEOUT_NS` without progress, and in any case after this."""
 _PAUSE: Final = Wait(SECOND // 5)
 
 
-def _fit_poll(requested: Mapping[str, int], reply: Reply) -> Reply:
+def _convert_poll_reply(requested: Mapping[str, int], reply: Reply) -> Reply:
     """Drops keys without messages from a poll's reply.
 
     Raises `ReplyMismatch` for a key that was not requested.
@@ -59,11 +59,11 @@ def _fit_poll(requested: Mapping[str, int], reply: Reply) -> Reply:
         if pairs:
             polled[key] = [list(pair) for pair in pairs]
     if extra := polled.keys() - requested.keys():
-        raise Misfit(f"nobody asked for the key {shown(min(extra))}")
+        raise ReplyMismatch(f"nobody asked for the key {format_value(min(extra))}")
     return reply._replace(value=polled)
 
 
-def _fit_list(requested: Sequence[str], reply: Reply) -> Reply:
+def _convert_list_reply(requested: Sequence[str], reply: Reply) -> Reply:
     """Keeps the requested keys that have a commit. Null and -1 are common, harmless ways to say none."""
     committed = reply.value or {}
     return reply._replace(
@@ -71,17 +71,19 @@ def _fit_list(requested: Sequence[str], reply: Reply) -> Reply:
     )
 
 
-def _poll(positions: Mapping[str, int]) -> Request:
-    return Request(POLL, {"offsets": positions}, positions, fit=partial(_fit_poll, positions))
+def _poll_request(positions: Mapping[str, int]) -> Request:
+    return Request(
+        POLL, {"offsets": positions}, positions, convert_reply=partial(_convert_poll_reply, positions)
+    )
 
 
-def _reached(reply: Reply) -> dict[str, int]:
+def _get_highest_offsets(reply: Reply) -> dict[str, int]:
     """Returns the highest offset that a poll returned for each key."""
     return {key: max(pairs)[0] for key, pairs in (reply.value or {}).items()}
 
 
-def _list(keys: Sequence[str]) -> Request:
-    return Request(LIST, {"keys": keys}, keys, fit=partial(_fit_list, keys))
+def _list_request(keys: Sequence[str]) -> Request:
+    return Request(LIST, {"keys": keys}, keys, convert_reply=partial(_convert_list_reply, keys))
 
 
 class Kafka(Workload):
@@ -96,51 +98,51 @@ class Kafka(Workload):
 
     def __init__(self, options: Options, rng: Random) -> None:
         super().__init__(options, rng)
-        self._keys = Keys(options, rng)
+        self._keys = KeyChooser(options, rng)
         self._positions: dict[int, dict[str, int]] = {}
         """The offset to poll next, by client and key."""
         self._highest: dict[str, int] = {}
         """The highest offset that a send returned, by key."""
         self._commits = offsets.Commits()
 
-    def turn(self, client: Client) -> Turn:
+    def next_operation(self, client: Client) -> ClientScript:
         if self.rng.random() < 0.5:
-            number, message = self._keys.to_write()
+            number, message = self._keys.choose_write()
             key = str(number)
             reply = yield Request(SEND, {"key": key, "msg": message}, message, key)
             if reply.outcome == "ok":
                 self._highest[key] = max(reply.value, self._highest.get(key, reply.value))
             return
-        keys = sorted({str(self._keys.to_read()) for _ in range(self.options.max_txn_length)})
+        keys = sorted({str(self._keys.choose_read()) for _ in range(self.options.max_txn_length)})
         positions = self._positions.setdefault(client.number, {})
         if self.rng.random() < 1 / 32:
             # A consumer that takes over these keys, and reads them again.
-            yield _list(keys)
+            yield _list_request(keys)
             positions |= dict.fromkeys(keys, 0)
             return
-        reply = yield _poll({key: positions.get(key, 0) for key in keys})
-        if reached := _reached(reply):
+        reply = yield _poll_request({key: positions.get(key, 0) for key in keys})
+        if reached := _get_highest_offsets(reply):
             positions |= {key: offset + 1 for key, offset in reached.items()}
             start_ns = client.now
             reply = yield Request(COMMIT, {"offsets": reached}, reached)
             self._commits.add(reached, reply.outcome, start_ns, client.now)
 
-    def final_turn(self, client: Client) -> Turn:
+    def final_read(self, client: Client) -> ClientScript:
         if client.number < len(self.options.nodes):
             yield from self._poll_everything(client)
             yield from self._list_everything(client)
 
-    def _poll_everything(self, client: Client) -> Turn:
+    def _poll_everything(self, client: Client) -> ClientScript:
         """Polls every log up to its last acknowledged offset, or until progress stops."""
         behind = dict.fromkeys(self._highest, 0)
         progress_ns = began_ns = client.now
         while behind:
             before = dict(behind)
             for keys in _batches(list(behind)):
-                if client.now > min(progress_ns + _TIMEOUT_NS, began_ns + _LONGEST_NS):
+                if client.now > min(progress_ns + _TIMEOUT_NS, began_ns + _MAX_FINAL_NS):
                     return
-                reply = yield _poll({key: behind[key] for key in keys})
-                for key, reached in _reached(reply).items():
+                reply = yield _poll_request({key: behind[key] for key in keys})
+                for key, reached in _get_highest_offsets(reply).items():
                     if reached >= behind[key]:
                         behind[key], progress_ns = reached + 1, client.now
                     if reached >= self._highest[key]:
@@ -148,14 +150,14 @@ class Kafka(Workload):
             if behind == before:
                 yield _PAUSE
 
-    def _list_everything(self, client: Client) -> Turn:
+    def _list_everything(self, client: Client) -> ClientScript:
         """Lists all committed offsets, and retries stale ones, since their store may catch up by chance."""
         behind = list(self._commits.keys)
         ends_ns = client.now + _TIMEOUT_NS
         while behind:
             fresh: set[str] = set()
             for keys in _batches(behind):
-                reply = yield _list(keys)
+                reply = yield _list_request(keys)
                 if reply.outcome == "ok":
                     fresh |= {key for key in keys if self._commits.is_current(key, reply.value.get(key))}
                 if client.now > ends_ns:
@@ -170,4 +172,4 @@ class Kafka(Workload):
 
 
 def _batches(keys: Sequence[str]) -> Iterator[Sequence[str]]:
-    return (keys[start : start + _BATCH] for start in range(0, len(keys), _BATCH))
+    return (keys[start : start + _BATCH_KEYS] for start in range(0, len(keys), _BATCH_KEYS))

@@ -6,30 +6,30 @@ from random import Random
 from faultlab.maelstrom.options import Options
 
 
-class Keys:
+class KeyChooser:
     """Picks keys from a live set, in which each is twice as likely as the one before.
 
     A key that has reached its limit of writes is replaced by a new one.
     """
 
     def __init__(self, options: Options, rng: Random) -> None:
-        self._rng, self._most_writes = rng, options.max_writes_per_key
+        self._rng, self._max_writes = rng, options.max_writes_per_key
         self._live = list(range(options.key_count))
         self._weights = list(accumulate(2.0**index for index in self._live))
         self._writes = [0] * options.key_count
         self._next = options.key_count
 
-    def to_read(self) -> int:
-        return self._live[self._place()]
+    def choose_read(self) -> int:
+        return self._live[self._choose_index()]
 
-    def to_write(self) -> tuple[int, int]:
+    def choose_write(self) -> tuple[int, int]:
         """Returns a key to write, and a value that it has never had. Values begin at 1."""
-        index = self._place()
-        if self._writes[index] == self._most_writes:
+        index = self._choose_index()
+        if self._writes[index] == self._max_writes:
             self._live[index], self._writes[index] = self._next, 0
             self._next += 1
         self._writes[index] += 1
         return self._live[index], self._writes[index]
 
-    def _place(self) -> int:
+    def _choose_index(self) -> int:
         return self._rng.choices(range(len(self._live)), cum_weights=self._weights)[0]

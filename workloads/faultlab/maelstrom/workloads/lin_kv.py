@@ -9,9 +9,9 @@ from faultlab.checker import check
 from faultlab.checker.cli import render
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.options import Options
-from faultlab.maelstrom.protocol import NO_SUCH_KEY, Answer, Reply, Rpc
+from faultlab.maelstrom.protocol import NO_SUCH_KEY, Reply, ReplyField, Rpc
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Request, Turn
+from faultlab.maelstrom.router.clients import Client, ClientScript, Request
 from faultlab.maelstrom.words import SECOND
 from faultlab.maelstrom.workloads.base import Workload
 from faultlab.sim.loop import MS
@@ -20,7 +20,7 @@ READ: Final = Rpc(
     "read",
     "Asks for a key's value. Error 20 if it has none.",
     {"key": 0},
-    Answer("value", int | None, 4),
+    ReplyField("value", int | None, 4),
     False,
 )
 WRITE: Final = Rpc("write", "Sets a key's value.", {"key": 0, "value": 4})
@@ -31,7 +31,7 @@ CAS: Final = Rpc(
 )
 LINEARIZABLE: Final = Check("linearizable", "Did each key behave like one register, in real time?")
 _VALUES: Final = 5
-_MOST_UNKNOWN: Final = 10
+_MAX_UNKNOWN: Final = 10
 _MAX_OPERATIONS: Final = 1000
 """A key is retired at either limit. Each write with an unknown outcome can double the checker's work."""
 
@@ -45,7 +45,7 @@ class _Key:
     """The value that a client last saw or set."""
 
 
-def _missing_is_null(reply: Reply) -> Reply:
+def _treat_missing_as_null(reply: Reply) -> Reply:
     return Reply("ok") if reply.code == NO_SUCH_KEY else reply
 
 
@@ -60,11 +60,11 @@ class LinearizableStore(Workload):
         self.timeout_ns = max(SECOND, int(10 * options.latency * MS))
         self._keys = [_Key(number) for number in range(max(1, options.clients // (2 * len(options.nodes))))]
 
-    def turn(self, client: Client) -> Turn:
+    def next_operation(self, client: Client) -> ClientScript:
         nodes, groups = len(self.options.nodes), len(self._keys)
         group = client.number // (2 * nodes) % groups
         key = self._keys[group]
-        if key.unknown >= _MOST_UNKNOWN or key.operations >= _MAX_OPERATIONS:
+        if key.unknown >= _MAX_UNKNOWN or key.operations >= _MAX_OPERATIONS:
             key = self._keys[group] = _Key(key.number + groups)
         key.operations += 1
         if self.options.clients >= 2 * nodes:
@@ -74,7 +74,7 @@ class LinearizableStore(Workload):
             reads = self.rng.random() < 0.5
         name, value = str(key.number), self.rng.randrange(_VALUES)
         if reads:
-            reply = yield Request(READ, {"key": key.number}, None, name, _missing_is_null)
+            reply = yield Request(READ, {"key": key.number}, None, name, _treat_missing_as_null)
             value = reply.value or 0
         elif self.rng.random() < 1 / 3:
             reply = yield Request(WRITE, {"key": key.number, "value": value}, value, name)

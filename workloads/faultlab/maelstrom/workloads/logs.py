@@ -9,7 +9,7 @@ from faultlab.contract.lesson import Figure
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.words import counted
+from faultlab.maelstrom.words import format_count
 
 ONE_LOG: Final = Check(
     "oneLog", "Does each offset hold one message that was sent, and each message one offset?"
@@ -28,23 +28,27 @@ _ADVICE: Final = {
 
 def judge(record: Record) -> Iterator[Finding]:
     logs = LogHistory(record.operations)
-    messages = counted(len({(sighting.key, sighting.offset) for sighting in logs.observations}), "message")
-    yield _first(ONE_LOG, logs.find_misplaced(), f"{messages}, each at an offset of its own")
-    yield _first(IN_ORDER, logs.find_out_of_order(), f"{counted(len(logs.polls), 'poll')} skipped nothing")
-    yield _delivered(record, logs.observations)
+    messages = format_count(
+        len({(sighting.key, sighting.offset) for sighting in logs.observations}), "message"
+    )
+    yield _report_first_violation(ONE_LOG, logs.find_misplaced(), f"{messages}, each at an offset of its own")
+    yield _report_first_violation(
+        IN_ORDER, logs.find_out_of_order(), f"{format_count(len(logs.polls), 'poll')} skipped nothing"
+    )
+    yield _check_delivered(record, logs.observations)
 
 
-def _first(check: Check, violations: Iterator[LogViolation], otherwise: str) -> Finding:
+def _report_first_violation(check: Check, violations: Iterator[LogViolation], pass_message: str) -> Finding:
     if violation := next(violations, None):
         return check.failed(violation.message, *violation.operations, advice=_ADVICE.get(violation.kind, ""))
-    return check.passed(otherwise)
+    return check.passed(pass_message)
 
 
-def _delivered(record: Record, sightings: list[Observation]) -> Finding:
+def _check_delivered(record: Record, sightings: list[Observation]) -> Finding:
     sent = [sighting for sighting in sightings if sighting.operation.f == "send"]
     doubt = ""
     losses: list[tuple[Observation, Operation]] = []
-    for node, polls in record.finals("poll").items():
+    for node, polls in record.get_final_operations("poll").items():
         last_poll_by_key: dict[str, Operation] = {}
         delivered: set[tuple[str, int]] = set()
         for final_poll in polls:
@@ -60,10 +64,10 @@ def _delivered(record: Record, sightings: list[Observation]) -> Finding:
             else:
                 doubt = f"{node}'s final polls failed, or were too slow to reach the end of every log"
     if losses:
-        return _undelivered(losses)
+        return _report_losses(losses)
     if doubt or not sent:
         return DELIVERED.unknown(doubt or "no message was acknowledged, so none could be lost")
-    return DELIVERED.passed(f"every node delivered all {counted(len(sent), 'message')}")
+    return DELIVERED.passed(f"every node delivered all {format_count(len(sent), 'message')}")
 
 
 def _proves_loss(poll: Operation, missing: Observation) -> bool:
@@ -76,7 +80,7 @@ def _proves_loss(poll: Operation, missing: Observation) -> bool:
     return not stopped_early
 
 
-def _undelivered(losses: list[tuple[Observation, Operation]]) -> Finding:
+def _report_losses(losses: list[tuple[Observation, Operation]]) -> Finding:
     """Returns the failed finding. Each loss is a send, and the final poll that should have returned it."""
     lost: dict[str, dict[str, list[int]]] = {}
     for send, poll in losses:

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from faultlab.history import Operation, Outcome
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.words import counted, seconds
+from faultlab.maelstrom.words import format_count, format_seconds
 
 COMMITS_KEPT: Final = Check(
     "commitsKept", "Was every listed offset committed, and did every node know the last commits in the end?"
@@ -57,7 +57,7 @@ class Commits:
             commit.offset == offset and commit.start_ns < before_ns for commit in self._by_key.get(key, ())
         )
 
-    def newer_than(self, key: str, offset: int | None, before_ns: int = _NEVER) -> _Commit | None:
+    def find_newer(self, key: str, offset: int | None, before_ns: int = _NEVER) -> _Commit | None:
         """Returns the last commit acknowledged before `before_ns` that makes `offset` stale, or None."""
         commits = self._by_key.get(key, [])
         ended_ns = max((commit.end_ns for commit in commits if commit.offset == offset), default=-1)
@@ -69,15 +69,17 @@ class Commits:
         )
 
     def is_current(self, key: str, offset: int | None) -> bool:
-        return self.newer_than(key, offset) is None
+        return self.find_newer(key, offset) is None
 
 
 def judge(record: Record) -> Finding:
     commits = Commits()
-    for commit in record.named("commit_offsets"):
+    for commit in record.get_operations("commit_offsets"):
         commits.add(commit.value, commit.outcome, commit.start, commit.end or _NEVER, commit)
     listings = [
-        operation for operation in record.named("list_committed_offsets") if operation.outcome == "ok"
+        operation
+        for operation in record.get_operations("list_committed_offsets")
+        if operation.outcome == "ok"
     ]
     zeros = old = 0
     for listing in listings:
@@ -87,11 +89,11 @@ def judge(record: Record) -> Finding:
                 if offset != 0:
                     return COMMITS_KEPT.failed(
                         f"{listing.member} listed offset {offset} for key {key} at "
-                        f"{seconds(listing.start, 3)}, which nobody had committed",
+                        f"{format_seconds(listing.start, 3)}, which nobody had committed",
                         listing,
                     )
                 zeros += 1
-            old += listing.start < record.final_ns and bool(commits.newer_than(key, offset, listing.start))
+            old += listing.start < record.final_ns and bool(commits.find_newer(key, offset, listing.start))
     remarks: list[str] = []
     if zeros:
         remarks.append(
@@ -100,17 +102,17 @@ def judge(record: Record) -> Finding:
         )
     if old:
         remarks.append(
-            f"During the load, {counted(old, 'listed offset')} missed an acknowledged commit: a consumer "
+            f"During the load, {format_count(old, 'listed offset')} missed an acknowledged commit: a consumer "
             "that takes over then handles messages again."
         )
-    final = _final(record, commits)
+    final = _check_final_listings(record, commits)
     return final._replace(remarks=[*final.remarks, *remarks])
 
 
-def _final(record: Record, commits: Commits) -> Finding:
+def _check_final_listings(record: Record, commits: Commits) -> Finding:
     doubt = ""
     remarks: list[str] = []
-    for node, listings in record.finals("list_committed_offsets").items():
+    for node, listings in record.get_final_operations("list_committed_offsets").items():
         last_listing: dict[str, Operation] = {}
         for listing in listings:
             last_listing.update(dict.fromkeys(listing.value, listing))
@@ -119,8 +121,8 @@ def _final(record: Record, commits: Commits) -> Finding:
                 doubt = f"{node} did not list all committed offsets in the end"
                 continue
             offset = last_listing[key].result.get(key)
-            if (newer := commits.newer_than(key, offset or 0)) and newer.operation:
-                return _forgotten(record, key, newer, last_listing[key])
+            if (newer := commits.find_newer(key, offset or 0)) and newer.operation:
+                return _report_forgotten_commit(record, key, newer, last_listing[key])
             if offset is None and not commits.is_current(key, None) and not remarks:
                 remarks.append(
                     f"{node} listed no offset for key {key}, although offset 0 was committed. If it takes 0 "
@@ -128,23 +130,23 @@ def _final(record: Record, commits: Commits) -> Finding:
                 )
     if doubt:
         return COMMITS_KEPT.unknown(doubt)._replace(remarks=remarks)
-    keys = counted(len(list(commits.keys)), "key")
+    keys = format_count(len(list(commits.keys)), "key")
     return COMMITS_KEPT.passed(f"every node knew the last commits of {keys}")._replace(remarks=remarks)
 
 
-def _forgotten(record: Record, key: str, commit: _Commit, listing: Operation) -> Finding:
+def _report_forgotten_commit(record: Record, key: str, commit: _Commit, listing: Operation) -> Finding:
     assert commit.operation
     taker, node, offset = commit.operation.member, listing.member, listing.result.get(key)
     killed_ns = record.last_kill_ns(node)
     advice = ""
     if killed_ns is not None and killed_ns > commit.start_ns:
-        advice = f"{node} was killed at {seconds(killed_ns)}, and lost what it kept in memory."
+        advice = f"{node} was killed at {format_seconds(killed_ns)}, and lost what it kept in memory."
     elif taker != node:
         advice = "Every node must know the committed offsets: a consumer may move to another."
     offset_text = "no offset" if offset is None else f"offset {offset}"
     return COMMITS_KEPT.failed(
         f"{taker} acknowledged the commit of offset {commit.offset} for key {key} at "
-        f"{seconds(commit.end_ns, 3)}, but {node} still listed {offset_text} at {seconds(listing.start)}",
+        f"{format_seconds(commit.end_ns, 3)}, but {node} still listed {offset_text} at {format_seconds(listing.start)}",
         commit.operation,
         listing,
         advice=advice,

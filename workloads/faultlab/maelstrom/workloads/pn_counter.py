@@ -6,15 +6,15 @@ from typing import ClassVar, Final
 
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.protocol import Answer, Rpc
+from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Request, Turn
-from faultlab.maelstrom.words import counted, listed, seconds
-from faultlab.maelstrom.workloads.base import Workload, errors_are_unknown, until_ok
-from faultlab.maelstrom.workloads.stored_counter import lost_update, stale_final_readers
+from faultlab.maelstrom.router.clients import Client, ClientScript, Request
+from faultlab.maelstrom.words import format_count, format_list, format_seconds
+from faultlab.maelstrom.workloads.base import Workload, retry_until_ok, treat_error_as_unknown
+from faultlab.maelstrom.workloads.stored_counter import find_lost_update, find_stale_final_readers
 
 ADD: Final = Rpc("add", "Adds an integer to the counter.", {"delta": 3})
-READ: Final = Rpc("read", "Asks for the counter's value.", {}, Answer("value", int, 1234), changes=False)
+READ: Final = Rpc("read", "Asks for the counter's value.", {}, ReplyField("value", int, 1234), changes=False)
 ADDS_UP: Final = Check(
     "addsUp", "Is every node's final read the sum of the acknowledged adds and some of the unknown ones?"
 )
@@ -27,49 +27,51 @@ class Counter(Workload):
     checks = (ADDS_UP,)
     has_final_reads = True
     deltas: ClassVar[range] = range(-5, 5)
-    reads: ClassVar[float] = 1 / 2
+    read_share: ClassVar[float] = 1 / 2
 
-    def turn(self, _client: Client) -> Turn:
-        if self.rng.random() < self.reads:
+    def next_operation(self, _client: Client) -> ClientScript:
+        if self.rng.random() < self.read_share:
             yield Request(READ)
         else:
             yield from self._add(self.rng.choice(self.deltas))
 
-    def last_turn(self) -> Turn:
+    def last_operation(self) -> ClientScript:
         """Adds 1 through a single node, so that the others cannot be up to date by chance."""
         return self._add(1)
 
-    def final_turn(self, _client: Client) -> Turn:
-        return until_ok(Request(READ))
+    def final_read(self, _client: Client) -> ClientScript:
+        return retry_until_ok(Request(READ))
 
-    def _add(self, delta: int) -> Turn:
-        yield Request(ADD, {"delta": delta}, delta, fit=errors_are_unknown)
+    def _add(self, delta: int) -> ClientScript:
+        yield Request(ADD, {"delta": delta}, delta, convert_reply=treat_error_as_unknown)
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
-        adds = record.named("add")
+        adds = record.get_operations("add")
         certain = sum(add.value for add in adds if add.outcome == "ok")
         unknown = [add.value for add in adds if add.outcome == "info"]
-        lowest, possible = _sums(unknown)
-        finals = record.finals("read")
+        lowest, possible = _compute_subset_sums(unknown)
+        finals = record.get_final_operations("read")
         final_reads = list(chain.from_iterable(finals.values()))
         for read in final_reads:
             above = read.result - certain - lowest
             if above < 0 or not possible >> above & 1:
-                yield _wrong(record, read, certain, unknown)
+                yield _report_wrong_read(record, read, certain, unknown)
                 return
         if unread := [node for node, reads in finals.items() if not reads]:
-            yield ADDS_UP.unknown(f"no final read succeeded on {listed(unread)}")
+            yield ADDS_UP.unknown(f"no final read succeeded on {format_list(unread)}")
         elif len(values := {read.result for read in final_reads}) > 1:
             yield ADDS_UP.unknown(
-                f"the nodes ended with different values, {listed(sorted(values))}, and with "
-                f"{counted(len(unknown), 'unknown add')} any of them may be right"
+                f"the nodes ended with different values, {format_list(sorted(values))}, and with "
+                f"{format_count(len(unknown), 'unknown add')} any of them may be right"
             )
         else:
-            yield ADDS_UP.passed(f"every node ended with {values.pop():,}, after {counted(len(adds), 'add')}")
+            yield ADDS_UP.passed(
+                f"every node ended with {values.pop():,}, after {format_count(len(adds), 'add')}"
+            )
 
 
-def _sums(deltas: Sequence[int]) -> tuple[int, int]:
+def _compute_subset_sums(deltas: Sequence[int]) -> tuple[int, int]:
     """Returns the lowest subset sum, and a bit set whose bit k says whether `lowest + k` is one too."""
     possible = 1
     for delta in deltas:
@@ -77,20 +79,20 @@ def _sums(deltas: Sequence[int]) -> tuple[int, int]:
     return sum(delta for delta in deltas if delta < 0), possible
 
 
-def _wrong(record: Record, read: Operation, certain: int, unknown: Sequence[int]) -> Finding:
+def _report_wrong_read(record: Record, read: Operation, certain: int, unknown: Sequence[int]) -> Finding:
     """Returns the failed finding for a final read. `certain` is the sum of the acknowledged adds."""
     text = f"{read.member}'s final read was {read.result:,}, but the acknowledged adds come to {certain:,}"
     if unknown:
-        text += f", and no choice of the {counted(len(unknown), 'unknown add')} makes up the difference"
-    only_grows = all(add.value >= 0 for add in record.named("add"))
+        text += f", and no choice of the {format_count(len(unknown), 'unknown add')} makes up the difference"
+    only_grows = all(add.value >= 0 for add in record.get_operations("add"))
     if only_grows and read.result > certain + sum(unknown):
         too_much = "That is more than all adds together, so some were counted more than once."
         return ADDS_UP.failed(text, read, advice=too_much)
-    update = lost_update(record, certain)
-    advice = [update.advice if update else _advice(record, read, certain)]
+    update = find_lost_update(record, certain)
+    advice = [update.advice if update else _guess_cause(record, read, certain)]
     # The scene explains a stale answer to the read's own node.
-    if stale := [node for node in stale_final_readers(record) if node != read.member]:
-        advice.append(f"Also, seq-kv gave {listed(stale)} an old value for the final read.")
+    if stale := [node for node in find_stale_final_readers(record) if node != read.member]:
+        advice.append(f"Also, seq-kv gave {format_list(stale)} an old value for the final read.")
     finding = ADDS_UP.failed(text, read, advice=" ".join(filter(None, advice)))
     if update is None:
         return finding
@@ -98,15 +100,15 @@ def _wrong(record: Record, read: Operation, certain: int, unknown: Sequence[int]
     return finding._replace(messages=update.messages(record), blamed=[(write.origin, write.sent_ns)])
 
 
-def _advice(record: Record, read: Operation, certain: int) -> str:
+def _guess_cause(record: Record, read: Operation, certain: int) -> str:
     """Returns what the final values and the faults suggest about the cause, or "" if nothing."""
-    finals = {node: reads[-1].result for node, reads in record.finals("read").items() if reads}
+    finals = {node: reads[-1].result for node, reads in record.get_final_operations("read").items() if reads}
     values = sorted({read.result, *finals.values()})
     all_agree = len(values) == 1 and len(finals) == len(record.options.nodes) > 1
     if all_agree:
         return "All nodes ended with that value, so look at how adds are stored and combined."
     if (killed_ns := record.last_kill_ns(read.member)) is not None:
-        return f"{read.member} was killed at {seconds(killed_ns)}, and lost what it kept in memory."
+        return f"{read.member} was killed at {format_seconds(killed_ns)}, and lost what it kept in memory."
     if correct_nodes := [node for node, value in finals.items() if value == certain]:
-        return f"{listed(correct_nodes)} ended with that sum, so the adds were not lost."
-    return f"The nodes disagree: they ended with {listed(values)}." if len(values) > 1 else ""
+        return f"{format_list(correct_nodes)} ended with that sum, so the adds were not lost."
+    return f"The nodes disagree: they ended with {format_list(values)}." if len(values) > 1 else ""

@@ -11,9 +11,9 @@ from faultlab.intervals import Intervals
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.protocol import Reply
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.words import counted, listed, seconds, times
-from faultlab.maelstrom.workloads.carriers import Carried, Carriers, spread
-from faultlab.maelstrom.workloads.tracing import Trace
+from faultlab.maelstrom.words import format_count, format_list, format_seconds, format_times
+from faultlab.maelstrom.workloads.carriers import CarrierSearch, CarryingMessages, sample_evenly
+from faultlab.maelstrom.workloads.tracing import ValueTrace
 from faultlab.sim.loop import MS
 
 NOTHING_LOST: Final = Check(
@@ -33,29 +33,29 @@ class GrowingSet:
 
     def __init__(self, record: Record, add: str) -> None:
         self.record, self._add = record, add
-        self.reads = [read for read in record.named("read") if read.outcome == "ok"]
+        self.reads = [read for read in record.get_operations("read") if read.outcome == "ok"]
         self.adds: dict[int, Operation] = {}
         """Each element's first add that may have happened."""
         self.known_ns: dict[int, int] = {}
         """When each element was acknowledged or first read, whichever came first."""
-        for operation in record.named(add):
+        for operation in record.get_operations(add):
             if operation.outcome != "fail":
                 self.adds.setdefault(operation.value, operation)
             if operation.outcome == "ok":
-                self._know(operation.value, operation)
+                self._mark_known(operation.value, operation)
         unread = set(self.adds)
         for read in sorted(self.reads, key=lambda read: read.end or 0):
             for element in unread.intersection(read.result):
-                self._know(element, read)
+                self._mark_known(element, read)
                 unread.remove(element)
 
-    def _know(self, element: int, by: Operation) -> None:
-        assert by.end is not None
-        self.known_ns[element] = min(by.end, self.known_ns.get(element, by.end))
+    def _mark_known(self, element: int, operation: Operation) -> None:
+        assert operation.end is not None
+        self.known_ns[element] = min(operation.end, self.known_ns.get(element, operation.end))
 
     def judge(self) -> Iterator[Finding]:
-        yield self._lost()
-        yield self._invented()
+        yield self._check_lost()
+        yield self._check_invented()
 
     def stable_latencies_ms(self) -> list[int]:
         """Returns the sorted stable latencies of the elements in the last read.
@@ -70,8 +70,8 @@ class GrowingSet:
                 undecided.remove(element)
         return [0] * len(undecided) + sorted(latencies)
 
-    def _lost(self) -> Finding:
-        finals = self.record.finals("read")
+    def _check_lost(self) -> Finding:
+        finals = self.record.get_final_operations("read")
         missing: dict[str, dict[int, Operation]] = {}
         for node, reads in finals.items():
             for read in reversed(reads):
@@ -79,14 +79,14 @@ class GrowingSet:
                     if self.known_ns[element] < read.start:
                         missing.setdefault(node, {})[element] = read
         if missing:
-            return self._first_loss(missing)
+            return self._report_loss(missing)
         if unread := [node for node, reads in finals.items() if not reads]:
-            return NOTHING_LOST.unknown(f"no final read succeeded on {listed(unread)}")
+            return NOTHING_LOST.unknown(f"no final read succeeded on {format_list(unread)}")
         if not self.known_ns:
             return NOTHING_LOST.unknown("no value was acknowledged, so none could be lost")
-        return NOTHING_LOST.passed(f"every node has all {counted(len(self.known_ns), 'value')}")
+        return NOTHING_LOST.passed(f"every node has all {format_count(len(self.known_ns), 'value')}")
 
-    def _first_loss(self, missing: dict[str, dict[int, Operation]]) -> Finding:
+    def _report_loss(self, missing: dict[str, dict[int, Operation]]) -> Finding:
         """Returns the failed finding, with the story of one lost element.
 
         `missing` has, by node and element, the final read that lacks the element.
@@ -95,13 +95,15 @@ class GrowingSet:
         for lacking in missing.values():
             lost.update(lacking)
         adds: dict[int, list[Operation]] = {}
-        for add in self.record.named(self._add):
+        for add in self.record.get_operations(self._add):
             if add.outcome != "fail":
                 adds.setdefault(add.value, []).append(add)
-        element, carried = _clearest(Carriers(self.record, adds), [value for value in adds if value in lost])
+        element, carried = _choose_clearest_loss(
+            CarrierSearch(self.record, adds), [value for value in adds if value in lost]
+        )
         read = next(elements[element] for elements in missing.values() if element in elements)
         returned = [other_read for other_read in self.reads if element in other_read.result]
-        fate = Trace(self.record, adds[element], returned, read, carried).fate()
+        fate = ValueTrace(self.record, adds[element], returned, read, carried).explain()
         return NOTHING_LOST.failed(fate.story, adds[element][0], read)._replace(
             messages=fate.messages,
             blamed=fate.blamed,
@@ -109,14 +111,14 @@ class GrowingSet:
             lost={node: sorted(elements) for node, elements in missing.items()},
         )
 
-    def _invented(self) -> Finding:
+    def _check_invented(self) -> Finding:
         in_order = sorted([*self.adds.values(), *self.reads], key=lambda operation: operation.start)
         unexpected = find_unexpected_values(
             in_order, self._add, lambda read: Intervals.from_values(read.result)
         )
         first, elements = next(unexpected, (None, Intervals()))
         for read in sorted(self.reads, key=lambda read: read.end or 0):
-            read_text = f"{read.member}'s read at {seconds(read.start)}"
+            read_text = f"{read.member}'s read at {format_seconds(read.start)}"
             if read is first:
                 return NOTHING_INVENTED.failed(
                     f"{read_text} has {min(elements)}, although no client had added it, "
@@ -127,19 +129,19 @@ class GrowingSet:
                 ordered = sorted(read.result)
                 element = next(value for value, successor in pairwise(ordered) if value == successor)
                 return NOTHING_INVENTED.failed(
-                    f"{read_text} has {element} {times(ordered.count(element))}",
+                    f"{read_text} has {element} {format_times(ordered.count(element))}",
                     self.adds[element],
                     read,
                     advice="A value can arrive more than once: keep a set, not a list.",
                 )
-        return NOTHING_INVENTED.passed(f"{counted(len(self.reads), 'read')} had only what was added")
+        return NOTHING_INVENTED.passed(f"{format_count(len(self.reads), 'read')} had only what was added")
 
 
-def _clearest(carriers: Carriers, lost: Sequence[int]) -> tuple[int, Carried]:
+def _choose_clearest_loss(carriers: CarrierSearch, lost: Sequence[int]) -> tuple[int, CarryingMessages]:
     """Returns a lost value and the messages that carried it, preferring an unambiguous one."""
-    first = carriers.of(lost[0])
-    if first.doubtful:
-        for element in spread(lost, _VALUES_TRACED)[1:]:
-            if not (carried := carriers.of(element)).doubtful:
+    first = carriers.find(lost[0])
+    if first.ambiguous:
+        for element in sample_evenly(lost, _VALUES_TRACED)[1:]:
+            if not (carried := carriers.find(element)).ambiguous:
                 return element, carried
     return lost[0], first

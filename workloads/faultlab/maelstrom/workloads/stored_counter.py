@@ -9,7 +9,7 @@ from faultlab.history import Operation
 from faultlab.maelstrom.protocol import NO_SUCH_KEY, read_body
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import ARRIVED, Message
-from faultlab.maelstrom.words import seconds, shown
+from faultlab.maelstrom.words import format_seconds, format_value
 from faultlab.sim.loop import MS
 
 _READS_KEPT: Final = 32
@@ -17,7 +17,7 @@ _READS_KEPT: Final = 32
 _ADDS_SEARCHED: Final = 100
 """How many of a node's latest adds before a write are searched."""
 _AFTER_THE_REPLY_NS: Final = 50 * MS
-_LONGEST_KEY: Final = 10_000
+_MAX_KEY_BYTES: Final = 10_000
 
 
 class _Access(NamedTuple):
@@ -49,7 +49,7 @@ class LostUpdate(NamedTuple):
             f"An update was lost: {node} {found} under {write.key[:40]} in {store}"
             f"{' (a stale answer)' * bool(read.reply.note)} and added {self.add.value}, but the key had "
             f"become {replaced.value:,} by {replaced.request.origin}'s write. "
-            f"At {seconds(write.reply.sent_ns, 2)} {node} wrote {write.value:,}, which leaves that change "
+            f"At {format_seconds(write.reply.sent_ns, 2)} {node} wrote {write.value:,}, which leaves that change "
             "out. Use cas in place of write, and read again if it fails."
         )
 
@@ -58,39 +58,39 @@ class LostUpdate(NamedTuple):
         return [add, self.read.request, self.read.reply, self.replaced.request, self.write.request]
 
 
-def lost_update(record: Record, right_sum: int) -> LostUpdate | None:
+def find_lost_update(record: Record, right_sum: int) -> LostUpdate | None:
     """Returns the first lost update in a store, unless its key ended with the right sum all the same."""
     adds: dict[str | None, list[Operation]] = defaultdict(list)
-    for add in sorted(record.named("add"), key=lambda add: add.start):
+    for add in sorted(record.get_operations("add"), key=lambda add: add.start):
         adds[add.member].append(add)
     for store in ("seq-kv", "lin-kv"):
         current: dict[str, _Access] = {}
         reads: dict[tuple[str, str], deque[_Access]] = defaultdict(lambda: deque(maxlen=_READS_KEPT))
         first: LostUpdate | None = None
-        for access in _accesses(record, store):
+        for access in _find_accesses(record, store):
             node = access.request.origin
             if access.kind == "read":
                 reads[node, access.key].append(access)
                 continue
             if first is None and access.kind == "write" and access.key in current:
-                first = _overwrites(access, current[access.key], reads[node, access.key], adds[node])
+                first = _match_lost_update(access, current[access.key], reads[node, access.key], adds[node])
             current[access.key] = access
         if first and current[first.write.key].value != right_sum:
             return first
     return None
 
 
-def stale_final_readers(record: Record) -> list[str]:
+def find_stale_final_readers(record: Record) -> list[str]:
     """Returns the nodes whose final read returned the value of a stale answer of seq-kv."""
     stale: dict[str, list[Any]] = defaultdict(list)
     for message in record.journal.messages:
         if message.origin == "seq-kv" and message.note and message.sent_ns >= record.final_ns:
             stale[message.dest].append(read_body(message.dest, message.body).get("value"))
-    finals = record.finals("read")
+    finals = record.get_final_operations("read")
     return [node for node, reads in finals.items() if reads and reads[-1].result in stale[node]]
 
 
-def _overwrites(
+def _match_lost_update(
     write: _Access, replaced: _Access, reads: Sequence[_Access], adds: Sequence[Operation]
 ) -> LostUpdate | None:
     """Returns the lost update if `write` is an older read plus an add, and ignores the `replaced` value.
@@ -117,7 +117,7 @@ def _overwrites(
     return None
 
 
-def _accesses(record: Record, store: str) -> Iterator[_Access]:
+def _find_accesses(record: Record, store: str) -> Iterator[_Access]:
     """Yields the reads and changes in the order of their effect. A store answers each request on arrival."""
     messages = record.journal.messages
     requests = [message for message in messages if message.dest == store and message.fate == ARRIVED]
@@ -132,7 +132,7 @@ def _accesses(record: Record, store: str) -> Iterator[_Access]:
         reply_body = read_body(request.origin, reply.body)
         if (reply.dest, reply_body.get("in_reply_to")) != (request.src, request_body.get("msg_id")):
             return  # The journal was full before the reply to this request.
-        kind, key = request_body.get("type"), shown(request_body.get("key"), _LONGEST_KEY)
+        kind, key = request_body.get("type"), format_value(request_body.get("key"), _MAX_KEY_BYTES)
         if reply_body["type"] == "read_ok" or (kind == "read" and reply_body.get("code") == NO_SUCH_KEY):
             yield _Access("read", key, reply_body.get("value", 0), request, reply)
         elif reply_body["type"] == "write_ok":

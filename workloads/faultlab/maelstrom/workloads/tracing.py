@@ -10,14 +10,14 @@ from typing import Final, NamedTuple
 from faultlab.history import Operation
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import ARRIVED, Message
-from faultlab.maelstrom.words import listed, seconds, times
-from faultlab.maelstrom.workloads.carriers import Carried
+from faultlab.maelstrom.words import format_list, format_seconds, format_times
+from faultlab.maelstrom.workloads.carriers import CarryingMessages
 from faultlab.sim.loop import MS
 
 _HANDLING_NS: Final = 250 * MS
 """A node with threads may answer a read before it has handled a message that came this much earlier."""
-_HOLDERS_BLAMED: Final = 2
-_INTO: Final = {
+_MAX_HOLDERS_BLAMED: Final = 2
+_DROP_PHRASES: Final = {
     "partition": "into the partition",
     "one-way": "into the one-way cut",
     "loss": "where the network lost it",
@@ -26,7 +26,7 @@ _INTO: Final = {
 }
 
 
-class Fate(NamedTuple):
+class LossExplanation(NamedTuple):
     """The story of how a value failed to reach a node."""
 
     story: str
@@ -36,7 +36,7 @@ class Fate(NamedTuple):
     """The blamed nodes, each with the time at which its log is of interest."""
 
 
-class Trace:
+class ValueTrace:
     """Follows one value towards the node whose final read lacks it."""
 
     def __init__(
@@ -45,30 +45,34 @@ class Trace:
         adds: Sequence[Operation],
         reads: Sequence[Operation],
         final: Operation,
-        carried: Carried,
+        carried: CarryingMessages,
     ) -> None:
         """`adds` are the value's adds that may have happened, and `reads` are all reads that returned it."""
         self._record, self._adds, self._reads, self._final = record, adds, reads, final
         self._value, self._node = adds[0].value, final.member
-        self._carriers, self._doubtful = carried
-        self._took = f"{adds[0].member} took it at {seconds(adds[0].start)}"
+        self._carriers, self._ambiguous = carried
+        self._add_clause = f"{adds[0].member} took it at {format_seconds(adds[0].start)}"
 
-    def fate(self) -> Fate:
+    def explain(self) -> LossExplanation:
         """Returns the first explanation that the messages support."""
         to_node = [message for message in self._carriers if message.dest == self._node]
         late = [message for message in to_node if self._is_late(message)]
-        if forgotten := self._forgotten(to_node):
+        if forgotten := self._explain_forgotten(to_node):
             return forgotten
         if self._is_incomplete():
-            return Fate(f"{self._node}'s final read lacks {self._value}, although {self._took}", to_node)
+            return LossExplanation(
+                f"{self._node}'s final read lacks {self._value}, although {self._add_clause}", to_node
+            )
         if late:
-            return self._too_late(late[0])
+            return self._explain_late(late[0])
         if to_node:
-            return self._dropped(to_node)
-        evidence = self._carriers or self._sent_instead()
-        return Fate(f"{self._node} never got {self._value}: {self._unsent()}", evidence, self._find_holders())
+            return self._explain_dropped(to_node)
+        evidence = self._carriers or self._find_next_peer_message()
+        return LossExplanation(
+            f"{self._node} never got {self._value}: {self._describe_unsent()}", evidence, self._find_holders()
+        )
 
-    def _sent_instead(self) -> list[Message]:
+    def _find_next_peer_message(self) -> list[Message]:
         """Returns the first message that the client's node sent another node after it took the value."""
         add, nodes = self._adds[0], self._record.options.nodes
         for message in self._record.journal.messages:
@@ -82,7 +86,7 @@ class Trace:
         for message in self._carriers:
             if message.fate == ARRIVED and message.dest in self._record.options.nodes:
                 got_ns.setdefault(message.dest, message.ended_ns)
-        return list(reversed(got_ns.items()))[:_HOLDERS_BLAMED]
+        return list(reversed(got_ns.items()))[:_MAX_HOLDERS_BLAMED]
 
     def _is_late(self, message: Message) -> bool:
         deadline_ns = self._final.start - _HANDLING_NS
@@ -92,9 +96,9 @@ class Trace:
         """Returns whether the value may have travelled unseen, as in a bit set or after a full journal."""
         reached = {add.member for add in self._adds} | {message.dest for message in self._carriers}
         unexplained = any(read.member not in reached for read in self._reads)
-        return unexplained or self._doubtful or self._record.journal.full_at_ns is not None
+        return unexplained or self._ambiguous or self._record.journal.full_at_ns is not None
 
-    def _forgotten(self, to_node: Sequence[Message]) -> Fate | None:
+    def _explain_forgotten(self, to_node: Sequence[Message]) -> LossExplanation | None:
         """Returns the story of a node that had the value, or None if nothing shows that it had."""
         node, began_ns = self._node, self._final.start
         signs: list[tuple[str, int, Sequence[Message]]] = [
@@ -113,92 +117,92 @@ class Trace:
         killed_ns = self._record.last_kill_ns(node)
         since_restart = [sign for sign in signs if killed_ns is None or sign[1] > killed_ns]
         verb_phrase, when_ns, messages = (since_restart or signs)[0]
-        story = (
-            f"{node} {verb_phrase} the value {self._value} at {seconds(when_ns)}, but its final read lacks it"
-        )
+        story = f"{node} {verb_phrase} the value {self._value} at {format_seconds(when_ns)}, but its final read lacks it"
         if killed_ns is not None and not since_restart:
-            story += f": it was killed at {seconds(killed_ns)}"
+            story += f": it was killed at {format_seconds(killed_ns)}"
             if not self._is_incomplete():
                 story += ", and nobody told it again" + " in time" * any(map(self._is_late, to_node))
-        return Fate(story, messages, [(str(node), when_ns)])
+        return LossExplanation(story, messages, [(str(node), when_ns)])
 
-    def _too_late(self, last: Message) -> Fate:
+    def _explain_late(self, last: Message) -> LossExplanation:
         """Names the longest wait on the value's way: at a node, or in the network."""
-        path = [*_path(self._carriers, last.origin), last]
+        path = [*_find_path(self._carriers, last.origin), last]
         given_ns = min((add.start for add in self._adds if add.member == path[0].origin), default=0)
         had_ns = [given_ns, *(message.ended_ns for message in path[:-1])]
         since_ns, slow = max(zip(had_ns, path, strict=True), key=lambda hop: hop[1].sent_ns - hop[0])
-        story = f"{self._node}'s final read at {seconds(self._final.start)} lacks {self._value}: "
+        story = f"{self._node}'s final read at {format_seconds(self._final.start)} lacks {self._value}: "
         travel_ns = sum((hop.ended_ns or self._record.end_ns) - hop.sent_ns for hop in path)
         if travel_ns > slow.sent_ns - since_ns:
-            return Fate(f"{story}{self._took}, and the network's latency kept it from arriving in time", path)
-        story += f"{slow.origin} had it from {seconds(since_ns)}, "
+            return LossExplanation(
+                f"{story}{self._add_clause}, and the network's latency kept it from arriving in time", path
+            )
+        story += f"{slow.origin} had it from {format_seconds(since_ns)}, "
         link = (slow.origin, slow.dest)
         before = self._carriers[: self._carriers.index(slow)]
         dropped = [
             message for message in before if message.dropped and (message.origin, message.dest) == link
         ]
         if dropped:
-            story += f"sent it to {slow.dest} {_INTO[dropped[-1].fate]}, and again"
+            story += f"sent it to {slow.dest} {_DROP_PHRASES[dropped[-1].fate]}, and again"
         else:
             story += f"but sent it to {slow.dest}"
-        story += f" only at {seconds(slow.sent_ns)}"
+        story += f" only at {format_seconds(slow.sent_ns)}"
         if slow.sent_ns >= self._record.final_ns:
             story += ", once the final reads had begun"
         else:
             story += ", too late for that read"
-        return Fate(story, [*dropped[-1:], *path], [(slow.origin, since_ns)])
+        return LossExplanation(story, [*dropped[-1:], *path], [(slow.origin, since_ns)])
 
-    def _dropped(self, to_node: Sequence[Message]) -> Fate:
+    def _explain_dropped(self, to_node: Sequence[Message]) -> LossExplanation:
         senders = list(dict.fromkeys(message.origin for message in to_node))
         first, last = to_node[0], to_node[-1]
-        when = f"at {seconds(first.sent_ns)}"
-        if seconds(last.sent_ns) != seconds(first.sent_ns):
-            when = f"from {seconds(first.sent_ns)} to {seconds(last.sent_ns)}"
-        how_often = "once each" if len(to_node) == len(senders) > 1 else times(len(to_node))
+        when = f"at {format_seconds(first.sent_ns)}"
+        if format_seconds(last.sent_ns) != format_seconds(first.sent_ns):
+            when = f"from {format_seconds(first.sent_ns)} to {format_seconds(last.sent_ns)}"
+        how_often = "once each" if len(to_node) == len(senders) > 1 else format_times(len(to_node))
         story = (
-            f"{self._node} never got {self._value}: {listed(senders)} sent it {how_often}, {when}, "
-            f"{_INTO[last.fate]}, and never again"
+            f"{self._node} never got {self._value}: {format_list(senders)} sent it {how_often}, {when}, "
+            f"{_DROP_PHRASES[last.fate]}, and never again"
         )
         messages: list[Message] = []
         for sender in senders:
-            messages += _path(self._carriers, sender)
-        return Fate(story, [*messages, *to_node])
+            messages += _find_path(self._carriers, sender)
+        return LossExplanation(story, [*messages, *to_node])
 
-    def _unsent(self) -> str:
+    def _describe_unsent(self) -> str:
         """Says how far a value came that nobody sent to the node."""
-        took, add = self._took, self._adds[0]
+        took, add = self._add_clause, self._adds[0]
         timely = [message for message in self._carriers if not self._is_late(message)]
         reached = sorted({message.dest for message in timely if message.fate == ARRIVED} - {add.member})
         if dropped := next((message for message in timely if message.dropped), None):
-            rest = f"only {listed(reached)} got it" if reached else "no other node got it"
+            rest = f"only {format_list(reached)} got it" if reached else "no other node got it"
             if len(timely) < len(self._carriers):
                 rest += " in time"
-            return f"{took}, {dropped.origin} sent it to {dropped.dest} {_INTO[dropped.fate]}, and {rest}"
+            return f"{took}, {dropped.origin} sent it to {dropped.dest} {_DROP_PHRASES[dropped.fate]}, and {rest}"
         if late := next(
             (message for message in self._carriers if message.dest not in (*reached, add.member)), None
         ):
-            sent = f"{late.origin} sent it to {late.dest} at {seconds(late.sent_ns)}"
+            sent = f"{late.origin} sent it to {late.dest} at {format_seconds(late.sent_ns)}"
             return f"{took}, and it was still spreading when the final reads began: {sent}"
         if not reached:
-            return self._never_left()
+            return self._describe_never_left()
         if any(recipient in self._record.options.nodes for recipient in reached):
-            return f"{took} and it reached {listed(reached)}, but nobody passed it on from there"
-        return f"{took} and sent it to {listed(reached)}, but {self._node} never read it from there"
+            return f"{took} and it reached {format_list(reached)}, but nobody passed it on from there"
+        return f"{took} and sent it to {format_list(reached)}, but {self._node} never read it from there"
 
-    def _never_left(self) -> str:
+    def _describe_never_left(self) -> str:
         """Describes a value that stayed at the node which took it."""
-        took, add, nodes = self._took, self._adds[0], self._record.options.nodes
+        took, add, nodes = self._add_clause, self._adds[0], self._record.options.nodes
         killed_ns = self._record.last_kill_ns(add.member)
         if killed_ns is not None and killed_ns > add.start:
-            took += f", was killed at {seconds(killed_ns)}"
+            took += f", was killed at {format_seconds(killed_ns)}"
         messages = self._record.journal.messages
         if any(message.origin == add.member and message.dest in nodes for message in messages):
             return f"{took}, and none of its messages to other nodes has that number"
         return f"{took}, and no message to another node contained it"
 
 
-def _path(carriers: Sequence[Message], node: str) -> list[Message]:
+def _find_path(carriers: Sequence[Message], node: str) -> list[Message]:
     """Returns the chain of messages by which the value first came to a node."""
     path: list[Message] = []
     for _ in carriers:

@@ -13,10 +13,10 @@ from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import Reply
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Misfit, Request, Turn
-from faultlab.maelstrom.words import counted, shown
+from faultlab.maelstrom.router.clients import Client, ClientScript, ReplyMismatch, Request
+from faultlab.maelstrom.words import format_count, format_value
 from faultlab.maelstrom.workloads.base import Workload
-from faultlab.maelstrom.workloads.keys import Keys
+from faultlab.maelstrom.workloads.keys import KeyChooser
 
 ISOLATED: Final = Check("isolated", "Do the transactions meet each level of --consistency-models?")
 Steps = list[tuple[str, int, Any]]
@@ -34,18 +34,18 @@ class Transactions(Workload):
 
     def __init__(self, options: Options, rng: Random) -> None:
         super().__init__(options, rng)
-        self._keys = Keys(options, rng)
+        self._keys = KeyChooser(options, rng)
 
-    def turn(self, _client: Client) -> Turn:
+    def next_operation(self, _client: Client) -> ClientScript:
         steps = [
-            ["r", self._keys.to_read(), None]
+            ["r", self._keys.choose_read(), None]
             if self.rng.random() < 0.5
-            else [self.write, *self._keys.to_write()]
+            else [self.write, *self._keys.choose_write()]
             for _ in range(self.rng.randint(1, self.options.max_txn_length))
         ]
-        yield Request(self.rpcs[0], {"txn": steps}, steps, fit=partial(self._fit, steps))
+        yield Request(self.rpcs[0], {"txn": steps}, steps, convert_reply=partial(self._convert_reply, steps))
 
-    def _fit(self, requested: list[list[Any]], reply: Reply) -> Reply:
+    def _convert_reply(self, requested: list[list[Any]], reply: Reply) -> Reply:
         """Checks that a reply repeats the request's steps with the reads filled in.
 
         Raises `ReplyMismatch`.
@@ -55,15 +55,21 @@ class Transactions(Workload):
         rule = "return the request's steps in their order, with the reads filled in"
         answered = [list(step) for step in reply.value]
         if len(answered) != len(requested):
-            raise Misfit(f"that has {counted(len(answered), 'step')} for {len(requested)}: {rule}")
+            raise ReplyMismatch(
+                f"that has {format_count(len(answered), 'step')} for {len(requested)}: {rule}"
+            )
         for number, (step, answer) in enumerate(zip(requested, answered, strict=True), start=1):
             is_read = step[0] == "r"
-            if step[:2] != answer[:2] or not (is_read or shown(step[2]) == shown(answer[2])):
-                raise Misfit(f"its step {number} is {shown(answer)} where {shown(step)} was asked: {rule}")
+            if step[:2] != answer[:2] or not (is_read or format_value(step[2]) == format_value(answer[2])):
+                raise ReplyMismatch(
+                    f"its step {number} is {format_value(answer)} where {format_value(step)} was asked: {rule}"
+                )
             try:
                 msgspec.convert(answer[2] if is_read else None, self.read_type)
             except msgspec.ValidationError:
-                raise Misfit(f"a read returns {self.read_shape}, not {shown(answer[2])}") from None
+                raise ReplyMismatch(
+                    f"a read returns {self.read_shape}, not {format_value(answer[2])}"
+                ) from None
         return reply._replace(value=answered)
 
     @classmethod
@@ -71,7 +77,7 @@ class Transactions(Workload):
         for name in record.options.consistency_models:
             result = check_isolation(record.operations, name, time_limit_s=_TIME_LIMIT_S)
             if result.result == "valid":
-                yield _earned(record, f"{name}: {result.message}")
+                yield _pass_if_meaningful(record, f"{name}: {result.message}")
             elif result.result == "unknown":
                 yield ISOLATED.unknown(f"{name}: {result.message}")
             else:
@@ -81,7 +87,7 @@ class Transactions(Workload):
                 yield finding._replace(drawing=draw(proof))
 
 
-def _earned(record: Record, message: str) -> Finding:
+def _pass_if_meaningful(record: Record, message: str) -> Finding:
     """Returns a pass if some transaction read another's write, and otherwise an undecided finding.
 
     The weaker levels are also met by a node that forgets every write, and by nodes that share none.

@@ -2,14 +2,14 @@
 
 from typing import Final
 
-from faultlab.maelstrom.protocol import Answer, Rpc
+from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.workloads.transactions import Steps, Transactions
 
 TXN: Final = Rpc(
     "txn",
     "Runs the steps as one transaction, and returns them with the reads filled in: null for a missing key.",
     {"txn": [["r", 7, None], ["append", 7, 3]]},
-    Answer("txn", Steps, [["r", 7, [1, 2]], ["append", 7, 3]]),
+    ReplyField("txn", Steps, [["r", 7, [1, 2]], ["append", 7, 3]]),
 )
 
 

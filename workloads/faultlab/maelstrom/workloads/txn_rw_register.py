@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from faultlab.maelstrom.findings import Finding
-from faultlab.maelstrom.protocol import Answer, Rpc
+from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.workloads.transactions import ISOLATED, Steps, Transactions
 
@@ -12,7 +12,7 @@ TXN: Final = Rpc(
     "txn",
     "Runs the steps as one transaction, and returns them with the reads filled in: null for a missing key.",
     {"txn": [["r", 7, None], ["w", 7, 3]]},
-    Answer("txn", Steps, [["r", 7, 2], ["w", 7, 3]]),
+    ReplyField("txn", Steps, [["r", 7, 2], ["w", 7, 3]]),
 )
 
 

@@ -7,13 +7,15 @@ import msgspec
 
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
-from faultlab.maelstrom.protocol import Answer, Rpc
+from faultlab.maelstrom.protocol import ReplyField, Rpc
 from faultlab.maelstrom.record import Record
-from faultlab.maelstrom.router.clients import Client, Request, Turn
-from faultlab.maelstrom.words import counted, seconds, shown
+from faultlab.maelstrom.router.clients import Client, ClientScript, Request
+from faultlab.maelstrom.words import format_count, format_seconds, format_value
 from faultlab.maelstrom.workloads.base import Workload
 
-GENERATE: Final = Rpc("generate", "Asks for a new id, which may be any JSON.", {}, Answer("id", Any, "n1-42"))
+GENERATE: Final = Rpc(
+    "generate", "Asks for a new id, which may be any JSON.", {}, ReplyField("id", Any, "n1-42")
+)
 UNIQUE: Final = Check("unique", "Was no id given out twice?")
 
 
@@ -23,7 +25,7 @@ class UniqueIds(Workload):
     rpcs = (GENERATE,)
     checks = (UNIQUE,)
 
-    def turn(self, _client: Client) -> Turn:
+    def next_operation(self, _client: Client) -> ClientScript:
         yield Request(GENERATE)
 
     @classmethod
@@ -36,12 +38,12 @@ class UniqueIds(Workload):
                 if earlier is not operation:
                     repeated.append((earlier, operation))
         if not repeated:
-            yield UNIQUE.passed(f"{counted(len(first), 'id')}, all different")
+            yield UNIQUE.passed(f"{format_count(len(first), 'id')}, all different")
             return
         original, repeat = repeated[0]
         yield UNIQUE.failed(
-            f"{original.member} gave out {shown(original.result)} at {seconds(original.start, 3)}, "
-            f"and {repeat.member} again at {seconds(repeat.start, 3)}; "
+            f"{original.member} gave out {format_value(original.result)} at {format_seconds(original.start, 3)}, "
+            f"and {repeat.member} again at {format_seconds(repeat.start, 3)}; "
             f"{len(repeated):,} of {len(first) + len(repeated):,} ids were repeats",
             original,
             repeat,

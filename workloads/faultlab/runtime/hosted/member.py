@@ -26,7 +26,7 @@ from ..moments import moment
 from ..peers.key import read_key
 from ..peers.link import LinkTimes
 from ..peers.transport import PeerTransport
-from ..process import end_broken, end_refused
+from ..process import exit_broken, exit_refused
 from ..resp.encoder import error_line
 from ..resp.handler import CommandSpec, Kind, Slot
 from ..resp.server import RespServer
@@ -40,7 +40,7 @@ from .signing import Signer
 from .storage import Storage
 from .system import HostedSystem
 from .table import Table
-from .watch import Watch
+from .watch import EventRecorder
 
 if TYPE_CHECKING:
     from ..admin import Action
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("faultlab.hosted")
 
-_MOST_TICKS = 5
+_MAX_CATCH_UP_TICKS = 5
 """The most ticks to catch up on after a stall."""
 _CHECKPOINT_S = 0.5
 _HEARTBEAT_S = 0.1
@@ -77,11 +77,11 @@ class HostedMember(MemberShell):
         rule = (config.member_rules or {}).get(member, config.break_rule)
         if rule is not None:
             log.warning("breakRule %s: this member is broken on purpose", rule)
-        self._watch = _LoggedWatch(member, address.role, clock, secrets.token_hex(8))
-        self._watch.record(
+        self._recorder = _LoggingEventRecorder(member, address.role, clock, secrets.token_hex(8))
+        self._recorder.record(
             Event(type="Started", message=f"{member} starts as {address.role}", role=address.role)
         )
-        self.incarnation, self.events = self._watch.incarnation, self._watch.events
+        self.incarnation, self.events = self._recorder.incarnation, self._recorder.events
         self._group = members_by_role(system, config)
         context = MemberContext(
             member,
@@ -116,14 +116,14 @@ class HostedMember(MemberShell):
         host = Host(
             asyncio.get_running_loop(), disk, self._transport, self._calls.start, moment, _exit_broken
         )
-        self._node = HostedNode(system, context, self._protocol, self._storage, host, self._watch)
+        self._node = HostedNode(system, context, self._protocol, self._storage, host, self._recorder)
         self.commands: Mapping[str, CommandSpec] = {
             name: command.spec for name, command in system.commands.items()
         }
         self.actions: Mapping[str, Action] = {}
         self.proof = None
         resp = RespServer(self, software=f"faultlab-{system.name}", version=__version__)
-        ticker = Ticker(config.tick_ms / 1000, _MOST_TICKS, self._ticks)
+        ticker = Ticker(config.tick_ms / 1000, _MAX_CATCH_UP_TICKS, self._on_ticks)
         self._replica_state: dict[str, object] = {}
         self._next_checkpoint_s = 0.0
         components = Components(self._transport, {address.client_port: resp}, ticker, disk)
@@ -143,7 +143,7 @@ class HostedMember(MemberShell):
         if idle:
             self._storage.close()
 
-    def _ticks(self, count: int) -> None:
+    def _on_ticks(self, count: int) -> None:
         self._node.ticks(count)
         if time.monotonic() >= self._next_checkpoint_s:
             self._next_checkpoint_s = time.monotonic() + _CHECKPOINT_S
@@ -159,7 +159,7 @@ class HostedMember(MemberShell):
         if state != self._replica_state:
             self._replica_state, detail = state, msgspec.json.encode(counts).decode()
             message = f"{self._address.name} has {detail}"
-            self._watch.record(
+            self._recorder.record(
                 Event(type=REPLICA_STATE, message=message, detail=detail, weight="checkpoint", facts=facts)
             )
 
@@ -210,12 +210,12 @@ class HostedMember(MemberShell):
             cluster=self._config.cluster,
             member=self._address.name,
             version=__version__,
-            role=self._watch.role,
-            term=self._watch.term,
-            leader=self._watch.leader,
+            role=self._recorder.role,
+            term=self._recorder.term,
+            leader=self._recorder.leader,
             ready=self.not_ready() is None,
             started_at=self._started_at,
-            latest=self._watch.latest,
+            latest=self._recorder.latest,
             shows=getattr(self._protocol, "shows", {}),
         )
 
@@ -238,7 +238,7 @@ class HostedMember(MemberShell):
         )
 
 
-class _LoggedWatch(Watch):
+class _LoggingEventRecorder(EventRecorder):
     """An event recorder that also logs each event and remembers the latest message."""
 
     latest = ""
@@ -252,9 +252,9 @@ class _LoggedWatch(Watch):
 
 def _exit_broken(error: BaseException) -> NoReturn:
     """Exits, because a step that raised left the protocol in an unknown state."""
-    end_broken(log, error)
+    exit_broken(log, error)
 
 
 def _exit_refused(message: str) -> NoReturn:
     """Exits, because a peer knows that this member has lost its data."""
-    end_refused(log, message)
+    exit_refused(log, message)

@@ -19,7 +19,7 @@ from ..resp.handler import Kind, Slot
 from .protocol import Answer, Call, CallResult, Event, MemberContext, Message, Moment, Protocol, Request
 from .storage import Storage
 from .system import HostedSystem
-from .watch import Watch
+from .watch import EventRecorder
 
 MAX_CLIENTS = 1000
 """The limit on requests that the protocol has not answered, including those that have timed out."""
@@ -42,7 +42,7 @@ class Host(NamedTuple):
     peers: Peers
     call: Callable[[Call, Callable[[CallResult], None]], None]
     """Starts a call to a server. Calls back later, or never."""
-    on_moment: Callable[[str], None]
+    on_failpoint: Callable[[str], None]
     """Lets a fault strike at a named failpoint."""
     on_broken: Callable[[BaseException], None]
     """Ends the member, because a step raised and left the protocol in an unknown state."""
@@ -58,10 +58,10 @@ class HostedNode:
         protocol: Protocol,
         storage: Storage,
         host: Host,
-        watch: Watch,
+        recorder: EventRecorder,
     ) -> None:
         self._system, self._name, self._table = system, context.name, context.table
-        self._protocol, self._storage, self._host, self._watch = protocol, storage, host, watch
+        self._protocol, self._storage, self._host, self._recorder = protocol, storage, host, recorder
         self._ack_before_sync = context.rule == "ackBeforeSync"
         self._servers: set[str] = set()
         for role in system.drivers:
@@ -72,7 +72,7 @@ class HostedNode:
         """The clients that await a reply; None for one that has timed out."""
         self._calls: set[int] = set()
         self._deadlines: deque[tuple[float, str | Call]] = deque()
-        self._requests = 0
+        self._request_count = 0
         self._state: msgspec.Struct | None = None
         """The state to write next."""
         self._messages: list[Message] = []
@@ -93,8 +93,8 @@ class HostedNode:
         if len(self._clients) >= MAX_CLIENTS:
             slot.resolve("-BUSY too many requests wait here; nothing happened", None, None)
             return
-        self._requests += 1
-        client = f"client {self._requests}"
+        self._request_count += 1
+        client = f"client {self._request_count}"
         name, *args = _DECODE_REQUEST(command)
         self._clients[client] = slot
         self._set_deadline(client)
@@ -119,7 +119,7 @@ class HostedNode:
         while self._deadlines and self._deadlines[0][0] <= now_s:
             _, overdue = self._deadlines.popleft()
             if isinstance(overdue, Call):
-                self._returned(overdue.failed(TimeoutError()))
+                self._on_call_result(overdue.failed(TimeoutError()))
             elif (slot := self._clients.get(overdue)) is not None:
                 self._clients[overdue] = None
                 slot.resolve(
@@ -143,7 +143,7 @@ class HostedNode:
     def _set_deadline(self, pending: str | Call) -> None:
         self._deadlines.append((self._host.scheduler.time() + self._system.patience_s, pending))
 
-    def _returned(self, result: CallResult) -> None:
+    def _on_call_result(self, result: CallResult) -> None:
         """Passes a call's result to the protocol, unless the call has already timed out or returned."""
         if result.number in self._calls:
             self._calls.remove(result.number)
@@ -215,17 +215,17 @@ class HostedNode:
         """Triggers failpoints, records the events and sends the messages, batched by peer."""
         for message in messages:
             if isinstance(message, Moment) and not self._stopped:
-                self._host.on_moment(message.name)
+                self._host.on_failpoint(message.name)
         if self._stopped:
             return
         for event in events:
-            self._watch.record(event)
+            self._recorder.record(event)
         batches: dict[str, list[Message]] = {}
         for message in messages:
             if isinstance(message, Call):
-                self._call(message)
+                self._start_call(message)
             elif message.to in self._clients:
-                self._answer(message)
+                self._reply_to_client(message)
             elif not isinstance(message, Moment):
                 batches.setdefault(message.to, []).append(message)
         for peer, batch in batches.items():
@@ -234,22 +234,22 @@ class HostedNode:
             elif (link := self._host.peers.links.get(peer)) is not None:
                 self._send(link, batch)
 
-    def _answer(self, message: Message) -> None:
+    def _reply_to_client(self, message: Message) -> None:
         slot = self._clients.pop(message.to)
         if slot is not None:
             result = message.result if isinstance(message, Answer) else None
             if isinstance(message, Answer) and message.version is not None:
                 result = Versioned((result, message.version))
-            slot.resolve(result, self._name, self._watch.term)
+            slot.resolve(result, self._name, self._recorder.term)
 
-    def _call(self, call: Call) -> None:
+    def _start_call(self, call: Call) -> None:
         if len(self._calls) >= MAX_CALLS:
             refusal = call.failed(ConnectionError("too many calls are pending"))
             self._host.scheduler.call_soon(self._step, [refusal])
             return
         self._calls.add(call.number)
         self._set_deadline(call)
-        self._host.call(call, self._returned)
+        self._host.call(call, self._on_call_result)
 
     def _send(self, link: Link, batch: Sequence[Message]) -> None:
         """Sends the batch as one frame if it fits. A single message that exceeds a frame is dropped."""

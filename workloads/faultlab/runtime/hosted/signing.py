@@ -16,12 +16,12 @@ class Signer:
 
     def sign(self, data: bytes) -> bytes:
         """Returns this member's signature of `data`."""
-        return self._signature(self._member, data)
+        return self._compute_signature(self._member, data)
 
     def verify(self, member: str, data: bytes, signature: bytes) -> bool:
         """Returns whether `member` signed `data`."""
-        return hmac.compare_digest(signature, self._signature(member, data))
+        return hmac.compare_digest(signature, self._compute_signature(member, data))
 
-    def _signature(self, member: str, data: bytes) -> bytes:
+    def _compute_signature(self, member: str, data: bytes) -> bytes:
         key = hmac.digest(self._secret, f"signing key {member}".encode(), "sha256")
         return hmac.digest(key, data, "sha256")

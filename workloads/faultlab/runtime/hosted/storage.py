@@ -28,7 +28,7 @@ _HEADER = struct.Struct("<4sII")
 _MAGIC = b"FLT1"
 
 
-class Damaged(MemberError):
+class DamagedDataError(MemberError):
     """A data file is corrupt."""
 
     exit_code = EXIT_DATA
@@ -54,7 +54,7 @@ class Storage:
         self._lock = files.lock(directory / "lock")
         try:
             self._open()
-        except (OSError, Damaged):
+        except (OSError, DamagedDataError):
             self.close()
             raise
 
@@ -68,7 +68,7 @@ class Storage:
         elif self._log_bytes > max(self.min_log_bytes, 2 * self._snapshot_bytes):
             self._write_snapshot()
         else:
-            record = self._record(self._log_bytes, state, changes)
+            record = self._encode_record(self._log_bytes, state, changes)
             with closing(self._files.open(self._log)) as file:
                 file.write_at(self._log_bytes, record)
                 file.sync()
@@ -86,13 +86,13 @@ class Storage:
             try:
                 uuid, self.state = msgspec.json.decode(self._files.read(self._state_file), type=schema)
             except (msgspec.MsgspecError, UnicodeError) as error:
-                raise Damaged(self._state_file, error) from error
+                raise DamagedDataError(self._state_file, error) from error
             if lost_table and self.state == self._system.first:
                 self._write_state()
             else:
                 self.uuid = uuid
         elif self._files.exists(self._log):
-            raise Damaged(self._state_file, "it is missing")
+            raise DamagedDataError(self._state_file, "it is missing")
         else:
             self._write_state()
         if self._system.table is not None:
@@ -107,16 +107,16 @@ class Storage:
         schema = tuple[type(self.state) | None, dict[key, value | None]]  # type: ignore[misc,valid-type]
         decode = msgspec.msgpack.Decoder(schema).decode
         offset = 0
-        while (payload := self._payload(data, offset)) is not None:
+        while (payload := self._read_payload(data, offset)) is not None:
             try:
                 self._apply(*decode(payload))
             except msgspec.MsgspecError as error:
-                raise Damaged(self._log, error) from error
+                raise DamagedDataError(self._log, error) from error
             offset += _HEADER.size + len(payload)
         later_magic_offsets = (match.start() for match in re.compile(_MAGIC).finditer(data, offset))
         # An intact record behind a bad one means damage, not a torn write.
-        if offset == 0 or any(self._payload(data, start) for start in later_magic_offsets):
-            raise Damaged(self._log, f"bad record at byte {offset}")
+        if offset == 0 or any(self._read_payload(data, start) for start in later_magic_offsets):
+            raise DamagedDataError(self._log, f"bad record at byte {offset}")
 
     def _apply(self, state: msgspec.Struct | None, changes: Mapping[Any, Any]) -> None:
         if state is not None:
@@ -127,21 +127,21 @@ class Storage:
             else:
                 self.rows[key] = value
 
-    def _payload(self, data: bytes, offset: int) -> bytes | None:
+    def _read_payload(self, data: bytes, offset: int) -> bytes | None:
         """Returns the payload of the record at `offset`, or None if there is no intact one."""
         start = offset + _HEADER.size
         if start > len(data):
             return None
         magic, length, checksum = _HEADER.unpack_from(data, offset)
         payload = data[start : start + length]
-        intact = (magic, length, checksum) == (_MAGIC, len(payload), self._checksum(offset, payload))
+        intact = (magic, length, checksum) == (_MAGIC, len(payload), self._compute_checksum(offset, payload))
         return payload if intact else None
 
-    def _record(self, offset: int, state: msgspec.Struct | None, rows: Mapping[Any, Any]) -> bytes:
+    def _encode_record(self, offset: int, state: msgspec.Struct | None, rows: Mapping[Any, Any]) -> bytes:
         payload = msgspec.msgpack.encode((state, rows))
-        return _HEADER.pack(_MAGIC, len(payload), self._checksum(offset, payload)) + payload
+        return _HEADER.pack(_MAGIC, len(payload), self._compute_checksum(offset, payload)) + payload
 
-    def _checksum(self, offset: int, payload: bytes) -> int:
+    def _compute_checksum(self, offset: int, payload: bytes) -> int:
         """Returns a CRC-32 that also covers the uuid and the offset, so that a stored value cannot pass for a
         record.
         """
@@ -151,7 +151,7 @@ class Storage:
         self._replace(self._state_file, msgspec.json.encode((self.uuid, self.state)))
 
     def _write_snapshot(self) -> None:
-        record = self._record(0, self.state, self.rows)
+        record = self._encode_record(0, self.state, self.rows)
         self._replace(self._log, record)
         self._log_bytes = self._snapshot_bytes = len(record)
 

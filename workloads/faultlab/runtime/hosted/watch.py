@@ -7,7 +7,7 @@ from ..events import EventRing
 from .protocol import Event
 
 
-class Watch:
+class EventRecorder:
     """Timestamps events and tracks the role, term and leader that they report."""
 
     def __init__(self, member: str, role: str, clock: Clock, incarnation: str) -> None:

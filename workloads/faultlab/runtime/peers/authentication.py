@@ -36,7 +36,7 @@ class PeerAuthenticator:
         self._on_learned = on_learned
         self._time_s = time_s
         self._nonces: dict[bytes, None] = {}
-        self._logged: dict[RefusalReason, float] = {}
+        self._last_logged_s: dict[RefusalReason, float] = {}
 
     def check_sender(self, hello: Hello) -> None:
         """Raises Refusal if the sender may not connect.
@@ -71,11 +71,11 @@ class PeerAuthenticator:
             self._known[member] = uuid
             self._on_learned(member, uuid)
 
-    def refused(self, error: ProtocolError, who: str) -> None:
+    def record_refusal(self, error: ProtocolError, peer: str) -> None:
         """Counts that a peer was refused, and logs it unless the same reason was logged recently."""
         reason: RefusalReason = error.reason if isinstance(error, Refusal) else "malformed"
         self.refusals[reason] += 1
         now_s = self._time_s()
-        if now_s >= self._logged.get(reason, -_LOG_EVERY_S) + _LOG_EVERY_S:
-            self._logged[reason] = now_s
-            log.warning("refused %s (%s, %d so far): %s", who, reason, self.refusals[reason], error)
+        if now_s >= self._last_logged_s.get(reason, -_LOG_EVERY_S) + _LOG_EVERY_S:
+            self._last_logged_s[reason] = now_s
+            log.warning("refused %s (%s, %d so far): %s", peer, reason, self.refusals[reason], error)

@@ -22,7 +22,7 @@ class Connector:
 
     async def connect(self, family: socket.AddressFamily, address: Any, wait_s: float) -> socket.socket:
         """Starts another attempt, and returns the first that succeeds. Raises OSError and TimeoutError."""
-        self._attempts.add(asyncio.create_task(_attempt(family, address, max(wait_s, ATTEMPT_TIMEOUT_S))))
+        self._attempts.add(asyncio.create_task(_try_connect(family, address, max(wait_s, ATTEMPT_TIMEOUT_S))))
         async with asyncio.timeout(wait_s):
             while self._attempts:
                 done, _ = await asyncio.wait(self._attempts, return_when=asyncio.FIRST_COMPLETED)
@@ -46,7 +46,7 @@ class Connector:
                 result.close()
 
 
-async def _attempt(
+async def _try_connect(
     family: socket.AddressFamily, address: Any, timeout_s: float
 ) -> socket.socket | OSError | None:
     """Makes one attempt. Returns the connected socket, the error, or None after the timeout."""

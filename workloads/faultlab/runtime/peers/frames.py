@@ -45,7 +45,7 @@ class FrameReader:
         """The bytes of the frame that is under way; `_missing` bytes of it are still to come."""
 
     @property
-    def held_bytes(self) -> int:
+    def buffered_bytes(self) -> int:
         """The number of buffered bytes of the incomplete frame."""
         return len(self._header) + len(self._payload)
 

@@ -146,7 +146,7 @@ def prove(key: bytes | None, role: _Role, hello: Hello, nonce: bytes, uuid: str,
     return hmac.digest(key, transcript, hashlib.sha256)
 
 
-class Dialling:
+class DiallingHandshake:
     """The dialling side of one handshake: `hello()`, then `received` for each frame until `done`."""
 
     def __init__(self, own: Identity, to: str, check_uuid: Callable[[str, str], str | None]) -> None:
@@ -186,15 +186,15 @@ class Dialling:
         if channel == REFUSED and not self.done:
             raise RefusedByPeer(f"refused: {payload[:200].decode('utf-8', 'replace')}")
         if channel == CHALLENGE and self._challenge is None:
-            return self._challenged(_decode(Challenge, payload))
+            return self._on_challenge(_decode(Challenge, payload))
         if channel == REFUSED_IDENTITY and self._challenge is not None and not self.done:
-            self._identity_refused(_decode(_IdentityRefusal, payload), self._challenge)
+            self._on_identity_refused(_decode(_IdentityRefusal, payload), self._challenge)
         if channel == WELCOME and self._challenge is not None and not self.done:
             self.done, self.wants_clocks = True, payload == _WANTS_CLOCKS
             return None
         raise Refusal("malformed", f"unexpected frame on channel {channel}; only the dialling side sends")
 
-    def _challenged(self, challenge: Challenge) -> bytes:
+    def _on_challenge(self, challenge: Challenge) -> bytes:
         """Verifies the peer's challenge and returns this side's PROOF frame. Raises Refusal."""
         own, hello = self._own, self._hello
         if len(challenge.nonce) != NONCE_BYTES:
@@ -214,7 +214,7 @@ class Dialling:
         self._challenge = challenge
         return encode_frame(PROOF, prove(own.key, "dialling", hello, challenge.nonce, challenge.uuid))
 
-    def _identity_refused(self, refusal: _IdentityRefusal, challenge: Challenge) -> None:
+    def _on_identity_refused(self, refusal: _IdentityRefusal, challenge: Challenge) -> None:
         """Raises IdentityRefused if the refusal is authentic, and Refusal otherwise."""
         key = self._own.key
         expected = prove(key, "refusing", self._hello, challenge.nonce, challenge.uuid, refusal.message)
@@ -223,7 +223,7 @@ class Dialling:
         raise IdentityRefused(refusal.message)
 
 
-class Answering:
+class AnsweringHandshake:
     """The answering side of one handshake: `received` for each frame until `peer` is set."""
 
     def __init__(
@@ -244,12 +244,12 @@ class Answering:
     def received(self, channel: int, payload: bytes) -> bytes:
         """Returns the reply; raises Refusal, which `refusal_frame` encodes for the other side."""
         if channel == HELLO and self._hello is None:
-            return self._greeted(_decode(Hello, payload))
+            return self._on_hello(_decode(Hello, payload))
         if channel == PROOF and self._hello is not None and self.peer is None:
-            return self._proved(self._hello, payload)
+            return self._on_proof(self._hello, payload)
         raise Refusal("malformed", f"channel {channel} before the handshake was done")
 
-    def refusal_frame(self, refusal: ProtocolError) -> bytes:
+    def encode_refusal(self, refusal: ProtocolError) -> bytes:
         """Encodes the final frame for a rejected peer."""
         message = str(refusal)
         if isinstance(refusal, Refusal) and refusal.reason == "identity" and self._hello is not None:
@@ -258,7 +258,7 @@ class Answering:
             return encode_frame(REFUSED_IDENTITY, msgspec.msgpack.encode(_IdentityRefusal(message, proof)))
         return encode_frame(REFUSED, message.encode("utf-8", "replace")[:_MAX_REASON_BYTES])
 
-    def _greeted(self, hello: Hello) -> bytes:
+    def _on_hello(self, hello: Hello) -> bytes:
         """Checks the peer's HELLO and returns the CHALLENGE frame. Raises Refusal."""
         own = self._own
         if hello.version != PROTOCOL_VERSION:
@@ -280,7 +280,7 @@ class Answering:
         challenge = Challenge(self._nonce, own.uuid, proof, own.language, language_proof)
         return encode_frame(CHALLENGE, msgspec.msgpack.encode(challenge))
 
-    def _proved(self, hello: Hello, proof: bytes) -> bytes:
+    def _on_proof(self, hello: Hello, proof: bytes) -> bytes:
         """Verifies the peer's proof and uuid, and returns the WELCOME frame. Raises Refusal."""
         own = self._own
         expected = prove(own.key, "dialling", hello, self._nonce, own.uuid)

@@ -27,7 +27,7 @@ from ..errors import ProtocolError
 from ..logical_clocks import LogicalClocks, encode_clocks
 from .connector import Connector
 from .frames import CLOCKS, MAX_HANDSHAKE_BYTES, FrameReader, encode_frame
-from .handshake import Dialling
+from .handshake import DiallingHandshake
 from .sockets import SilenceDetector
 
 log = logging.getLogger("faultlab.peers")
@@ -39,10 +39,12 @@ MAX_BUFFERED_BYTES = 4 * 1024 * 1024
 _HIGH_WATER_BYTES = 256 * 1024
 WELCOME_TIMEOUT_S = 1.0
 _RESOLVE_TIMEOUT_S = 1.0
-_RESOLVED_FOR_S = 1.0
+_DNS_CACHE_S = 1.0
 """A cut link is dialled many times a second, and on a cluster each lookup is six queries to its DNS."""
 
-_Place = tuple[socket.AddressFamily, tuple[str, int] | tuple[str, int, int, int] | tuple[int, bytes]]
+_ResolvedAddress = tuple[
+    socket.AddressFamily, tuple[str, int] | tuple[str, int, int, int] | tuple[int, bytes]
+]
 """A resolved socket address, including the scope of a link-local one."""
 
 
@@ -74,19 +76,19 @@ class LinkTimes(msgspec.Struct, frozen=True):
 class LinkCallbacks(Protocol):
     """The callbacks from a link to its owner."""
 
-    def dialling(self, peer: str) -> Dialling:
+    def create_handshake(self, peer: str) -> DiallingHandshake:
         """Returns the handshake for a new connection to `peer`."""
         ...
 
-    def on_refused(self, error: ProtocolError, who: str) -> None:
+    def on_refused(self, error: ProtocolError, peer: str) -> None:
         """Called when the handshake failed, whichever side caused it."""
         ...
 
-    def up(self, peer: str, uuid: str, language: int) -> None:
+    def on_link_up(self, peer: str, uuid: str, language: int) -> None:
         """Called when the handshake succeeded. `language` is the command version that the peer announced."""
         ...
 
-    def down(self, peer: str) -> None:
+    def on_link_down(self, peer: str) -> None:
         """Called when the link goes down. Messages that were already sent may be lost."""
         ...
 
@@ -110,33 +112,33 @@ class PeerLink:
         self._callbacks = callbacks
         self._clocks = clocks
         self._frame: Callable[[int, bytes], bytes] = encode_frame
-        self._resolved: list[_Place] = []
+        self._resolved: list[_ResolvedAddress] = []
         self._resolved_at_s = 0.0
-        self._turn = 0
+        self._address_index = 0
         """The index of the address to dial; advanced when connecting fails."""
         self._transport: asyncio.Transport | None = None
-        self._connection: _Connection | None = None
+        self._connection: _OutgoingConnection | None = None
         self._writable = True
         self._droppable: deque[bytes] = deque()
         self._requests: deque[bytes] = deque()
         self._droppable_bytes = 0
         self._request_bytes = 0
         self._task: asyncio.Task[None] | None = None
-        self._complaint = ""
+        self._last_failure = ""
         self.dropped_frames = 0
         self.reconnects = 0
 
     @property
     def connected(self) -> bool:
         """Whether the peer has welcomed this connection and it has not been lost since."""
-        return self._open() is not None
+        return self._get_open_transport() is not None
 
     @property
     def address(self) -> tuple[str, int]:
         """The host and port that are dialled."""
         return self._address
 
-    def move(self, address: tuple[str, int]) -> None:
+    def set_address(self, address: tuple[str, int]) -> None:
         """Dials another address from now on, and drops a connection to the previous address."""
         if address != self._address:
             self._address = address
@@ -160,7 +162,7 @@ class PeerLink:
 
         Drops the frame if there is no connection or its buffer is full.
         """
-        transport = self._open()
+        transport = self._get_open_transport()
         if transport is None or transport.get_write_buffer_size() > MAX_BUFFERED_BYTES:
             self.dropped_frames += 1
         else:
@@ -168,7 +170,7 @@ class PeerLink:
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
         """Sends in order behind other bulk frames. If the queue is full, its oldest frames are dropped."""
-        transport = self._open()
+        transport = self._get_open_transport()
         if transport is None:
             self.dropped_frames += 1
         elif self._writable and not self._droppable:
@@ -184,7 +186,7 @@ class PeerLink:
     def send_request(self, channel: int, payload: bytes) -> bool:
         """Sends like `send_bulk`; returns False if the message certainly was not sent. A later loss is
         reported by `on_down`."""
-        transport = self._open()
+        transport = self._get_open_transport()
         if transport is None:
             return False
         if self._writable and not self._requests:
@@ -202,10 +204,14 @@ class PeerLink:
         if self._connection is not None:
             self._connection.drop_if_silent(now_s, self._times.silence_s)
 
-    def writable(self, writable: bool) -> None:
+    def set_writable(self, writable: bool) -> None:
         """Records whether the socket's buffer has room, and if so writes queued frames, requests first."""
         self._writable = writable
-        while self._writable and (transport := self._open()) and (self._requests or self._droppable):
+        while (
+            self._writable
+            and (transport := self._get_open_transport())
+            and (self._requests or self._droppable)
+        ):
             if self._requests:
                 data = self._requests.popleft()
                 self._request_bytes -= len(data)
@@ -219,7 +225,7 @@ class PeerLink:
         assert self._clocks is not None
         return encode_frame(CLOCKS, encode_clocks(self._clocks.tick())) + encode_frame(channel, payload)
 
-    def _open(self) -> asyncio.Transport | None:
+    def _get_open_transport(self) -> asyncio.Transport | None:
         """Returns the transport to write to, or None if it is not open.
 
         A connection that was just dropped remains for a few iterations of the loop, and uvloop raises
@@ -238,7 +244,7 @@ class PeerLink:
             try:
                 connection = await self._connect(connector)
             except (OSError, ProtocolError, TimeoutError) as error:
-                self._complain(error)
+                self._log_failure(error)
                 if isinstance(error, ProtocolError):
                     self._callbacks.on_refused(error, self.peer)
                 if isinstance(error, TimeoutError):  # a timeout has already waited
@@ -247,26 +253,26 @@ class PeerLink:
                 delay_s = min(2 * delay_s, self._times.retry_max_s)
                 continue
             delay_s = self._times.retry_min_s
-            self._complaint = ""
-            await self._hold(connection)
+            self._last_failure = ""
+            await self._use_connection(connection)
             self.reconnects += 1
 
-    async def _connect(self, connector: Connector) -> "_Connection":
+    async def _connect(self, connector: Connector) -> "_OutgoingConnection":
         loop = asyncio.get_running_loop()
         addresses = await self._resolve()
-        family, address = addresses[self._turn % len(addresses)]
+        family, address = addresses[self._address_index % len(addresses)]
         try:
             sock = await connector.connect(family, address, self._times.connect_s)
         except OSError:
-            self._turn += 1
+            self._address_index += 1
             raise
-        connection: _Connection | None = None
+        connection: _OutgoingConnection | None = None
         try:
             async with asyncio.timeout(self._times.welcome_s):
                 detector = SilenceDetector(sock)
-                dialling = self._callbacks.dialling(self.peer)
+                dialling = self._callbacks.create_handshake(self.peer)
                 _, connection = await loop.create_connection(
-                    lambda: _Connection(self, detector, dialling), sock=sock
+                    lambda: _OutgoingConnection(self, detector, dialling), sock=sock
                 )
                 if connection.transport.is_closing():
                     raise ConnectionResetError(connection.reason)
@@ -280,14 +286,14 @@ class PeerLink:
             raise
         return connection
 
-    async def _resolve(self) -> list[_Place]:
+    async def _resolve(self) -> list[_ResolvedAddress]:
         """Resolves the peer's name at most once a second, because a restarted pod has a new address.
 
         If a lookup fails, the last result is used. A name may have an address in each family, and the peer
         may listen on only one of them.
         """
         loop = asyncio.get_running_loop()
-        if self._resolved and loop.time() - self._resolved_at_s < _RESOLVED_FOR_S:
+        if self._resolved and loop.time() - self._resolved_at_s < _DNS_CACHE_S:
             return self._resolved
         self._resolved_at_s = loop.time()
         host, port = self._address
@@ -301,7 +307,7 @@ class PeerLink:
             self._resolved = [(family, address) for family, _, _, _, address in address_infos]
         return self._resolved
 
-    async def _hold(self, connection: "_Connection") -> None:
+    async def _use_connection(self, connection: "_OutgoingConnection") -> None:
         """Keeps the connection in use until it is lost or silent."""
         transport = connection.transport
         transport.set_write_buffer_limits(high=_HIGH_WATER_BYTES)
@@ -311,7 +317,7 @@ class PeerLink:
         )
         self._transport = transport
         log.info("connected to %s", self.peer)
-        self._callbacks.up(self.peer, connection.dialling.uuid, connection.dialling.language)
+        self._callbacks.on_link_up(self.peer, connection.dialling.uuid, connection.dialling.language)
         self._connection = connection
         try:
             await connection.lost
@@ -322,22 +328,22 @@ class PeerLink:
             self._requests.clear()
             self._droppable_bytes = self._request_bytes = 0
             log.info("connection to %s lost: %s", self.peer, connection.reason)
-            self._callbacks.down(self.peer)
+            self._callbacks.on_link_down(self.peer)
 
-    def _complain(self, error: Exception) -> None:
+    def _log_failure(self, error: Exception) -> None:
         """Logs why dialling fails, once for each reason."""
         reason = str(error) or type(error).__name__
-        if reason != self._complaint:
-            self._complaint = reason
+        if reason != self._last_failure:
+            self._last_failure = reason
             log.info("cannot reach %s at %s: %s", self.peer, format_host_port(*self._address), reason)
 
 
-class _Connection(asyncio.Protocol):
+class _OutgoingConnection(asyncio.Protocol):
     """The dialling side of one connection: reads nothing but the answers to its handshake."""
 
     transport: asyncio.Transport
 
-    def __init__(self, link: PeerLink, detector: SilenceDetector, dialling: Dialling) -> None:
+    def __init__(self, link: PeerLink, detector: SilenceDetector, dialling: DiallingHandshake) -> None:
         loop = asyncio.get_running_loop()
         self._link = link
         self._detector = detector
@@ -381,10 +387,10 @@ class _Connection(asyncio.Protocol):
             self.lost.set_result(None)
 
     def pause_writing(self) -> None:
-        self._link.writable(False)
+        self._link.set_writable(False)
 
     def resume_writing(self) -> None:
-        self._link.writable(True)
+        self._link.set_writable(True)
 
     def _fail(self, error: Exception) -> None:
         if not self.welcome.done():

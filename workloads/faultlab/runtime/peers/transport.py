@@ -9,11 +9,11 @@ from faultlab.contract.addresses import format_host_port, listen_host
 from faultlab.runtime.peers.authentication import PeerAuthenticator
 
 from ..errors import ListenError, ProtocolError
-from ..logical_clocks import Carried, LogicalClocks, decode_clocks
+from ..logical_clocks import CarriedClocks, LogicalClocks, decode_clocks
 from .frames import CLOCKS
 from .handshake import (
-    Answering,
-    Dialling,
+    AnsweringHandshake,
+    DiallingHandshake,
     Hello,
     Identity,
     IdentityRefused,
@@ -21,12 +21,12 @@ from .handshake import (
     RefusalReason,
     RefusedByPeer,
 )
-from .incoming import Incoming
+from .incoming import IncomingConnection
 from .link import LinkTimes, PeerLink
 
 log = logging.getLogger("faultlab.peers")
 
-MAX_STRANGERS = 64
+MAX_PENDING_HANDSHAKES = 64
 """The limit on connections still in their handshake. The oldest is dropped, since real peers are quick."""
 MAX_UNLISTED_PEERS = 16
 """The limit on links to authenticated peers that are not listed.
@@ -91,7 +91,7 @@ class PeerTransport:
         loop = asyncio.get_running_loop()
         self._identity = Identity(cluster, member, uuid, key, address, language, clocks is not None)
         self._clocks = clocks
-        self._carried: dict[str, Carried] = {}
+        self._carried: dict[str, CarriedClocks] = {}
         """The clocks that belong to each peer's next frame."""
         self._on_language = on_language
         self._authenticator = PeerAuthenticator(key is not None, known or {}, on_learned, loop.time)
@@ -105,8 +105,8 @@ class PeerTransport:
         self._on_refused_identity = on_refused_identity
         self.received_bytes = 0
         self.links: dict[str, PeerLink] = {}
-        self._incoming: dict[str, Incoming] = {}
-        self._strangers: dict[Incoming, None] = {}
+        self._incoming: dict[str, IncomingConnection] = {}
+        self._pending_handshakes: dict[IncomingConnection, None] = {}
         self._server: asyncio.Server | None = None
         self._closing: set[asyncio.Task[None]] = set()
         self._next_check: asyncio.TimerHandle | None = None
@@ -127,7 +127,7 @@ class PeerTransport:
                 self._identity.cluster,
             )
         try:
-            self._server = await loop.create_server(lambda: Incoming(self), listen_host(host), port)
+            self._server = await loop.create_server(lambda: IncomingConnection(self), listen_host(host), port)
         except OSError as error:
             raise ListenError(
                 f"cannot listen for peers on {format_host_port(host, port)}: {error.strerror}"
@@ -144,7 +144,7 @@ class PeerTransport:
             self._next_check.cancel()
         if self._server is not None:
             self._server.close()
-        for connection in [*self._strangers, *self._incoming.values()]:
+        for connection in [*self._pending_handshakes, *self._incoming.values()]:
             connection.abort()
         for link in list(self.links.values()):
             await link.stop()
@@ -157,7 +157,7 @@ class PeerTransport:
         self._authenticator.listed = frozenset(listed)
         for peer, address in listed.items():
             if peer in self.links:
-                self.links[peer].move(address)
+                self.links[peer].set_address(address)
             else:
                 self._add_link(peer, address)
         for peer in [peer for peer in self.links if peer not in listed and peer not in self._incoming]:
@@ -165,44 +165,47 @@ class PeerTransport:
 
     # LinkCallbacks.
 
-    def dialling(self, peer: str) -> Dialling:
+    def create_handshake(self, peer: str) -> DiallingHandshake:
         """Starts the handshake of an outgoing connection."""
-        return Dialling(self._identity, peer, self._check_uuid)
+        return DiallingHandshake(self._identity, peer, self._check_uuid)
 
-    def up(self, peer: str, uuid: str, language: int) -> None:
+    def on_link_up(self, peer: str, uuid: str, language: int) -> None:
         """Handles a link that has come up."""
         self._authenticator.learn(peer, uuid)
         self._on_language(peer, language)
         self._on_up(peer)
 
-    def down(self, peer: str) -> None:
+    def on_link_down(self, peer: str) -> None:
         """Handles a link that has gone down."""
         self._on_down(peer)
 
-    def on_refused(self, error: ProtocolError, who: str) -> None:
+    def on_refused(self, error: ProtocolError, peer: str) -> None:
         """Handles a refused handshake, outgoing or incoming."""
         if isinstance(error, IdentityRefused):
             self._on_refused_identity(str(error))
         elif not isinstance(error, RefusedByPeer):  # the peer counts those
-            self._authenticator.refused(error, who)
+            self._authenticator.record_refusal(error, peer)
 
     # IncomingHandler: the callbacks of incoming connections.
 
-    def arrived(self, connection: Incoming) -> Answering:
+    def on_connected(self, connection: IncomingConnection) -> AnsweringHandshake:
         """Starts the handshake of an incoming connection."""
-        if len(self._strangers) >= MAX_STRANGERS:
-            oldest = next(iter(self._strangers))
-            del self._strangers[oldest]
-            self.on_refused(Refusal("crowded", f"{MAX_STRANGERS} others had not shaken hands"), oldest.who())
+        if len(self._pending_handshakes) >= MAX_PENDING_HANDSHAKES:
+            oldest = next(iter(self._pending_handshakes))
+            del self._pending_handshakes[oldest]
+            self.on_refused(
+                Refusal("crowded", f"{MAX_PENDING_HANDSHAKES} others had not shaken hands"),
+                oldest.describe_peer(),
+            )
             oldest.abort()
-        self._strangers[connection] = None
-        return Answering(self._identity, self._authenticator.check_sender, self._check_uuid)
+        self._pending_handshakes[connection] = None
+        return AnsweringHandshake(self._identity, self._authenticator.check_sender, self._check_uuid)
 
-    def admitted(self, connection: Incoming, hello: Hello) -> None:
+    def on_admitted(self, connection: IncomingConnection, hello: Hello) -> None:
         """Registers an authenticated connection, replacing the peer's earlier one."""
         peer = hello.sender
         self._authenticator.learn(peer, hello.uuid)
-        self._strangers.pop(connection, None)
+        self._pending_handshakes.pop(connection, None)
         previous = self._incoming.get(peer)
         self._incoming[peer] = connection
         self._carried.pop(peer, None)
@@ -227,9 +230,9 @@ class PeerTransport:
         self.received_bytes += len(payload)
         self._on_frame(peer, channel, payload)
 
-    def left(self, connection: Incoming, by_peer: bool) -> None:
+    def on_closed(self, connection: IncomingConnection, by_peer: bool) -> None:
         """Unregisters a closed incoming connection."""
-        self._strangers.pop(connection, None)
+        self._pending_handshakes.pop(connection, None)
         peer = connection.peer
         if peer is None or self._incoming.get(peer) is not connection:
             return

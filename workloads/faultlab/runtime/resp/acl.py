@@ -71,7 +71,7 @@ class Permissions:
         self.readable = tuple(rule.prefix.encode() for rule in user.rules if rule.access in ("read", "all"))
         self._writable = tuple(rule.prefix.encode() for rule in user.rules if rule.access in ("write", "all"))
 
-    def allow(self, spec: CommandSpec, args: list[bytes]) -> bool:
+    def allows(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """Returns whether the user has the access that a command needs to each of its keys.
 
         The command's arity must have been checked.
@@ -96,8 +96,8 @@ class AccessControl:
         self._path = path
         self._time_s = time_s
         self._checked_at_s = time_s()
-        self._seen = _fingerprint(path)
-        self._users = _read(path)
+        self._file_fingerprint = _fingerprint(path)
+        self._users = _read_users(path)
         self.failed_logins = 0
         self.denied = 0
         """The number of commands refused for lack of a login or of a rule."""
@@ -115,7 +115,7 @@ class AccessControl:
             return None
         return Permissions(user)
 
-    def problem(
+    def check_command(
         self, user: Permissions | None, spec: CommandSpec, args: list[bytes], unwrap: Unwrap
     ) -> str | None:
         """Returns an error line if `user` may not run the command, or else None.
@@ -128,7 +128,7 @@ class AccessControl:
             self.denied += 1
             return NO_AUTH
         unwrapped = (spec, args) if spec.kind is Kind.LOCAL else unwrap(spec, args)
-        if isinstance(unwrapped, str) or user.allow(*unwrapped):
+        if isinstance(unwrapped, str) or user.allows(*unwrapped):
             return None
         self.denied += 1
         return NO_PERM
@@ -139,11 +139,11 @@ class AccessControl:
             return
         self._checked_at_s = now_s
         fingerprint = _fingerprint(self._path)
-        if fingerprint == self._seen:
+        if fingerprint == self._file_fingerprint:
             return
-        self._seen = fingerprint
+        self._file_fingerprint = fingerprint
         try:
-            self._users = _read(self._path)
+            self._users = _read_users(self._path)
         except ConfigError as error:
             log.error("the users stay as they were: %s", error)
 
@@ -157,7 +157,7 @@ def _fingerprint(path: Path) -> tuple[int, int, int] | None:
     return stat.st_ino, stat.st_mtime_ns, stat.st_size
 
 
-def _read(path: Path) -> dict[str, User]:
+def _read_users(path: Path) -> dict[str, User]:
     try:
         with path.open("rb") as file:
             data = file.read(MAX_FILE_BYTES + 1)

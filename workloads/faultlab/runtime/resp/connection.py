@@ -15,13 +15,13 @@ from faultlab.contract.addresses import format_host_port
 from faultlab.runtime.resp.client_state import ClientState
 from faultlab.runtime.resp.local_commands import ServerInfo, run_local
 
-from ..durations import Durations
+from ..durations import DurationHistogram
 from ..errors import ProtocolError
 from .encoder import Result, Versioned, encode, encode_meta, error_line
 from .handler import CommandSpec, Kind, PerConnection, Shape, Slot
 from .parser import MAX_REQUEST_BYTES, RequestParser
-from .shapes import ShapedSlot, shape_of
-from .timing import ONE_IN, TimedSlot
+from .shapes import ShapedSlot, get_reply_shape
+from .timing import TIMING_INTERVAL, TimedSlot
 from .transaction import (
     EXEC_ABORT,
     NOT_INSIDE,
@@ -56,7 +56,7 @@ class Server(ServerInfo, Protocol):
     """The part of the server that a connection uses."""
 
     commands: dict[bytes, CommandSpec]
-    durations: dict[Kind, Durations]
+    durations: dict[Kind, DurationHistogram]
 
     @property
     def connections(self) -> int:
@@ -83,7 +83,7 @@ class ReplySlot:
         self.reply: bytes | None = None
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        self._connection.resolved(self, result, member, term)
+        self._connection.on_resolved(self, result, member, term)
 
 
 class RespConnection(asyncio.Protocol):
@@ -98,7 +98,7 @@ class RespConnection(asyncio.Protocol):
         self._parser = RequestParser()
         self._transport: asyncio.Transport | None = None
         self.client = ClientState()
-        self._bound_requests()
+        self._update_request_limit()
         self._slots: deque[ReplySlot] = deque()
         self._out: list[bytes] = []
         self._in_flight_bytes = 0
@@ -106,10 +106,10 @@ class RespConnection(asyncio.Protocol):
         self._kind = Kind.LOCAL
         self._max_slots = MAX_IN_FLIGHT[Kind.LOCAL]
         self._waiting: tuple[CommandSpec, list[bytes]] | None = None
-        self._written: set[int] = set()
+        self._written_key_hashes: set[int] = set()
         """Hashes of the keys of `may_overtake` writes since the last time that nothing was in flight."""
         self._read_ahead = 0
-        self._until_timed = 1 + server.connections % ONE_IN
+        self._until_timed = 1 + server.connections % TIMING_INTERVAL
         """Requests until the next timing sample; staggered, because connections often run in lockstep."""
         self._reading = True
         self._writable = True
@@ -123,8 +123,8 @@ class RespConnection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport = cast(asyncio.Transport, transport)
-        self.client.peer = _address(transport.get_extra_info("peername"))
-        self.client.local = _address(transport.get_extra_info("sockname"))
+        self.client.peer = _format_address(transport.get_extra_info("peername"))
+        self.client.local = _format_address(transport.get_extra_info("sockname"))
         if not self._server.admit(self):
             transport.write(b"-ERR max number of clients reached\r\n")
             self._closing = True
@@ -157,7 +157,7 @@ class RespConnection(asyncio.Protocol):
             self._reading = False
             self._transport.pause_reading()
 
-    def resolved(self, slot: ReplySlot, result: Result, member: str | None, term: int | None) -> None:
+    def on_resolved(self, slot: ReplySlot, result: Result, member: str | None, term: int | None) -> None:
         """Encodes the result of a slot, and sends it once the earlier replies are complete."""
         if self._closing:
             return
@@ -168,9 +168,9 @@ class RespConnection(asyncio.Protocol):
         reply = encode(result, client.resp3)
         if client.meta:
             reply = b"*2\r\n" + reply + encode_meta(member, term, client.resp3, version)
-        self._answer(slot, reply)
+        self._fill_slot(slot, reply)
 
-    def _answer(self, slot: ReplySlot, reply: bytes) -> None:
+    def _fill_slot(self, slot: ReplySlot, reply: bytes) -> None:
         """Stores a reply in its slot, and queues for sending the complete replies at the front of the
         pipeline.
         """
@@ -241,7 +241,7 @@ class RespConnection(asyncio.Protocol):
                 args = self._parser.next()
                 if args is None:
                     return True
-                spec = self._find(args)
+                spec = self._find_command(args)
                 if spec is None:
                     if self.client.transaction is not None:
                         self.client.transaction.broken = True
@@ -250,15 +250,15 @@ class RespConnection(asyncio.Protocol):
                 spec, args = self._waiting
                 self._waiting = None
             other_kind = self._slots and (spec.kind is not self._kind or spec.kind is Kind.LOCAL)
-            if other_kind or (spec.may_overtake and not self._reserve(spec.keys_in(args))):
+            if other_kind or (spec.may_overtake and not self._reserve_keys(spec.keys_in(args))):
                 self._waiting = (spec, args)
                 return False
             self._start(spec, args)
         return True
 
-    def _reserve(self, keys: list[bytes]) -> bool:
+    def _reserve_keys(self, keys: list[bytes]) -> bool:
         """Records the keys of a write. Returns False if the write must wait for earlier writes."""
-        written = self._written
+        written = self._written_key_hashes
         if not self._slots:
             written.clear()
         elif len(written) > _MAX_WRITTEN_KEYS or not written.isdisjoint(map(hash, keys)):
@@ -266,7 +266,7 @@ class RespConnection(asyncio.Protocol):
         written.update(map(hash, keys))
         return True
 
-    def _find(self, args: list[bytes]) -> CommandSpec | None:
+    def _find_command(self, args: list[bytes]) -> CommandSpec | None:
         """Returns the command that a request names.
 
         If the command is unknown, has the wrong arity or is forbidden, replies with an error and returns
@@ -275,18 +275,20 @@ class RespConnection(asyncio.Protocol):
         spec = self._commands.get(args[0]) or self._commands.get(args[0].upper())
         if spec is None:
             name = args[0][:64].decode("utf-8", "replace")
-            self._fail(f"ERR unknown command '{name}'; COMMAND lists what this member knows", len(args[0]))
-        elif not spec.admits(len(args)):
-            self._fail(f"ERR wrong number of arguments for '{spec.name.lower()}' command", 0)
+            self._reply_with_error(
+                f"ERR unknown command '{name}'; COMMAND lists what this member knows", len(args[0])
+            )
+        elif not spec.accepts_arg_count(len(args)):
+            self._reply_with_error(f"ERR wrong number of arguments for '{spec.name.lower()}' command", 0)
             return None
         elif self._access is not None:
-            problem = self._access.problem(self.client.user, spec, args, self._handler.unwrap)
+            problem = self._access.check_command(self.client.user, spec, args, self._handler.unwrap)
             if problem is not None:
                 self._open_slot(0).resolve(problem, None, None)
                 return None
         return spec
 
-    def _bound_requests(self) -> None:
+    def _update_request_limit(self) -> None:
         """Sets the request size limit, which is lower before login."""
         needs_login = self._access is not None and self.client.user is None
         self._parser.max_request_bytes = MAX_REQUEST_BYTES_BEFORE_LOGIN if needs_login else MAX_REQUEST_BYTES
@@ -298,7 +300,9 @@ class RespConnection(asyncio.Protocol):
         if spec.kind is not self._kind:
             self._kind = spec.kind
             self._max_slots = MAX_IN_FLIGHT[spec.kind]
-        if self.client.transaction is not None and self._queue(self.client.transaction, spec, args):
+        if self.client.transaction is not None and self._queue_in_transaction(
+            self.client.transaction, spec, args
+        ):
             return
         if spec.kind is Kind.LOCAL:
             self._answer_locally(spec, args)
@@ -316,29 +320,29 @@ class RespConnection(asyncio.Protocol):
             self._handler.submit(spec.kind, command, watch_slot)
         else:
             slot: Slot = self._open_slot(len(command))
-            if (shape := self._shape(spec, args)) is not None:
+            if (shape := self._get_reply_shape(spec, args)) is not None:
                 slot = ShapedSlot(slot, shape, self.client.resp3)
             self._until_timed -= 1
             if not self._until_timed:
-                self._until_timed = ONE_IN
+                self._until_timed = TIMING_INTERVAL
                 if "blocking" not in spec.flags:
                     slot = TimedSlot(slot, self._server.durations[spec.kind])
             self._handler.submit(spec.kind, command, slot)
 
-    def _shape(self, spec: CommandSpec, args: list[bytes]) -> Shape | None:
+    def _get_reply_shape(self, spec: CommandSpec, args: list[bytes]) -> Shape | None:
         """Returns the shape of the reply. A command without keys may carry another one, whose reply it
         returns."""
         if spec.first_key:
-            return spec.shape and shape_of(spec, args)
+            return spec.shape and get_reply_shape(spec, args)
         carried = self._handler.unwrap(spec, args)
-        return None if isinstance(carried, str) else shape_of(*carried)
+        return None if isinstance(carried, str) else get_reply_shape(*carried)
 
-    def _queue(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> bool:
+    def _queue_in_transaction(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> bool:
         """Handles a command between MULTI and EXEC. Returns False if it has to run at once instead."""
         if spec.kind is not Kind.LOCAL:
             carried = self._handler.unwrap(spec, args)
             if not isinstance(carried, str) and carried[0].name == "EXEC":
-                self._execute(transaction, spec, args)
+                self._submit_transaction(transaction, spec, args)
                 return True
         elif spec.name in ("MULTI", "EXEC", "DISCARD", "RESET", "QUIT"):
             return False
@@ -355,11 +359,13 @@ class RespConnection(asyncio.Protocol):
         else:
             command = self._handler.prepare(spec, args, self._user_name())
             transaction.broken |= isinstance(command, str)
-            result = command if isinstance(command, str) else transaction.add(command, shape_of(spec, args))
+            result = (
+                command if isinstance(command, str) else transaction.add(command, get_reply_shape(spec, args))
+            )
         self._open_slot(0).resolve(result, None, None)
         return True
 
-    def _execute(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> None:
+    def _submit_transaction(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> None:
         """Submits the queued commands as one request, or replies with an error if any was refused."""
         client = self.client
         watches, client.watches, client.transaction = client.watches, [], None
@@ -393,11 +399,11 @@ class RespConnection(asyncio.Protocol):
         if self.client.watches is not watches:
             self._forget_watches(watches)
         if self._access is not None:
-            self._bound_requests()
+            self._update_request_limit()
         reply = encode(result, self.client.resp3)
         if meta_before and self.client.meta:
             reply = b"*2\r\n" + reply + encode_meta(None, None, self.client.resp3)
-        self._answer(self._open_slot(0), reply)
+        self._fill_slot(self._open_slot(0), reply)
 
     def _open_slot(self, cost: int) -> ReplySlot:
         """Appends a slot for the next reply.
@@ -409,18 +415,18 @@ class RespConnection(asyncio.Protocol):
         self._in_flight_bytes += cost
         return slot
 
-    def _fail(self, message: str, cost: int) -> None:
+    def _reply_with_error(self, message: str, cost: int) -> None:
         self._open_slot(cost).resolve(error_line(message), None, None)
 
     def _refuse(self, error: ProtocolError) -> None:
         """Reports a protocol error after the pending replies, and closes the connection."""
         self._refused = True
-        self._answer(self._open_slot(0), encode(error_line(f"ERR Protocol error: {error}"), False))
+        self._fill_slot(self._open_slot(0), encode(error_line(f"ERR Protocol error: {error}"), False))
 
 
-def _address(found: object) -> str:
+def _format_address(socket_address: object) -> str:
     """Returns HOST:PORT for one end of a socket, or "" if it has no such address."""
-    match found:
+    match socket_address:
         case (str(host), int(port), *_):
             return format_host_port(host, port)
         case _:

@@ -62,7 +62,7 @@ def encode(result: Result, resp3: bool) -> bytes:
         ]
         return b"*%d\r\n%b" % (len(result), b"".join(elements))
     if isinstance(result, float):
-        text = _score(result)
+        text = _format_score(result)
         return b",%b\r\n" % text if resp3 else b"$%d\r\n%b\r\n" % (len(text), text)
     return _encode_map(result, resp3)
 
@@ -82,7 +82,7 @@ def _encode_map(result: "dict[bytes | str, Result]", resp3: bool) -> bytes:
     return head + b"".join([pair + key + value for key, value in zip(keys, values, strict=True)])
 
 
-def _score(value: float) -> bytes:
+def _format_score(value: float) -> bytes:
     """Formats a score with the shortest exact digits, in the notation that Redis 8 chooses."""
     if isinf(value):
         return repr(value).encode()

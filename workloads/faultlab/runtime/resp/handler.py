@@ -63,7 +63,7 @@ class CommandSpec(msgspec.Struct, frozen=True):
             return self.reveals in [arg.upper() for arg in args[3:]]
         return self.reveals
 
-    def admits(self, count: int) -> bool:
+    def accepts_arg_count(self, count: int) -> bool:
         """Returns whether the command takes `count` arguments, including its name."""
         return count == self.arity if self.arity >= 0 else count >= -self.arity
 

@@ -17,9 +17,9 @@ _WORD = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _ESCAPE = re.compile(rb"\\(?:x([0-9a-fA-F]{2})|(.))", re.DOTALL)
-_BYTES = {b"n": b"\n", b"r": b"\r", b"t": b"\t", b"b": b"\b", b"a": b"\a"}
+_ESCAPED_BYTES = {b"n": b"\n", b"r": b"\r", b"t": b"\t", b"b": b"\b", b"a": b"\a"}
 
-_BROWSERS = frozenset((b"POST", b"HOST:"))
+_HTTP_FIRST_WORDS = frozenset((b"POST", b"HOST:"))
 
 
 def split_words(line: bytes) -> list[bytes]:
@@ -29,7 +29,9 @@ def split_words(line: bytes) -> list[bytes]:
     would be run as commands.
     """
     words = line.split() if b'"' not in line and b"'" not in line else _split_quoted(line.strip())
-    if words and (words[0].upper() in _BROWSERS or (len(words) == 3 and words[2].startswith(b"HTTP/"))):
+    if words and (
+        words[0].upper() in _HTTP_FIRST_WORDS or (len(words) == 3 and words[2].startswith(b"HTTP/"))
+    ):
         raise ProtocolError("this is HTTP; the port speaks the Redis protocol")
     return words
 
@@ -43,7 +45,7 @@ def _split_quoted(line: bytes) -> list[bytes]:
             raise ProtocolError("unbalanced quotes in request")
         plain, double, single = word.groups()
         if double is not None:
-            plain += _ESCAPE.sub(_unescaped, double)
+            plain += _ESCAPE.sub(_unescape, double)
         elif single is not None:
             plain += single.replace(rb"\'", b"'")
         words.append(plain)
@@ -51,6 +53,6 @@ def _split_quoted(line: bytes) -> list[bytes]:
     return words
 
 
-def _unescaped(escape: re.Match[bytes]) -> bytes:
+def _unescape(escape: re.Match[bytes]) -> bytes:
     digits, character = escape.groups()
-    return bytes.fromhex(digits.decode()) if digits else _BYTES.get(character, character)
+    return bytes.fromhex(digits.decode()) if digits else _ESCAPED_BYTES.get(character, character)

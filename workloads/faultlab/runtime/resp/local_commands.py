@@ -30,7 +30,7 @@ class ServerInfo(Protocol):
 
 def run_local(client: ClientState, server: ServerInfo, spec: CommandSpec, args: list[bytes]) -> Result:
     """Answers one of LOCAL_COMMANDS, whose arity was checked."""
-    return _RUN[spec.name](client, server, args)
+    return _HANDLERS[spec.name](client, server, args)
 
 
 def _ping(_state: ClientState, _server: ServerInfo, args: list[bytes]) -> Result:
@@ -138,7 +138,7 @@ def _hello(client: ClientState, server: ServerInfo, args: list[bytes]) -> Result
                     f"ERR Syntax error in HELLO option '{option_text}';"
                     " AUTH USER PASSWORD and SETNAME NAME are known"
                 )
-    if (problem := _name_problem(name)) is not None:
+    if (problem := _check_name(name)) is not None:
         return problem
     if login is not None:
         login_error = _log_in(client, server, *login)
@@ -165,7 +165,7 @@ _HELLO_NO_AUTH = error_line(
 )
 
 
-def _name_problem(name: bytes) -> str | None:
+def _check_name(name: bytes) -> str | None:
     """Returns an error line if a client's name is too long or has unprintable characters, or else None."""
     if len(name) > _MAX_NAME_BYTES or any(byte < 33 or byte > 126 for byte in name):
         return error_line(
@@ -176,10 +176,10 @@ def _name_problem(name: bytes) -> str | None:
 
 def _client(client: ClientState, _server: ServerInfo, args: list[bytes]) -> Result:
     subcommand = args[1].upper()
-    run = _CLIENT.get((subcommand, len(args)))
+    run = _CLIENT_SUBCOMMANDS.get((subcommand, len(args)))
     if run is not None:
         return run(client, args)
-    known = sorted({name.decode() for name, _ in _CLIENT})
+    known = sorted({name.decode() for name, _ in _CLIENT_SUBCOMMANDS})
     subcommand_text = subcommand[:32].decode("utf-8", "replace")
     return error_line(
         f"ERR unknown subcommand or wrong number of arguments for 'CLIENT {subcommand_text}';"
@@ -188,14 +188,14 @@ def _client(client: ClientState, _server: ServerInfo, args: list[bytes]) -> Resu
 
 
 def _client_setname(client: ClientState, args: list[bytes]) -> Result:
-    if (problem := _name_problem(args[2])) is not None:
+    if (problem := _check_name(args[2])) is not None:
         return problem
     client.name = args[2]
     return "+OK"
 
 
 def _client_setinfo(client: ClientState, args: list[bytes]) -> Result:
-    if (problem := _name_problem(args[3])) is not None:
+    if (problem := _check_name(args[3])) is not None:
         return problem
     attribute = args[2].upper()
     if attribute == b"LIB-NAME":
@@ -222,7 +222,7 @@ def _client_hint(_state: ClientState, args: list[bytes]) -> Result:
     return "+OK"
 
 
-_CLIENT: dict[tuple[bytes, int], Callable[[ClientState, list[bytes]], Result]] = {
+_CLIENT_SUBCOMMANDS: dict[tuple[bytes, int], Callable[[ClientState, list[bytes]], Result]] = {
     (b"ID", 2): lambda client, _args: client.id,
     (b"GETNAME", 2): lambda client, _args: client.name or None,
     (b"INFO", 2): lambda client, _args: client.describe().encode(),
@@ -238,7 +238,7 @@ _CLIENT: dict[tuple[bytes, int], Callable[[ClientState, list[bytes]], Result]] =
 def _command(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
     commands = {**LOCAL_COMMANDS, **server.handler.commands}
     if len(args) == 1:
-        return [_entry(spec) for spec in commands.values()]
+        return [_describe_command(spec) for spec in commands.values()]
     subcommand = args[1].upper()
     names = [arg.decode("latin-1").upper() for arg in args[2:]]
     if subcommand == b"COUNT" and not names:
@@ -246,7 +246,7 @@ def _command(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Resu
     if subcommand == b"LIST" and not names:
         return [name.lower().encode() for name in commands]
     if subcommand == b"INFO":
-        return [_entry(commands[name]) if name in commands else None for name in names or commands]
+        return [_describe_command(commands[name]) if name in commands else None for name in names or commands]
     if subcommand == b"DOCS":
         return {
             name.lower(): {
@@ -260,7 +260,7 @@ def _command(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Resu
     return error_line("ERR COMMAND knows COUNT, LIST, INFO [NAME ...] and DOCS [NAME ...]")
 
 
-def _entry(spec: CommandSpec) -> Result:
+def _describe_command(spec: CommandSpec) -> Result:
     """Describes one command in the format of Redis 7's COMMAND."""
     flags: list[Result] = [f"+{flag}" for flag in spec.flags]
     categories: list[Result] = [f"+@{flag}" for flag in spec.flags]
@@ -317,35 +317,35 @@ def _config(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Resul
     return {name: value for name, value in sorted(settings.items()) if is_requested(name)}
 
 
-def _local(name: str, arity: int, summary: str, *flags: str) -> CommandSpec:
+def _local_spec(name: str, arity: int, summary: str, *flags: str) -> CommandSpec:
     return CommandSpec(name, arity, Kind.LOCAL, summary, ("fast", *flags))
 
 
 LOCAL_COMMANDS: dict[str, CommandSpec] = {
     spec.name: spec
     for spec in (
-        _local("PING", -1, "Answers PONG, or its argument."),
-        _local("ECHO", 2, "Answers its argument."),
-        _local(
+        _local_spec("PING", -1, "Answers PONG, or its argument."),
+        _local_spec("ECHO", 2, "Answers its argument."),
+        _local_spec(
             "HELLO", -1, "Chooses RESP2 or RESP3, logs in with AUTH, and describes the server.", "no_multi"
         ),
-        _local("AUTH", -2, "Logs in: [USER] PASSWORD.", "no_multi"),
-        _local("ACL", -2, "WHOAMI: who has logged in."),
-        _local("CLIENT", -2, "This connection: its id, name, library, and META ON|OFF (who answered)."),
-        _local("COMMAND", -1, "The commands that this member knows."),
-        _local("CONFIG", -2, "GET NAME ...: settings that clients of Redis ask for."),
-        _local("INFO", -1, "Text about the server, its role and its keys."),
-        _local("SELECT", 2, "There is only database 0."),
-        _local("MULTI", 1, "What follows is queued, until EXEC does it all at once."),
-        _local("EXEC", 1, "Discards the transaction: this store has none."),
-        _local("DISCARD", 1, "Forgets what was queued since MULTI."),
-        _local("UNWATCH", 1, "Forgets what WATCH was asked for."),
-        _local("QUIT", -1, "Closes the connection."),
-        _local("RESET", 1, "Forgets the connection's settings."),
+        _local_spec("AUTH", -2, "Logs in: [USER] PASSWORD.", "no_multi"),
+        _local_spec("ACL", -2, "WHOAMI: who has logged in."),
+        _local_spec("CLIENT", -2, "This connection: its id, name, library, and META ON|OFF (who answered)."),
+        _local_spec("COMMAND", -1, "The commands that this member knows."),
+        _local_spec("CONFIG", -2, "GET NAME ...: settings that clients of Redis ask for."),
+        _local_spec("INFO", -1, "Text about the server, its role and its keys."),
+        _local_spec("SELECT", 2, "There is only database 0."),
+        _local_spec("MULTI", 1, "What follows is queued, until EXEC does it all at once."),
+        _local_spec("EXEC", 1, "Discards the transaction: this store has none."),
+        _local_spec("DISCARD", 1, "Forgets what was queued since MULTI."),
+        _local_spec("UNWATCH", 1, "Forgets what WATCH was asked for."),
+        _local_spec("QUIT", -1, "Closes the connection."),
+        _local_spec("RESET", 1, "Forgets the connection's settings."),
     )
 }
 
-_RUN: dict[str, Callable[[ClientState, ServerInfo, list[bytes]], Result]] = {
+_HANDLERS: dict[str, Callable[[ClientState, ServerInfo, list[bytes]], Result]] = {
     "PING": _ping,
     "ECHO": _echo,
     "HELLO": _hello,

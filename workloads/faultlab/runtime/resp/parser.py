@@ -29,7 +29,7 @@ _END = b"\r\n"
 _MAX_HEADER_BYTES = 24
 """A type byte, a 64-bit integer and a line end."""
 
-_PIPELINE = 4
+_MIN_PIPELINE_REQUESTS = 4
 """The minimum number of requests for trying the fast path for uniform pipelines."""
 
 _COUNTS = {b"*%d" % count: count for count in range(1, 1025)}
@@ -50,13 +50,13 @@ class RequestParser:
     def __init__(self, max_request_bytes: int = MAX_REQUEST_BYTES) -> None:
         self.max_request_bytes = max_request_bytes
         """May be changed between two requests."""
-        self._alike: Iterator[list[bytes]] = iter(())
+        self._uniform_requests: Iterator[list[bytes]] = iter(())
         """Requests that came before `_lines`."""
         self._lines: list[bytes] = []
         """The input received between two requests, split; empty while `_buffer` is read instead."""
         self._line = 0
         self._buffer = b""
-        self._at = 0
+        self._offset = 0
         self._more = bytearray()
         """The input received after `_lines` or `_buffer`."""
         self._needed = 1
@@ -71,10 +71,10 @@ class RequestParser:
         """The bytes of the request that has begun."""
 
     @property
-    def held_bytes(self) -> int:
+    def buffered_bytes(self) -> int:
         """Returns the buffered bytes, excluding complete requests that were not fetched yet."""
         lines = sum(map(len, self._lines[self._line :]))
-        return lines + len(self._buffer) - self._at + len(self._more) + self._taken_bytes
+        return lines + len(self._buffer) - self._offset + len(self._more) + self._taken_bytes
 
     def feed(self, data: bytes) -> None:
         """Adds received bytes to the input."""
@@ -85,7 +85,7 @@ class RequestParser:
 
     def next(self) -> list[bytes] | None:
         """Returns the next complete request, or None. After garbage, every call raises ProtocolError."""
-        for request in self._alike:
+        for request in self._uniform_requests:
             return request
         lines = self._lines
         if lines:
@@ -101,7 +101,7 @@ class RequestParser:
                         self._line = end
                         return arguments
             self._lines = []
-            self._at = 0
+            self._offset = 0
             if index == len(lines) - 1:
                 self._buffer = lines[index]
             else:
@@ -109,17 +109,17 @@ class RequestParser:
             self._may_split = False
         if not self._buffer and not self._more:
             return None
-        return self._next_exactly()
+        return self._parse_slowly()
 
     def _split(self, data: bytes) -> None:
         """Splits data that starts at a request boundary."""
         lines = data.split(_END)
-        if len(lines) > 3 * _PIPELINE:
-            lines = self._take_alike(lines)
+        if len(lines) > 3 * _MIN_PIPELINE_REQUESTS:
+            lines = self._take_uniform_requests(lines)
         self._lines = lines
         self._line = 0
 
-    def _take_alike(self, lines: list[bytes]) -> list[bytes]:
+    def _take_uniform_requests(self, lines: list[bytes]) -> list[bytes]:
         """Takes a pipeline of requests that all have the same number of arguments, and returns the remaining
         lines.
 
@@ -129,7 +129,7 @@ class RequestParser:
         step = 1 + 2 * _COUNTS.get(lines[0], len(lines))
         requests = (len(lines) - 1) // step
         end = requests * step
-        if requests < _PIPELINE or lines[:end:step] != [lines[0]] * requests:
+        if requests < _MIN_PIPELINE_REQUESTS or lines[:end:step] != [lines[0]] * requests:
             return lines
         columns = []
         for column in range(1, step, 2):
@@ -137,36 +137,36 @@ class RequestParser:
             if lines[column:end:step] != [*map(_header_of, map(len, arguments))]:
                 return lines
             columns.append(arguments)
-        self._alike = map(list, zip(*columns, strict=True))
+        self._uniform_requests = map(list, zip(*columns, strict=True))
         return lines[end:]
 
-    def _next_exactly(self) -> list[bytes] | None:
+    def _parse_slowly(self) -> list[bytes] | None:
         """Parses the next request header by header, for input that the fast path cannot handle."""
-        while self._take_up():
+        while self._refill_buffer():
             if self._missing:
                 if self._read_arguments():
                     arguments, self._arguments = self._arguments, []
                     self._taken_bytes = 0
                     return arguments
-            elif self._may_split and len(self._buffer) - self._at <= self.max_request_bytes:
+            elif self._may_split and len(self._buffer) - self._offset <= self.max_request_bytes:
                 # At most once for each chunk, or a client that mixes all kinds would have it copied for each.
-                self._split(self._buffer[self._at :])
-                self._buffer, self._at = b"", 0
+                self._split(self._buffer[self._offset :])
+                self._buffer, self._offset = b"", 0
                 return self.next()
-            elif self._buffer[self._at] == b"*"[0]:
+            elif self._buffer[self._offset] == b"*"[0]:
                 self._read_count()
             elif words := self._read_inline():
                 return words
         return None
 
-    def _take_up(self) -> bool:
+    def _refill_buffer(self) -> bool:
         """Moves newly received bytes into the buffer, and returns whether there are enough to continue
         parsing.
         """
-        remaining = len(self._buffer) - self._at
+        remaining = len(self._buffer) - self._offset
         if self._more and remaining + len(self._more) >= self._needed:
-            self._buffer = self._buffer[self._at :] + self._more
-            self._at = 0
+            self._buffer = self._buffer[self._offset :] + self._more
+            self._offset = 0
             self._more.clear()
             self._may_split = True
             remaining = len(self._buffer)
@@ -174,27 +174,29 @@ class RequestParser:
             self._needed = 1
             return True
         if not remaining:
-            self._buffer, self._at = b"", 0
+            self._buffer, self._offset = b"", 0
         return False
 
-    def _read_number(self, what: str) -> int | None:
+    def _read_number(self, header_kind: str) -> int | None:
         """Reads the integer after the type byte at the current offset.
 
         Returns None while it is incomplete.
         """
-        end = self._buffer.find(_END, self._at, self._at + _MAX_HEADER_BYTES)
+        end = self._buffer.find(_END, self._offset, self._offset + _MAX_HEADER_BYTES)
         if end < 0:
-            remaining = len(self._buffer) - self._at
+            remaining = len(self._buffer) - self._offset
             if remaining >= _MAX_HEADER_BYTES:
-                raise ProtocolError(f"invalid {what} length: a number and a line end are expected")
+                raise ProtocolError(f"invalid {header_kind} length: a number and a line end are expected")
             self._needed = remaining + 1
             return None
-        text = self._buffer[self._at + 1 : end]
+        text = self._buffer[self._offset + 1 : end]
         digits = text.removeprefix(b"-")
         if not digits.isdigit() or (digits[:1] == b"0" and text != b"0"):
-            raise ProtocolError(f"invalid {what} length: '{text.decode('ascii', 'replace')}' is not a number")
-        self._taken_bytes += end + 2 - self._at
-        self._at = end + 2
+            raise ProtocolError(
+                f"invalid {header_kind} length: '{text.decode('ascii', 'replace')}' is not a number"
+            )
+        self._taken_bytes += end + 2 - self._offset
+        self._offset = end + 2
         return int(text)
 
     def _read_count(self) -> None:
@@ -213,12 +215,12 @@ class RequestParser:
         while self._missing:
             if self._length < 0 and not self._read_header():
                 return False
-            end = self._at + self._length
+            end = self._offset + self._length
             if len(self._buffer) < end + 2:
                 self._needed = self._length + 2
                 return False
-            self._arguments.append(self._buffer[self._at : end])
-            self._at = end + 2
+            self._arguments.append(self._buffer[self._offset : end])
+            self._offset = end + 2
             self._taken_bytes += self._length + 2
             self._length = -1
             self._missing -= 1
@@ -226,12 +228,12 @@ class RequestParser:
 
     def _read_header(self) -> bool:
         """Reads the header of an argument, and returns whether it was complete."""
-        kind = self._buffer[self._at : self._at + 1]
+        kind = self._buffer[self._offset : self._offset + 1]
         if not kind:
             return False
         if kind != b"$":
             raise ProtocolError(
-                f"expected '$', got {_shown(kind)}; the elements of a request are bulk strings"
+                f"expected '$', got {_format_byte(kind)}; the elements of a request are bulk strings"
             )
         length = self._read_number("bulk")
         if length is None:
@@ -248,14 +250,14 @@ class RequestParser:
 
         The list is empty if the line is empty or incomplete.
         """
-        start = self._at
+        start = self._offset
         if empty := _EMPTY_LINES.match(self._buffer, start):
-            self._at = empty.end()
+            self._offset = empty.end()
             return []
         first = self._buffer[start : start + 1]
         if first[0] in _NO_INLINE:
             raise ProtocolError(
-                f"expected '*', got {_shown(first)}; send an array of bulk strings with its number of"
+                f"expected '*', got {_format_byte(first)}; send an array of bulk strings with its number of"
                 " elements, or an inline command"
             )
         end = self._buffer.find(b"\n", start, start + MAX_INLINE_BYTES + 2)
@@ -265,10 +267,10 @@ class RequestParser:
                 raise ProtocolError(f"too big inline request: inline command over {MAX_INLINE_BYTES} bytes")
             self._needed = remaining + 1
             return []
-        self._at = end + 1
+        self._offset = end + 1
         return split_words(self._buffer[start:end])
 
 
-def _shown(byte: bytes) -> str:
+def _format_byte(byte: bytes) -> str:
     """Formats a byte for an error message."""
     return f"'{byte.decode()}'" if 32 <= byte[0] < 127 else f"byte 0x{byte[0]:02x}"

@@ -8,7 +8,7 @@ import time
 from faultlab.contract.addresses import format_host_port, listen_host
 from faultlab.runtime.resp.local_commands import LOCAL_COMMANDS
 
-from ..durations import Durations
+from ..durations import DurationHistogram
 from ..errors import ListenError
 from .acl import AccessControl
 from .connection import RespConnection
@@ -48,7 +48,7 @@ class RespServer:
         self.max_connections = max_connections
         self._connections: set[RespConnection] = set()
         self._dirty: list[RespConnection] = []
-        self.durations = {Kind.READ: Durations(), Kind.WRITE: Durations()}
+        self.durations = {Kind.READ: DurationHistogram(), Kind.WRITE: DurationHistogram()}
         """The latencies of the requests that were sampled (see `timing`)."""
         self._last_id = 0
         self._server: asyncio.Server | None = None

@@ -12,12 +12,12 @@ NULL_ARRAY = "*-1"
 _EMPTY_SET = "~0"
 
 
-def shape_of(spec: CommandSpec, args: list[bytes]) -> Shape | None:
+def get_reply_shape(spec: CommandSpec, args: list[bytes]) -> Shape | None:
     """Returns the shape of the reply to this request, or None if the result can be encoded as it is."""
     return None if spec.shape == "arrayIfCount" and len(args) == 2 else spec.shape
 
 
-def shaped(result: Result, shape: Shape | None, resp3: bool) -> Result:
+def apply_shape(result: Result, shape: Shape | None, resp3: bool) -> Result:
     """Converts an empty or null result to the type that Redis would reply with."""
     if shape == "arrayIfCount":
         return NULL_ARRAY if result is None and not resp3 else result
@@ -40,4 +40,4 @@ class ShapedSlot:
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Shapes the result and passes it on."""
-        self._slot.resolve(shaped(result, self._shape, self._resp3), member, term)
+        self._slot.resolve(apply_shape(result, self._shape, self._resp3), member, term)

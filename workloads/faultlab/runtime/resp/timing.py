@@ -3,11 +3,11 @@
 import time
 from typing import Final
 
-from ..durations import Durations
+from ..durations import DurationHistogram
 from .encoder import Result
 from .handler import Slot
 
-ONE_IN: Final = 17
+TIMING_INTERVAL: Final = 17
 """One in this many requests of a connection is timed. Prime, so that alternating patterns are covered."""
 
 
@@ -16,12 +16,12 @@ class TimedSlot:
 
     __slots__ = ("_began_s", "_durations", "_slot")
 
-    def __init__(self, slot: Slot, durations: Durations) -> None:
+    def __init__(self, slot: Slot, durations: DurationHistogram) -> None:
         self._slot = slot
         self._durations = durations
         self._began_s = time.perf_counter()
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Records the request's duration and passes the result on."""
-        self._durations.took(time.perf_counter() - self._began_s)
+        self._durations.observe(time.perf_counter() - self._began_s)
         self._slot.resolve(result, member, term)

@@ -14,7 +14,7 @@ from typing import Protocol
 
 from .encoder import Result, error_line
 from .handler import Shape, Slot
-from .shapes import NULL_ARRAY, shaped
+from .shapes import NULL_ARRAY, apply_shape
 
 MAX_TRANSACTION_BYTES = 4 * 1024 * 1024
 """The limit on queued commands, the same as for one request."""
@@ -30,7 +30,7 @@ UNSUPPORTED = error_line(
 )
 _TOO_LONG = error_line(f"ERR a transaction has at most {MAX_TRANSACTION_BYTES} bytes; split it into several")
 
-Local = Callable[[], Result]
+LocalCommand = Callable[[], Result]
 """Answers a command that the system never sees."""
 
 
@@ -41,13 +41,13 @@ class Transaction:
         self.commands: list[bytes] = []
         """The prepared commands."""
         self._shapes: list[Shape | None] = []
-        self._answers: list[Local | None] = []
+        self._local_commands: list[LocalCommand | None] = []
         """One entry for each queued command, in order: the local command, or None for one of `commands`."""
         self._bytes = 0
         self.broken = False
         """Whether a command was refused while it was queued."""
 
-    def add(self, command: bytes | Local, shape: Shape | None = None) -> Result:
+    def add(self, command: bytes | LocalCommand, shape: Shape | None = None) -> Result:
         """Queues a command; returns the reply."""
         self._bytes += _COMMAND_OVERHEAD_BYTES + (len(command) if isinstance(command, bytes) else 0)
         if self._bytes > MAX_TRANSACTION_BYTES:
@@ -56,17 +56,19 @@ class Transaction:
         if isinstance(command, bytes):
             self.commands.append(command)
             self._shapes.append(shape)
-            self._answers.append(None)
+            self._local_commands.append(None)
         else:
-            self._answers.append(command)
+            self._local_commands.append(command)
         return "+QUEUED"
 
     def merge(self, result: Result, resp3: bool) -> Result:
         """Builds EXEC's reply by interleaving the system's replies with the local ones."""
         if not isinstance(result, list):
             return result
-        replies = (shaped(reply, shape, resp3) for reply, shape in zip(result, self._shapes, strict=False))
-        return [next(replies) if local is None else local() for local in self._answers]
+        replies = (
+            apply_shape(reply, shape, resp3) for reply, shape in zip(result, self._shapes, strict=False)
+        )
+        return [next(replies) if local is None else local() for local in self._local_commands]
 
 
 class _Client(Protocol):

@@ -94,8 +94,10 @@ class World(Protocol):
 class Machine(Generic[NodeT]):
     """A simulated machine, on which at most one process runs at a time."""
 
-    def __init__(self, world: World, name: str, clock: MachineClock, rng: Random, latency_ns: int) -> None:
-        self.world = world
+    def __init__(
+        self, simulation: World, name: str, clock: MachineClock, rng: Random, latency_ns: int
+    ) -> None:
+        self.simulation = simulation
         self.name = name
         self.clock = clock
         self.logical_clocks = LogicalClocks(name)
@@ -166,15 +168,15 @@ class Process(Generic[NodeT]):
         """The uuid with which each other member's data was first seen, by member id."""
         self.met: dict[Process[Any], None] = {}
         """Processes whose handshake was accepted."""
-        self.peers = machine.world.transport.peers_of(self)
+        self.peers = machine.simulation.transport.peers_of(self)
         self.disk = SimDiskQueue(
-            machine.world.loop,
+            machine.simulation.loop,
             machine._rng,
             machine.files,
             machine.job_ns,
             self.enter,
-            lambda error: machine.world.disk_failed(self, error),
-            lambda error: machine.world.broke(self, error),
+            lambda error: machine.simulation.disk_failed(self, error),
+            lambda error: machine.simulation.broke(self, error),
         )
         self.node: NodeT
         self.watch: EventSource
@@ -191,12 +193,12 @@ class Process(Generic[NodeT]):
         self._soon.append((callback, args))
         if self._turn_ns and not self._turn_planned:
             self._turn_planned = True
-            self.machine.world.loop.after(self._turn_ns, self.enter, self._take_turn)
+            self.machine.simulation.loop.after(self._turn_ns, self.enter, self._take_turn)
 
     def call_later(self, delay: float, callback: Callable[..., object], *args: object) -> None:
         """Schedules a callback after `delay` seconds of the machine's clock."""
         delay_ns = self.machine.clock.world_ns(delay * 1e9)
-        self.machine.world.loop.after(max(1, delay_ns), self.enter, callback, *args)
+        self.machine.simulation.loop.after(max(1, delay_ns), self.enter, callback, *args)
 
     def enter(self, action: Callable[..., object], *args: Any) -> None:
         """Runs an action in this process. It is deferred while paused, and dropped after the process ends."""
@@ -214,7 +216,7 @@ class Process(Generic[NodeT]):
                     callback, callback_args = soon.popleft()
                     callback(*callback_args)
         except Exception as error:
-            machine.world.broke(self, error)
+            machine.simulation.broke(self, error)
 
     def connection_lost(self, member_id: str) -> None:
         """Tells the node that another member's process has ended, as that machine's kernel reports."""

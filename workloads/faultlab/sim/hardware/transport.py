@@ -7,14 +7,14 @@ silence where a connection is cut. A frame carries its sender's logical clocks.
 from collections.abc import Mapping
 from typing import Any, Protocol
 
-from faultlab.runtime.logical_clocks import Carried
+from faultlab.runtime.logical_clocks import CarriedClocks
 from faultlab.runtime.peers.frames import FIRST_CHANNEL
 from faultlab.sim.hardware.machine import Machine, Process
 from faultlab.sim.hardware.network import Channel, Network
 from faultlab.sim.loop import Loop
 from faultlab.sim.trace import Recorder
 
-_NO_CLOCKS: Carried = (0, {})
+_NO_CLOCKS: CarriedClocks = (0, {})
 
 
 class Connected(Protocol):
@@ -47,7 +47,7 @@ class SimLink:
         self.process = process
         self.target = target
         """The target member's id."""
-        self.machine: Machine[Any] = transport.world.machine_of(target)
+        self.machine: Machine[Any] = transport.simulation.machine_of(target)
         """The machine of the target member."""
         self.channel: Channel = transport.channel_between(process.machine, self.machine)
 
@@ -65,7 +65,7 @@ class SimLink:
     def send_request(self, channel: int, payload: bytes) -> bool:
         """Sends a request and returns whether it left. It may still be lost on the way."""
         self._transport.send(self, channel, payload)
-        self._transport.world.request_sent(channel)
+        self._transport.simulation.request_sent(channel)
         return not self.process.ended
 
 
@@ -93,11 +93,11 @@ class SimPeers:
 class Transport:
     """Carries the frames between all processes of one simulation."""
 
-    def __init__(self, world: Connected) -> None:
-        self.world = world
-        self._loop = world.loop
-        self._network = world.network
-        self._recorder = world.recorder
+    def __init__(self, simulation: Connected) -> None:
+        self.simulation = simulation
+        self._loop = simulation.loop
+        self._network = simulation.network
+        self._recorder = simulation.recorder
         self.steps_clocks = True
         """Whether frames advance the logical clocks, on which no member's behaviour depends."""
         self._frames = 0
@@ -146,7 +146,7 @@ class Transport:
         self._recorder.frame("dropped", source, target, number, channel, b"")
 
     def _arrive(
-        self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: Carried
+        self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: CarriedClocks
     ) -> None:
         sender = link.process
         receiver = link.machine.process
@@ -180,7 +180,7 @@ class Transport:
         A sender whose data has a different uuid than before is refused, unless the simulation admits it.
         """
         known_uuid = receiver.known.setdefault(sender.id, sender.uuid)
-        if known_uuid != sender.uuid and not self.world.admits(sender):
+        if known_uuid != sender.uuid and not self.simulation.admits(sender):
             return False
         receiver.met[sender] = None
         receiver.peers.ensure_link(sender.id)

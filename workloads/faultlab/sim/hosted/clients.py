@@ -72,7 +72,7 @@ class _Slot(NamedTuple):
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Sends the reply to the client over the simulated network."""
         del member, term
-        simulation = self.pool.world
+        simulation = self.pool.simulation
         simulation.loop.after(
             simulation.network.delay_ns(self.member, "clients"), self.pool.on_reply, self, result
         )
@@ -81,27 +81,27 @@ class _Slot(NamedTuple):
 class ClientPool:
     """All clients of one run."""
 
-    def __init__(self, world: HostedWorld, clients: Sequence[Client]) -> None:
-        self.world = world
+    def __init__(self, simulation: HostedWorld, clients: Sequence[Client]) -> None:
+        self.simulation = simulation
         self._clients = clients
         self._idle = list(range(len(clients)))
         self._last: dict[int, Reply | None] = {}
-        self._rng = world.streams.clients
+        self._rng = simulation.streams.clients
         self.operations = 0
         self.answers = 0
         """The number of operations that succeeded."""
-        self.limit: float = world.options.clients.operations
+        self.limit: float = simulation.options.clients.operations
         """Clients become idle once they have sent this many requests."""
 
     def start(self) -> None:
         """Starts the idle clients at nearly the same time, so that they compete."""
         idle, self._idle = self._idle, []
         for client in idle:
-            self.world.loop.after(int(self._pause_ns() * self._rng.random()), self._ask, client)
+            self.simulation.loop.after(int(self._pause_ns() * self._rng.random()), self._ask, client)
 
     def on_reply(self, slot: _Slot, result: Result) -> None:
         """Handles one member's reply. The observer also sees one that arrives after the client gave up."""
-        operation, observer = slot.operation, self.world.observer
+        operation, observer = slot.operation, self.simulation.observer
         operation.unanswered -= 1
         result, version = result if isinstance(result, Versioned) else (result, None)
         if not isinstance(result, str):
@@ -131,7 +131,7 @@ class ClientPool:
             self._idle.append(client)
             return
         self.operations += 1
-        simulation, behaviour = self.world, self._clients[client]
+        simulation, behaviour = self.simulation, self._clients[client]
         args = behaviour.draw(self._rng, self.operations, self._last.get(client))
         roles = simulation.system.commands[args[0].decode().upper()].roles
         candidates: list[str] = []
@@ -149,7 +149,7 @@ class ClientPool:
         )
 
     def _arrive(self, slot: _Slot) -> None:
-        process = self.world.machines[slot.member].process
+        process = self.simulation.machines[slot.member].process
         if process is not None:
             process.enter(process.node.submit, Kind.WRITE, encode_request(slot.operation.args), slot)
 
@@ -157,11 +157,11 @@ class ClientPool:
         if operation.open:
             operation.open = False
             self._last[operation.client] = reply
-            self.world.recorder.record("complete", number=operation.client, text=text)
-            self.world.loop.after(self._pause_ns(), self._ask, operation.client)
+            self.simulation.recorder.record("complete", number=operation.client, text=text)
+            self.simulation.loop.after(self._pause_ns(), self._ask, operation.client)
 
     def _pause_ns(self) -> int:
-        return int(self.world.options.clients.pause_ns * self._rng.uniform(0.1, 1.9))
+        return int(self.simulation.options.clients.pause_ns * self._rng.uniform(0.1, 1.9))
 
 
 def _shown(result: Result) -> str:

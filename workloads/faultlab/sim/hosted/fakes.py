@@ -26,8 +26,8 @@ class Fake:
 class FakeCalls:
     """Carries one process's calls over the simulated network, which may lose the call or its result."""
 
-    def __init__(self, world: World[Any], fakes: Mapping[str, Fake], caller: Process[Any]) -> None:
-        self._world, self._fakes, self._caller = world, fakes, caller
+    def __init__(self, simulation: World[Any], fakes: Mapping[str, Fake], caller: Process[Any]) -> None:
+        self._simulation, self._fakes, self._caller = simulation, fakes, caller
 
     def start(self, call: Call, done: Callable[[CallResult], None]) -> None:
         """Sends the call; `done` gets the result if one arrives."""
@@ -38,19 +38,19 @@ class FakeCalls:
             except Exception as error:
                 result = call.failed(error)
             text = f"{call.to} executes {call.command!r} for {call.sender}: {result.error or result.result!r}"
-            self._world.recorder.record("told", call.to, text=text)
+            self._simulation.recorder.record("told", call.to, text=text)
             self._carry(call.to, self._caller, lambda: done(result))
 
-        server = self._world.machines[call.to].process
+        server = self._simulation.machines[call.to].process
         if server is not None:
             self._carry(call.sender, server, execute)
 
     def _carry(self, source: str, target: Process[Any], action: Callable[[], None]) -> None:
-        channel = self._world.network.channel(source, target.machine.name)
+        channel = self._simulation.network.channel(source, target.machine.name)
 
         def arrive() -> None:
             if not channel.cuts:
                 target.enter(action)
 
-        for when in self._world.network.arrivals(channel, repeatable=False):
-            self._world.loop.at(when, arrive)
+        for when in self._simulation.network.arrivals(channel, repeatable=False):
+            self._simulation.loop.at(when, arrive)

@@ -56,18 +56,18 @@ class Simulated(NamedTuple):
 class _Faults(Faults):
     """Adds crashes that wait for a failpoint of the protocol."""
 
-    _world: HostedWorld
+    _simulation: HostedWorld
 
     def stop(self, action: Action, name: str, power: bool) -> Undo | None:
         if action.kind != "crash" or not action.detail:
             return super().stop(action, name, power)
         restarts: list[Undo | None] = []
-        self._world.traps[name, action.detail] = lambda: restarts.append(
+        self._simulation.traps[name, action.detail] = lambda: restarts.append(
             Faults.stop(self, action, name, power)
         )
 
         def undo() -> None:
-            self._world.traps.pop((name, action.detail), None)
+            self._simulation.traps.pop((name, action.detail), None)
             for restart in filter(None, restarts):
                 restart()
 
@@ -124,48 +124,48 @@ def _run(
     )
 
 
-def _recover(world: HostedWorld, faults: Faults, pool: ClientPool) -> None:
+def _recover(simulation: HostedWorld, faults: Faults, pool: ClientPool) -> None:
     """Heals all faults, and reports a liveness violation unless a client then gets a reply."""
     faults.end_all()
-    world.network.heal()
-    for name, machine in world.machines.items():
+    simulation.network.heal()
+    for name, machine in simulation.machines.items():
         machine.repair()
-        world.start(name)
-    world.recorder.record("phase", text="recovery")
+        simulation.start(name)
+    simulation.recorder.record("phase", text="recovery")
     pool.limit = math.inf
     pool.start()
-    before, end = pool.answers, world.loop.now + world.options.recovery_ns
-    step_ns = world.options.recovery_ns // 20
-    while world.loop.now < end and pool.answers < before + 3 and world.violation is None:
-        world.loop.run(world.loop.now + step_ns)
-    if pool.answers == before and world.violation is None:
-        world.report_violation(
-            "", f"liveness: nobody was answered within {world.options.recovery_ns / 1e9:.1f} s"
+    before, end = pool.answers, simulation.loop.now + simulation.options.recovery_ns
+    step_ns = simulation.options.recovery_ns // 20
+    while simulation.loop.now < end and pool.answers < before + 3 and simulation.violation is None:
+        simulation.loop.run(simulation.loop.now + step_ns)
+    if pool.answers == before and simulation.violation is None:
+        simulation.report_violation(
+            "", f"liveness: nobody was answered within {simulation.options.recovery_ns / 1e9:.1f} s"
         )
 
 
-def _settle(world: HostedWorld, pool: ClientPool) -> None:
+def _settle(simulation: HostedWorld, pool: ClientPool) -> None:
     """Stops the clients, waits until no member writes, and shows the final state to the observer."""
-    world.recorder.record("phase", text="calm")
+    simulation.recorder.record("phase", text="calm")
     pool.limit = 0
-    world.network.loss = 0.0
-    world.last_write_ns = world.loop.now
-    limit_ns = _MAX_QUIET_PERIODS * world.options.quiet_ns
-    deadline = world.loop.now + limit_ns
-    server_writes = world.server_writes()
-    while world.violation is None:
-        if (latest := world.server_writes()) != server_writes:
-            server_writes, world.last_write_ns = latest, world.loop.now
-        quiet_at = world.last_write_ns + world.options.quiet_ns
-        if world.loop.now >= quiet_at:
-            world.observer.calm(world.final_states())
+    simulation.network.loss = 0.0
+    simulation.last_write_ns = simulation.loop.now
+    limit_ns = _MAX_QUIET_PERIODS * simulation.options.quiet_ns
+    deadline = simulation.loop.now + limit_ns
+    server_writes = simulation.server_writes()
+    while simulation.violation is None:
+        if (latest := simulation.server_writes()) != server_writes:
+            server_writes, simulation.last_write_ns = latest, simulation.loop.now
+        quiet_at = simulation.last_write_ns + simulation.options.quiet_ns
+        if simulation.loop.now >= quiet_at:
+            simulation.observer.calm(simulation.final_states())
             return
-        if world.loop.now >= deadline:
-            world.report_violation(
+        if simulation.loop.now >= deadline:
+            simulation.report_violation(
                 "", f"liveness: members still write {limit_ns / 1e9:.0f} s after the last request"
             )
             return
-        world.loop.run(quiet_at)
+        simulation.loop.run(quiet_at)
 
 
 def _draw_options(simulated: Simulated, rng: Random, rule: str | None, fixed: Mapping[str, Any]) -> Options:

@@ -13,7 +13,7 @@ from faultlab.runtime.hosted.signing import Signer
 from faultlab.runtime.hosted.storage import Storage
 from faultlab.runtime.hosted.system import HostedSystem
 from faultlab.runtime.hosted.table import Table
-from faultlab.runtime.hosted.watch import Watch
+from faultlab.runtime.hosted.watch import EventRecorder
 from faultlab.sim.hardware.machine import Process
 
 from ..streams import Streams
@@ -24,10 +24,10 @@ from .observer import FinalState, Observer, Watched
 from .options import TICK_NS, Options
 
 _DATA = Path("/data")
-_MOST_TICKS = 5
+_MAX_TICKS = 5
 
 
-class _Watch(Watch):
+class _Watch(EventRecorder):
     """A member's watch that also writes each event to the trace."""
 
     def __init__(self, role: str, process: Process[HostedNode], recorder: Recorder) -> None:
@@ -47,19 +47,19 @@ class _Storage(Storage):
 
     min_log_bytes = 2048
 
-    def __init__(self, world: "HostedWorld", member: str, new_uuid: str) -> None:
-        super().__init__(world.machines[member].files, _DATA / member, world.system, new_uuid)
-        self._world, self._member = world, member
+    def __init__(self, simulation: "HostedWorld", member: str, new_uuid: str) -> None:
+        super().__init__(simulation.machines[member].files, _DATA / member, simulation.system, new_uuid)
+        self._simulation, self._member = simulation, member
         if self.uuid == new_uuid:
-            world.observer.durable(member, self.state)
+            simulation.observer.durable(member, self.state)
 
     def save(self, state: msgspec.Struct | None, changes: Mapping[Any, Any]) -> None:
         super().save(state, changes)
-        self._world.last_write_ns = self._world.loop.now
+        self._simulation.last_write_ns = self._simulation.loop.now
         if state is not None:
-            self._world.observer.durable(self._member, state)
+            self._simulation.observer.durable(self._member, state)
         if changes:
-            self._world.observer.rows_durable(self._member, changes)
+            self._simulation.observer.rows_durable(self._member, changes)
 
 
 class _Idle(ProtocolRole[Any]):
@@ -94,7 +94,7 @@ class HostedWorld(World[HostedNode]):
             marks,
             trace,
             tick_ns=TICK_NS,
-            most_ticks=_MOST_TICKS,
+            most_ticks=_MAX_TICKS,
             drift=options.drift,
             disk_ns=options.disk_ns,
         )
@@ -152,7 +152,7 @@ class HostedWorld(World[HostedNode]):
             process.disk,
             process.peers,
             call=FakeCalls(self, self._fakes, process).start,
-            on_moment=lambda failpoint: self._reach(process, failpoint),
+            on_failpoint=lambda failpoint: self._reach(process, failpoint),
             on_broken=lambda error: self.broke(process, error),
         )
         process.node = HostedNode(self.system, context, protocol, storage, host, watch)
@@ -185,20 +185,20 @@ class HostedWorld(World[HostedNode]):
         leading = [process for process in self.processes() if self._leads(process)]
         return max(leading, key=lambda process: cast("_Watch", process.watch).term or 0, default=None)
 
-    def report_violation(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, violation: str) -> None:
         """Records an invariant violation and stops the run."""
-        self.recorder.record("violation", member, text=what)
-        self.violation = self.violation or what
+        self.recorder.record("violation", member, text=violation)
+        self.violation = self.violation or violation
         self.loop.stopped = True
 
     def admits(self, changed: Process[Any]) -> bool:
         """Admits every process, because no durable data is lost in this simulation."""
         return changed is not None
 
-    def _reach(self, process: Process[HostedNode], moment: str) -> None:
-        trap = self.traps.pop((process.id, moment), None)
+    def _reach(self, process: Process[HostedNode], failpoint: str) -> None:
+        trap = self.traps.pop((process.id, failpoint), None)
         if trap is not None:
-            self.recorder.record("told", process.id, text=f"{process.id} reaches the moment {moment}")
+            self.recorder.record("told", process.id, text=f"{process.id} reaches the moment {failpoint}")
             trap()
             process.node.stop()
 

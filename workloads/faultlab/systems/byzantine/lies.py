@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from faultlab.contract.facts.byzantine import Lying
 from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, Ready, Request
-from faultlab.runtime.lies import Lie, forged
+from faultlab.runtime.lies import Lie, forge_value
 
-from .messages import Begin, DurableState, Repeats, Says, Signed, shown
+from .messages import Begin, DurableState, Repeats, Says, Signed, quote_value
 from .witness import Witness
 
 _BEGIN_TICKS: Final = range(50, 100, 10)
@@ -30,7 +30,7 @@ class Member(Witness):
 
     def __init__(self, context: MemberContext, durable: DurableState) -> None:
         liars = context.settings.liars_among(context.group["member"])
-        self._always = Lie(context.settings.lie, liars) if context.name in liars else None
+        self._permanent_lie = Lie(context.settings.lie, liars) if context.name in liars else None
         self._switch = context.lies
         self._lie: Lie | None = None
         self._ticks = self._lying_since = 0
@@ -71,11 +71,11 @@ class Member(Witness):
             messages = [*messages, self._withheld.popleft()[1]]
         for message in messages:
             if isinstance(message, Answer) and isinstance(message.result, bytes):
-                self.status_fields["answer"] = shown(message.result)
+                self.status_fields["answer"] = quote_value(message.result)
         return Ready(state, messages, events)
 
     def _update_lie(self) -> None:
-        lie = self._always or self._switch.current()
+        lie = self._permanent_lie or self._switch.current()
         if lie != self._lie:
             self._lie, self._lying_since = lie, self._ticks
             if lie is None:
@@ -93,30 +93,30 @@ class Member(Witness):
                 outgoing = []
                 self._withheld.append((self._ticks + _WITHHELD_TICKS, message))
             case "wrongValue", Answer(result=None | bytes() as value):
-                outgoing = [replace(message, result=forged(value or b"value"))]
+                outgoing = [replace(message, result=forge_value(value or b"value"))]
             case "equivocate" | "amnesia", Says(statement=statement):
                 outgoing = [
-                    replace(message, statement=retold) for retold in self._retell(lie, message.to, statement)
+                    replace(message, statement=retold) for retold in self._falsify(lie, message.to, statement)
                 ]
             case "equivocate" | "amnesia", Repeats():
                 # It passes on nothing of the others, which would give it away.
                 statements: list[Signed] = []
                 for own in self.durable.sent:
-                    statements += self._retell(lie, message.to, own)
+                    statements += self._falsify(lie, message.to, own)
                 if statements != list(self.durable.sent):
-                    self._switch.told()
+                    self._switch.count_lie()
                 return [replace(message, statements=tuple(statements))]
         if outgoing != [message]:
-            self._switch.told()
+            self._switch.count_lie()
         return outgoing
 
-    def _retell(self, lie: Lie, listener: str, statement: Signed) -> list[Signed]:
+    def _falsify(self, lie: Lie, listener: str, statement: Signed) -> list[Signed]:
         """Returns what `listener` gets instead of one of this member's statements."""
         if lie.kind == "equivocate":
             honest = [name for name in self.members if name not in lie.liars]
             deceived = honest[(len(honest) + 1) // 2 :]
             if listener in deceived and statement.kind != "VIEW-CHANGE":
-                return [self.sign(replace(statement, value=forged(statement.value)))]
+                return [self.sign(replace(statement, value=forge_value(statement.value)))]
         elif statement.kind == "COMMIT":
             return [statement, self.sign(Signed("VIEW-CHANGE", statement.view + 1, b"", self.name))]
         elif statement.kind == "VIEW-CHANGE":

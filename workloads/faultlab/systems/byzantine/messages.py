@@ -41,10 +41,10 @@ class Signed(msgspec.Struct, frozen=True, array_like=True):
     @property
     def _about(self) -> str:
         if self.kind != "VIEW-CHANGE":
-            return shown(self.value)
+            return quote_value(self.value)
         if self.prepared_in == NEVER:
             return "never prepared"
-        return f"{shown(self.value)} of view {self.prepared_in}"
+        return f"{quote_value(self.value)} of view {self.prepared_in}"
 
 
 Certificate = tuple[Signed, ...]
@@ -107,6 +107,6 @@ class Settings(msgspec.Struct, frozen=True, rename="camel"):
         return members[self.first_liar : self.first_liar + self.liars]
 
 
-def shown(value: bytes) -> str:
+def quote_value(value: bytes) -> str:
     """Quotes a value for a message."""
     return repr(value[:64].decode(errors="replace"))

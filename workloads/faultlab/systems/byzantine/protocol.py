@@ -26,7 +26,7 @@ from faultlab.contract.byzantine import max_faulty, safe_quorum
 from faultlab.contract.facts.byzantine import Acceptance, Decision
 from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, ProtocolRole, Request
 
-from .messages import NEVER, Certificate, DurableState, Kind, Repeats, Says, Signed, shown
+from .messages import NEVER, Certificate, DurableState, Kind, Repeats, Says, Signed, quote_value
 from .rules import BrokenRule
 
 MAX_VALUE_BYTES: Final = 1024
@@ -49,8 +49,8 @@ class Replica(ProtocolRole[DurableState]):
         self.request = next((earlier.value for earlier in known if earlier.value), None)
         """A value that awaits a decision. Without one, an idle primary is not a faulty one."""
         self.clients: list[str] = []  # The clients that wait for the decision.
-        self.waited = 0  # Ticks that it has waited for a decision in this view.
-        self.quiet = 0  # Ticks since it last sent anything to the others.
+        self.waited_ticks = 0  # Ticks that it has waited for a decision in this view.
+        self.quiet_ticks = 0  # Ticks since it last sent anything to the others.
         self.follow(self.primary(durable.view), durable.view)
         for statement in durable.sent:
             self.record(statement)
@@ -117,7 +117,7 @@ class Replica(ProtocolRole[DurableState]):
         reports = {report.member: report for report in self.log["VIEW-CHANGE", view].values()}
         if view > 0 and len(reports) < self.quorum:
             return
-        value = self.binding(reports.values()) or self.request
+        value = self.get_required_value(reports.values()) or self.request
         if not value:
             return
         if view > 0:
@@ -133,11 +133,11 @@ class Replica(ProtocolRole[DurableState]):
                 self.request = self.request or proposal.value
                 self.emit(
                     "Accepted",
-                    f"accepts {shown(proposal.value)} from {proposal.member} in view {proposal.view}",
+                    f"accepts {quote_value(proposal.value)} from {proposal.member} in view {proposal.view}",
                     term=proposal.view,
-                    detail=shown(proposal.value),
+                    detail=quote_value(proposal.value),
                     weight="detail",
-                    facts=Acceptance(shown(proposal.value)),
+                    facts=Acceptance(quote_value(proposal.value)),
                 )
                 self.broadcast("PREPARE", proposal.value)
 
@@ -146,7 +146,7 @@ class Replica(ProtocolRole[DurableState]):
 
         It cannot decide yet: it may be the only prepared member, and the next primary may not hear from it.
         """
-        prepared = self.certificate("PREPARE", self.durable.view)
+        prepared = self.find_certificate("PREPARE", self.durable.view)
         if prepared and not self.has_sent("COMMIT"):
             self.request = self.request or prepared[0].value
             self.durable = replace(self.durable, prepared=prepared)
@@ -159,10 +159,10 @@ class Replica(ProtocolRole[DurableState]):
         A certificate of any view will do, so that a member that was left behind catches up.
         """
         deciding_kind: Kind = "PREPARE" if self.rule == BrokenRule.SKIP_COMMIT else "COMMIT"
-        if committed := self.certificate_of_any_view(deciding_kind):
+        if committed := self.find_certificate_in_any_view(deciding_kind):
             self.durable = replace(self.durable, committed=committed)
             self.moment("decided")
-            value = shown(committed[0].value)
+            value = quote_value(committed[0].value)
             signers = tuple(sorted(statement.member for statement in committed))
             message = f"decides {value} on the commits of {', '.join(signers)}"
             self.emit("Decided", message, detail=value, facts=Decision(value, signers))
@@ -172,17 +172,17 @@ class Replica(ProtocolRole[DurableState]):
     def tick(self) -> None:
         """Gives up on a primary that takes too long. No member can tell a silent liar from a slow member."""
         view = self.durable.view
-        self.quiet += 1
+        self.quiet_ticks += 1
         undecided = self.request and not self.durable.committed
         # The timer runs only once a quorum has come this far, or one member could run ahead for ever.
         arrived = sum(member_view >= view for member_view in self.views.values()) >= self.quorum
         if undecided and arrived and self.rule != BrokenRule.NEVER_CHANGE_VIEW:
-            self.waited += 1
+            self.waited_ticks += 1
             # The timeout doubles with each view, here up to 8 times the first, so a slow network gets time.
-            if self.waited >= self.settings.view_ticks * 2 ** min(view, 3):
+            if self.waited_ticks >= self.settings.view_ticks * 2 ** min(view, 3):
                 self.change_view(view + 1)
                 self.advance()
-        if self.quiet >= self.settings.view_ticks // 2:
+        if self.quiet_ticks >= self.settings.view_ticks // 2:
             self.repeat()
 
     def join_view_change(self) -> None:
@@ -194,7 +194,7 @@ class Replica(ProtocolRole[DurableState]):
     def change_view(self, view: int) -> None:
         """Stops voting in the old view, and reports what it has prepared, which may be decided elsewhere."""
         self.durable = replace(self.durable, view=view, sent=())
-        self.waited = 0
+        self.waited_ticks = 0
         for old in [key for key in self.log if key[1] < view - _VIEWS_KEPT]:
             del self.log[old]
         self.emit("ViewChanged", f"asks for view {view}, led by {self.primary(view)}", term=view)
@@ -204,7 +204,7 @@ class Replica(ProtocolRole[DurableState]):
         else:
             self.broadcast("VIEW-CHANGE", b"")
 
-    def binding(self, reports: Iterable[Signed]) -> bytes:
+    def get_required_value(self, reports: Iterable[Signed]) -> bytes:
         """Returns the value that a new primary must propose, because it may be decided; empty if none is."""
         latest = max(reports, key=lambda report: report.prepared_in, default=None)
         return b"" if latest is None or self.rule == BrokenRule.IGNORE_PREPARED else latest.value
@@ -242,7 +242,8 @@ class Replica(ProtocolRole[DurableState]):
         if statement.kind == "PRE-PREPARE":
             # The new primary may be a liar too, so each member repeats its choice from the same reports.
             justified = view == 0 or (
-                self.is_quorum(proof, "VIEW-CHANGE", view) and self.binding(proof) in (b"", statement.value)
+                self.is_quorum(proof, "VIEW-CHANGE", view)
+                and self.get_required_value(proof) in (b"", statement.value)
             )
             return member == self.primary(view) and justified and bool(statement.value)
         return bool(statement.value)
@@ -254,7 +255,7 @@ class Replica(ProtocolRole[DurableState]):
             return False
         return all(vote.kind == kind and vote.view == view and self.is_valid(vote) for vote in proof)
 
-    def certificate(self, kind: Kind, view: int) -> Certificate:
+    def find_certificate(self, kind: Kind, view: int) -> Certificate:
         """Returns a quorum of equal statements, or nothing."""
         by_value: dict[bytes, list[Signed]] = defaultdict(list)
         for statement in self.log[kind, view].values():
@@ -264,10 +265,10 @@ class Replica(ProtocolRole[DurableState]):
                 return tuple(equal)
         return ()
 
-    def certificate_of_any_view(self, wanted: Kind) -> Certificate:
+    def find_certificate_in_any_view(self, required_kind: Kind) -> Certificate:
         """Returns a quorum of equal statements from one of the views in the log, or nothing."""
         for kind, view in self.log:
-            if kind == wanted and (certificate := self.certificate(kind, view)):
+            if kind == required_kind and (certificate := self.find_certificate(kind, view)):
                 return certificate
         return ()
 
@@ -283,7 +284,7 @@ class Replica(ProtocolRole[DurableState]):
         """Signs a statement and sends it to all. It is durable first, so a restart cannot contradict it."""
         statement = self.sign(Signed(kind, self.durable.view, value, self.name, prepared_in, proof))
         self.durable = replace(self.durable, sent=(*self.durable.sent, statement))
-        self.quiet = 0
+        self.quiet_ticks = 0
         self.record(statement)
         self.send(self.others, Says, statement)
 
@@ -294,5 +295,5 @@ class Replica(ProtocolRole[DurableState]):
             if view == self.durable.view:
                 current.extend(statements.values())
         earlier = [commit for commit in self.durable.committed if commit not in current]
-        self.quiet = 0
+        self.quiet_ticks = 0
         self.send(self.others, Repeats, self.request, (*current, *earlier))

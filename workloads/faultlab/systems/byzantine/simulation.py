@@ -16,9 +16,9 @@ from faultlab.sim.hosted.options import Options
 from faultlab.sim.hosted.run import HostedCase, Simulated, formatter_of
 from faultlab.sim.loop import MS
 
-from .messages import NEVER, DurableState, Repeats, Says, Settings, Signed, shown
+from .messages import NEVER, DurableState, Repeats, Says, Settings, Signed, quote_value
 from .system import SYSTEM
-from .witness import contradiction
+from .witness import find_contradiction
 
 MARKS = {
     "view changed": "The value was decided in a later view than the first.",
@@ -32,11 +32,11 @@ MARKS = {
     "member back while prepared": "A member started again, prepared and undecided.",
     "power lost by all": "No member had power, at the same moment.",
 }
-_READS_UNTIL = 12
+_LAST_READ_NUMBER = 12
 """Later requests are proposals, so that "nothing is decided" cannot pass for liveness."""
 
 
-class Promises(Observer):
+class Invariants(Observer):
     """Checks what is true of the honest members, whatever the liars do.
 
     - agreement: they decide the same value, and once one may be decided, no later view has another.
@@ -52,7 +52,7 @@ class Promises(Observer):
         self._accepted: dict[int, bytes] = {}
         self._commits: dict[tuple[int, bytes], set[str]] = defaultdict(set)
         size = len(self.members)
-        self._enough = (settings.quorum or safe_quorum(size)) - max_faulty(size)
+        self._decisive_commits = (settings.quorum or safe_quorum(size)) - max_faulty(size)
         """The number of honest COMMITs with which liars could complete a quorum at any time."""
         self._decided: tuple[str, bytes] | None = None
 
@@ -92,7 +92,8 @@ class Promises(Observer):
             self.reached("view changed")
         if commit.value != value:
             self.violated(
-                member, f"agreement: {first} decided {shown(value)}, and {member} {shown(commit.value)}"
+                member,
+                f"agreement: {first} decided {quote_value(value)}, and {member} {quote_value(commit.value)}",
             )
 
     def asked(self) -> bytes | None:
@@ -101,7 +102,9 @@ class Promises(Observer):
     def replied(self, reply: Reply) -> None:
         decided = reply.remembered if reply.result is None else self.asked()
         if reply.result != decided:
-            believed, truth = (shown(value) if value else "nothing" for value in (reply.result, decided))
+            believed, truth = (
+                quote_value(value) if value else "nothing" for value in (reply.result, decided)
+            )
             self.violated(reply.member, f"answers: a client believed {believed}, and {truth} was decided")
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
@@ -112,7 +115,7 @@ class Promises(Observer):
     def _check_statement(self, statement: Signed) -> None:
         member, signed = statement.member, self._signed[statement.member]
         for earlier in signed:
-            if contradiction(earlier, statement):
+            if find_contradiction(earlier, statement):
                 self.violated(member, f"innocence: {member} is honest, and signed {earlier} and {statement}")
         signed.append(statement)
         if statement.kind == "PRE-PREPARE" and any(report.prepared_in != NEVER for report in statement.proof):
@@ -121,23 +124,28 @@ class Promises(Observer):
             self._commits[statement.view, statement.value].add(member)
         if statement.kind == "PREPARE":
             for (view, value), voters in self._commits.items():
-                if len(voters) >= self._enough and view < statement.view and value != statement.value:
+                if (
+                    len(voters) >= self._decisive_commits
+                    and view < statement.view
+                    and value != statement.value
+                ):
                     self.violated(
-                        member, f"agreement: {shown(value)} may be decided in view {view}, yet {statement}"
+                        member,
+                        f"agreement: {quote_value(value)} may be decided in view {view}, yet {statement}",
                     )
             first = self._accepted.setdefault(statement.view, statement.value)
             if first != statement.value:
                 self.reached("two proposals in one view")
 
 
-class AsksAll(Client):
+class BroadcastingClient(Client):
     """Sends each request to every member, and compares the answers."""
 
     _members = 0
 
     def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
         del last
-        reads = number <= _READS_UNTIL and rng.random() < 0.4
+        reads = number <= _LAST_READ_NUMBER and rng.random() < 0.4
         return [b"CHOSEN"] if reads else [b"PROPOSE", b"v%d" % number]
 
     def targets(self, rng: Random, members: Sequence[str]) -> Sequence[str]:
@@ -149,7 +157,7 @@ class AsksAll(Client):
         return is_convincing(result, results.values(), self._members)
 
 
-def _adjust(rng: Random, options: Options) -> Options:
+def _adjust_options(rng: Random, options: Options) -> Options:
     """Moves the faults early, as the decision is, and allows for a view eight times as long as the first."""
     return replace(
         options,
@@ -163,12 +171,12 @@ def _adjust(rng: Random, options: Options) -> Options:
 
 SIMULATED = Simulated(
     SYSTEM,
-    Promises,
+    Invariants,
     MARKS,
     roles={"member": (4, 4, 5)},
-    client=AsksAll,
+    client=BroadcastingClient,
     settings={"viewTicks": (2, 4, 12), "liars": (0, 1, 1, 1, 1), "firstLiar": (0, 0, 1), "lie": SYSTEM.lies},
-    adjust=_adjust,
+    adjust=_adjust_options,
 )
 
 

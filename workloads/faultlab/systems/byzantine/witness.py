@@ -13,7 +13,7 @@ from .messages import DurableState, Signed
 from .protocol import Replica
 
 
-def contradiction(first: Signed, second: Signed) -> str | None:
+def find_contradiction(first: Signed, second: Signed) -> str | None:
     """Names the lie that two statements of one member prove, if they prove one."""
     if first.kind == second.kind != "VIEW-CHANGE":
         # An honest member supports one value in each view.
@@ -32,14 +32,14 @@ class Witness(Replica):
         self.evidence: dict[str, dict[str, list[str]]] = {}
         """The two contradicting statements, by member and kind of lie."""
         super().__init__(context, durable)
-        self.unheard = dict.fromkeys(self.others, 0)  # Ticks since each member's last message.
+        self.silent_ticks = dict.fromkeys(self.others, 0)  # Ticks since each member's last message.
         self.suspects: list[str] = []
         self.status_fields |= {"evidence": self.evidence, "suspects": self.suspects}
 
     def step(self, message: Message) -> None:
         """Handles a message. Any message from a member ends the suspicion against it."""
         if not isinstance(message, Request):
-            self.unheard[message.sender] = 0
+            self.silent_ticks[message.sender] = 0
             if message.sender in self.suspects:
                 self.suspects.remove(message.sender)
         super().step(message)
@@ -48,8 +48,8 @@ class Witness(Replica):
         """Suspects a member that has been silent for three times as long as an honest one waits to repeat."""
         super().tick()
         for member in self.others:
-            self.unheard[member] += 1
-            if self.unheard[member] == self.settings.view_ticks * 3 // 2:
+            self.silent_ticks[member] += 1
+            if self.silent_ticks[member] == self.settings.view_ticks * 3 // 2:
                 self.suspects.append(member)
                 message = f"suspects {member}, which has gone quiet"
                 self.emit("Suspects", message, detail=member, facts=Suspicion(member))
@@ -58,7 +58,7 @@ class Witness(Replica):
         """Compares a new statement with its signer's earlier ones, and publishes each kind of lie once."""
         member = statement.member
         for earlier in self.signed_by(member):
-            lie = contradiction(earlier, statement)
+            lie = find_contradiction(earlier, statement)
             if lie and self.would_accuse(member) and lie not in self.evidence.setdefault(member, {}):
                 self.evidence[member][lie] = [str(earlier), str(statement)]
                 self.emit(

@@ -26,7 +26,7 @@ class Command(NamedTuple):
         """Whether the command only reads."""
         return self.name in ("GET", "MVGET")
 
-    def reply(self, record: Record) -> tuple[Result, int | None]:
+    def build_reply(self, record: Record) -> tuple[Result, int | None]:
         """Returns the result and its version. Vector clocks have no total order, and so no version."""
         result: Result = 1 if self.name == "DEL" else "+OK"
         if self.name == "GET":

@@ -28,7 +28,7 @@ from .merkle import ROOT, MerkleTree, is_leaf
 from .operation import Operation
 from .rules import BrokenRule
 from .sample import Sampler
-from .versions import Record, Version, digest, size
+from .versions import Record, Version, digest, encoded_size
 
 TICK_MS = 10
 MAX_SIBLINGS = 100
@@ -72,12 +72,12 @@ class Replica(ProtocolRole[m.DurableState]):
         self.repairs: Counter[str] = Counter()  # Since the last report.
         self.sampler = Sampler()
         for (owner, key), row in self.table.items():
-            self.index(owner, key, row.record)
+            self.update_indexes(owner, key, row.record)
 
     def step(self, message: Message) -> None:
         """Serves coordinators, and takes part in hinted handoff and anti-entropy."""
         if isinstance(message, m.Get | m.Put):
-            self.sampler.saw(message.key, self.now_ms)
+            self.sampler.on_request(message.key, self.now_ms)
         match message:
             case m.Get(sender, _, operation, key):
                 self.send(sender, m.Got, operation, self.read(key))
@@ -96,29 +96,31 @@ class Replica(ProtocolRole[m.DurableState]):
                         self.remove(owner, key)
                         self.repairs["hints"] += 1
             case m.Hashes() | m.Leaves() | m.Repair():
-                self.repairs["recordBytes" if isinstance(message, m.Repair) else "hashBytes"] += size(message)
+                self.repairs["recordBytes" if isinstance(message, m.Repair) else "hashBytes"] += encoded_size(
+                    message
+                )
                 self.synchronize(message, self.trees[message.sender])
 
     def tick(self) -> None:
         """Runs the background work that is due."""
         self.now_ms += TICK_MS
-        if self.every(self.settings.timeout_ms // 4):  # So that one lost ping makes nobody look dead.
+        if self.is_due(self.settings.timeout_ms // 4):  # So that one lost ping makes nobody look dead.
             self.send(self.peers, m.Ping)
             self.hand_off()
-        if self.peers and self.every(self.settings.anti_entropy_ms):
+        if self.peers and self.is_due(self.settings.anti_entropy_ms):
             self.start_anti_entropy()
-        if self.every(250):
+        if self.is_due(250):
             self.purge_tombstones()
             self.report()
 
-    def every(self, interval_ms: int) -> bool:
+    def is_due(self, interval_ms: int) -> bool:
         """Returns whether a timer with this interval fires in the current tick.
 
         An interval of 0 never does.
         """
         return interval_ms > 0 and self.now_ms % interval_ms < TICK_MS
 
-    def alive(self, member: str) -> bool:
+    def is_alive(self, member: str) -> bool:
         """Returns whether a member was heard from recently. Other members may guess differently (4.8.3)."""
         return member == self.name or self.now_ms - self.heard_ms[member] < self.settings.timeout_ms
 
@@ -162,20 +164,20 @@ class Replica(ProtocolRole[m.DurableState]):
         merged = row.record.merge(record)
         if owner != self.name and self.rule == BrokenRule.DROP_HINTS:
             return False
-        if owner == self.name and self.expired(merged):  # A hint stays until its owner has it.
+        if owner == self.name and self.is_expired(merged):  # A hint stays until its owner has it.
             self.remove(owner, key)
         elif merged != row.record:
             self.table[owner, key] = m.Row(merged, actor or row.actor)
-            self.index(owner, key, merged)
+            self.update_indexes(owner, key, merged)
             return True
         return False
 
     def remove(self, owner: str, key: bytes) -> None:
         """Forgets a row. Unlike a client's delete, this leaves no tombstone."""
         if self.table.pop((owner, key), None):
-            self.index(owner, key, None)
+            self.update_indexes(owner, key, None)
 
-    def expired(self, record: Record) -> bool:
+    def is_expired(self, record: Record) -> bool:
         """Returns whether a record is a tombstone so old that all copies should have seen the delete."""
         old = self.clock() - record.timestamp > self.settings.tombstones_ms * 1000
         return not record.values and (old or self.rule == BrokenRule.DROP_TOMBSTONES)
@@ -183,10 +185,10 @@ class Replica(ProtocolRole[m.DurableState]):
     def purge_tombstones(self) -> None:
         """Removes expired tombstones, which would otherwise fill the disk."""
         for key in sorted(self.tombstones):
-            if self.expired(self.row(self.name, key).record):
+            if self.is_expired(self.row(self.name, key).record):
                 self.remove(self.name, key)
 
-    def index(self, owner: str, key: bytes, record: Record | None) -> None:
+    def update_indexes(self, owner: str, key: bytes, record: Record | None) -> None:
         """Keeps hints, tombstones and trees in step with a row; `record` is None for a removed one."""
         if owner != self.name:
             if record is None:
@@ -207,13 +209,13 @@ class Replica(ProtocolRole[m.DurableState]):
         for peer in self.trees.keys() & self.owners(key):
             self.trees[peer].set(key, hashed)
 
-    def batch(self, owner: str, keys: Iterable[bytes]) -> dict[bytes, Record]:
+    def build_batch(self, owner: str, keys: Iterable[bytes]) -> dict[bytes, Record]:
         """Returns the records for one message. The rest follow in a later round."""
         records, room = {}, MAX_BATCH_BYTES
         for key in keys:
             if room > 0 and (owner, key) in self.table:
                 records[key] = self.row(owner, key).record
-                room -= len(key) + size(records[key])
+                room -= len(key) + encoded_size(records[key])
         return records
 
     # Hinted handoff (4.6) and anti-entropy (4.7).
@@ -221,8 +223,8 @@ class Replica(ProtocolRole[m.DurableState]):
     def hand_off(self) -> None:
         """Sends hints to the owners that are back. A hint is only removed once its owner has confirmed it."""
         for owner, keys in self.hints.items():
-            if keys and self.alive(owner):
-                self.send(owner, m.Handoff, self.batch(owner, sorted(keys)))
+            if keys and self.is_alive(owner):
+                self.send(owner, m.Handoff, self.build_batch(owner, sorted(keys)))
 
     def start_anti_entropy(self) -> None:
         """Sends the root hash to the next peer in turn. This also repairs keys that nobody reads."""
@@ -245,17 +247,17 @@ class Replica(ProtocolRole[m.DurableState]):
                     self.send(peer, m.Hashes, tree.children(differing))
             case m.Leaves(peer, _, leaves, entries):
                 ours = tree.entries(leaves)
-                offered = self.batch(self.name, (key for key in ours if ours[key] != entries.get(key)))
+                offered = self.build_batch(self.name, (key for key in ours if ours[key] != entries.get(key)))
                 # Hashes do not show which side is newer, so the records travel both ways.
                 wanted_keys = [key for key in entries if entries[key] != ours.get(key)]
                 self.send(peer, m.Repair, offered, wanted_keys)
             case m.Repair(peer, _, records, wanted_keys):
                 for key, record in records.items():
                     if self.store(self.name, key, record):
-                        self.repairs.update(keys=1, differingBytes=size(key) + size(record))
+                        self.repairs.update(keys=1, differingBytes=encoded_size(key) + encoded_size(record))
                 newer = [key for key in wanted_keys if self.row(self.name, key).record != records.get(key)]
                 if newer:
-                    self.send(peer, m.Repair, self.batch(self.name, newer), [])
+                    self.send(peer, m.Repair, self.build_batch(self.name, newer), [])
 
     def report(self) -> None:
         """Updates the status for the lab's page, and reports the repairs since the last call."""
@@ -329,7 +331,7 @@ class Node(Replica):
 
     def begin(self, client: str, command: Command) -> None:
         """Sends a request to all N replicas. Only the fastest W or R have to answer it (4.5)."""
-        settings, targets = self.settings, self.targets(command.key)
+        settings, targets = self.settings, self.choose_targets(command.key)
         quorum = settings.read_quorum if command.reads else settings.write_quorum
         if self.rule == BrokenRule.SHORT_QUORUM:
             quorum = max(1, quorum - 1)
@@ -338,8 +340,8 @@ class Node(Replica):
             self.rng.getrandbits(63), client, command, targets, quorum, self.now_ms + settings.timeout_ms
         )
         self.operations[op.id] = op
-        self.sampler.saw(command.key, self.now_ms)
-        alive = [member for member in targets if self.alive(member)]
+        self.sampler.on_request(command.key, self.now_ms)
+        alive = [member for member in targets if self.is_alive(member)]
         if command.reads:
             self.send(targets, m.Get, op.id, command.key)
         elif settings.versions == "lastWriterWins":
@@ -352,7 +354,7 @@ class Node(Replica):
         if len(alive) < quorum:
             self.fail(op, f"only {len(alive)} of the {quorum} replicas needed can be reached")
 
-    def targets(self, key: bytes) -> dict[str, str]:
+    def choose_targets(self, key: bytes) -> dict[str, str]:
         """Returns the members to ask, each with the owner that it acts for.
 
         In a sloppy quorum, the next live members of the preference list replace unreachable owners (4.6).
@@ -361,10 +363,10 @@ class Node(Replica):
         substitutes: list[str] = []
         if self.settings.sloppy:
             others = preference_list(key, self.members)[self.settings.copies :]
-            substitutes = [member for member in others if self.alive(member)]
+            substitutes = [member for member in others if self.is_alive(member)]
         targets: dict[str, str] = {}
         for owner in self.owners(key):
-            if substitutes and not self.alive(owner):
+            if substitutes and not self.is_alive(owner):
                 targets[substitutes.pop(0)] = owner
             else:
                 targets[owner] = owner
@@ -414,10 +416,10 @@ class Node(Replica):
         if error:
             self.send(op.client, Answer, error)
         else:
-            result, version = op.command.reply(op.record)
+            result, version = op.command.build_reply(op.record)
             self.send(op.client, Answer, result, version)
         op.client = None
-        self.sampler.answered(op, self.now_ms, ok=not error)
+        self.sampler.on_answer(op, self.now_ms, ok=not error)
 
     def why_not_ready(self, reachable: Set[str]) -> str | None:
         """Returns why the member is not ready, or None once it reaches enough members for both quorums."""

@@ -70,7 +70,7 @@ class Sample(_Document, frozen=True):
     read: RequestSample | None = None
 
 
-class _Answered(NamedTuple):
+class _AnsweredRequest(NamedTuple):
     at_ms: int
     ok: bool
     op: Operation
@@ -85,17 +85,17 @@ class Sampler:
     def __init__(self) -> None:
         self.key: bytes | None = None
         self._used_ms = 0
-        self._write: _Answered | None = None
-        self._read: _Answered | None = None
+        self._write: _AnsweredRequest | None = None
+        self._read: _AnsweredRequest | None = None
 
-    def saw(self, key: bytes, now_ms: int) -> None:
+    def on_request(self, key: bytes, now_ms: int) -> None:
         """Notes that a client or a coordinator asks for a key."""
         if self.key is None or key < self.key or (key > self.key and now_ms - self._used_ms > FORGET_MS):
             self.key, self._write, self._read = key, None, None
         if key == self.key:
             self._used_ms = now_ms
 
-    def answered(self, op: Operation, now_ms: int, *, ok: bool) -> None:
+    def on_answer(self, op: Operation, now_ms: int, *, ok: bool) -> None:
         """Notes who made up the quorum of a request, at the time of its answer."""
         if op.command.key != self.key:
             return
@@ -103,9 +103,9 @@ class Sampler:
             replies: dict[str, Reply] = {}
             for member, record in op.replies.items():
                 replies[member] = "counted" if record == op.record else "stale"
-            self._read = _Answered(now_ms, ok, op, replies)
+            self._read = _AnsweredRequest(now_ms, ok, op, replies)
         else:
-            self._write = _Answered(now_ms, ok, op, dict.fromkeys(op.stored, "counted"))
+            self._write = _AnsweredRequest(now_ms, ok, op, dict.fromkeys(op.stored, "counted"))
 
     def sample(
         self, now_ms: int, owners: tuple[str, ...], record: Record, hints: Mapping[str, Sized]
@@ -114,23 +114,23 @@ class Sampler:
         versions: list[VersionSample] = []
         for version in record.versions[-MAX_VERSIONS:]:
             dot = (version.actor, version.counter) if record.clock else None
-            versions.append(VersionSample(_text(version.value), version.timestamp // 1000, dot))
+            versions.append(VersionSample(_shorten(version.value), version.timestamp // 1000, dot))
         clock = dict(sorted(record.clock.items())[:MAX_CLOCK_ENTRIES])
         sample = Sample(
             hints={owner: len(keys) for owner, keys in hints.items() if keys},
-            key=_text(self.key),
+            key=_shorten(self.key),
             owners=owners,
             versions=tuple(versions),
             more_versions=len(record.versions) - len(versions),
             clock=clock,
             more_actors=len(record.clock) - len(clock),
-            write=_request(self._write, now_ms),
-            read=_request(self._read, now_ms),
+            write=_sample_request(self._write, now_ms),
+            read=_sample_request(self._read, now_ms),
         )
         return msgspec.json.decode(msgspec.json.encode(sample), type=dict[str, Any])
 
 
-def _request(answered: _Answered | None, now_ms: int) -> RequestSample | None:
+def _sample_request(answered: _AnsweredRequest | None, now_ms: int) -> RequestSample | None:
     if answered is None or now_ms - answered.at_ms > FORGET_MS:
         return None
     op, asked = answered.op, []
@@ -140,7 +140,7 @@ def _request(answered: _Answered | None, now_ms: int) -> RequestSample | None:
     return RequestSample(now_ms - answered.at_ms, answered.ok, tuple(asked))
 
 
-def _text(data: bytes | None) -> str | None:
+def _shorten(data: bytes | None) -> str | None:
     if data is None:
         return None
     return data[:MAX_TEXT_BYTES].decode(errors="replace") + ("…" if len(data) > MAX_TEXT_BYTES else "")

@@ -47,14 +47,14 @@ class User(Client):
         return [b"MVGET", key]
 
 
-class Known(NamedTuple):
+class KeyKnowledge(NamedTuple):
     """Knowledge of a key: its latest timestamp (last-writer-wins), or its values (vector clocks)."""
 
     timestamp: int = 0
     values: frozenset[bytes] = frozenset()
 
-    def plus(self, other: "Known") -> "Known":
-        return Known(max(self.timestamp, other.timestamp), self.values | other.values)
+    def merge(self, other: "KeyKnowledge") -> "KeyKnowledge":
+        return KeyKnowledge(max(self.timestamp, other.timestamp), self.values | other.values)
 
 
 class Invariants(Observer):
@@ -66,8 +66,8 @@ class Invariants(Observer):
         needed = settings.copies - settings.read_quorum
         self._reads_meet_writes = not settings.sloppy and settings.write_quorum > needed
         self._reads_meet_reads = not settings.sloppy and settings.read_quorum > needed
-        self._written: dict[bytes, Known] = defaultdict(Known)
-        self._read: dict[bytes, Known] = defaultdict(Known)
+        self._written: dict[bytes, KeyKnowledge] = defaultdict(KeyKnowledge)
+        self._read: dict[bytes, KeyKnowledge] = defaultdict(KeyKnowledge)
         self._last_read: dict[int, Iterable[bytes]] = {}
         self._replaced: set[bytes] = set()
         self._deletes: set[int] = set()
@@ -89,10 +89,10 @@ class Invariants(Observer):
     def replied(self, reply: Reply) -> None:
         command, key, *args = reply.request
         values = reply.result[1] if command == b"MVGET" else args[1:]
-        observed = Known(reply.version or 0, frozenset(values))
+        observed = KeyKnowledge(reply.version or 0, frozenset(values))
         if command.endswith(b"GET"):
             self._check_read(reply, key, observed)
-            self._read[key] = self._read[key].plus(observed)
+            self._read[key] = self._read[key].merge(observed)
             if not reply.late:
                 self._last_read[reply.client] = values
             return
@@ -100,7 +100,7 @@ class Invariants(Observer):
             self.reached("write lost to a clock")
         if command == b"DEL":
             self._deletes.add(observed.timestamp)
-        self._written[key] = self._written[key].plus(observed)
+        self._written[key] = self._written[key].merge(observed)
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
         for key, written in self._written.items():
@@ -109,38 +109,38 @@ class Invariants(Observer):
             values: set[bytes] = set()
             for copy in copies:
                 values.update(copy.values)
-            stored = Known(max(copy.timestamp for copy in copies), frozenset(values))
-            if lost := self._missing(written, stored):
+            stored = KeyKnowledge(max(copy.timestamp for copy in copies), frozenset(values))
+            if lost := self._describe_missing(written, stored):
                 self.violated("", f"durability: no owner of {key.decode()} has {lost}")
             elif self._settings.anti_entropy_ms and copies.count(copies[0]) < len(copies):
                 self.violated("", f"convergence: {', '.join(owners)} end with different {key.decode()}")
 
-    def _check_read(self, reply: Reply, key: bytes, shown: Known) -> None:
+    def _check_read(self, reply: Reply, key: bytes, observed: KeyKnowledge) -> None:
         written, read = reply.remembered
         repair, subject = self._settings.read_repair, f"a read of {key.decode()} at {reply.member}"
-        if len(shown.values) > 1:
+        if len(observed.values) > 1:
             self.reached("siblings")
-        if missing := self._missing(written, shown):
+        if missing := self._describe_missing(written, observed):
             if self._reads_meet_writes:
                 self.violated(reply.member, f"fresh reads: {subject} misses {missing}")
             self.reached("stale read")
-        elif missing := self._missing(read, shown):
+        elif missing := self._describe_missing(read, observed):
             if self._reads_meet_reads and repair == "blocking":
                 self.violated(reply.member, f"monotonic reads: {subject} no longer shows {missing}")
             if self._reads_meet_reads and self._reads_meet_writes and repair == "background":
                 self.reached("read went back despite background repair")
             self.reached("read went back")
 
-    def _missing(self, expected: Known, shown: Known) -> str:
+    def _describe_missing(self, expected: KeyKnowledge, observed: KeyKnowledge) -> str:
         """Describes a write that is expected but was not observed, or returns "" if none is missing."""
-        if shown.timestamp < expected.timestamp:
+        if observed.timestamp < expected.timestamp:
             kind = "delete" if expected.timestamp in self._deletes else "write"
             return f"the {kind} with timestamp {expected.timestamp}"
-        lost = expected.values - shown.values - self._replaced
+        lost = expected.values - observed.values - self._replaced
         return f"{min(lost).decode()}, which no writer replaced" if lost else ""
 
 
-def _adjust(rng: Random, options: Options) -> Options:
+def _adjust_options(rng: Random, options: Options) -> Options:
     """Adds clock jumps, and sharpens some seeds for two races that are otherwise rare."""
     race = rng.random()
     if race < 0.3:  # Reads meet writes that have reached a single copy.
@@ -174,7 +174,7 @@ class LeaderlessCase(HostedCase, frozen=True, kw_only=True, rename="camel", forb
             "tombstonesMs": (86_400_000,),  # Longer than any clock jump.
             "timeoutMs": (200,),
         },
-        adjust=_adjust,
+        adjust=_adjust_options,
     )
     formatter = formatter_of(SYSTEM, {"node": "follower"}, routine=Ping)
 

@@ -52,7 +52,7 @@ DEPLOYMENTS = {
 }
 
 
-def fresh_percent(
+def measure_fresh_percent(
     deployment: Deployment, trials: int, *, after_ms: float = 0, quorum: int = 1, seed: int = 1
 ) -> float:
     """Returns the share of reads that see a write acknowledged `after_ms` earlier, with R=W=`quorum`."""

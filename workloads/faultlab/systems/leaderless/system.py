@@ -17,7 +17,7 @@ _COMMANDS = (
 )
 
 
-def _check(settings: Settings, group: Group) -> None:
+def _check_settings(settings: Settings, group: Group) -> None:
     if settings.copies > len(group["node"]):
         raise ValueError(f"copies is {settings.copies}, which is more than there are members")
     if max(settings.write_quorum, settings.read_quorum) > settings.copies:
@@ -43,6 +43,6 @@ SYSTEM = HostedSystem(
     },
     own_rules=tuple(rule.value for rule in BrokenRule),
     settings=Settings,
-    check_settings=_check,
+    check_settings=_check_settings,
     table=dict[tuple[str, bytes], Row],
 )

@@ -86,6 +86,6 @@ def digest(*parts: object) -> int:
     return int.from_bytes(blake2b(msgspec.msgpack.encode(parts, order="sorted"), digest_size=8).digest())
 
 
-def size(value: object) -> int:
+def encoded_size(value: object) -> int:
     """Returns the encoded size in bytes."""
     return len(msgspec.msgpack.encode(value))

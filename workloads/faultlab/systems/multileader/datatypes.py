@@ -31,7 +31,7 @@ _COLLECTIONS: dict[str, DataType] = {
 }
 
 
-class Refused(Exception):
+class CommandRefused(Exception):
     """The command changed nothing. The text is the error reply."""
 
 
@@ -39,13 +39,13 @@ class Change(NamedTuple):
     """What a command writes, and its reply."""
 
     type: DataType
-    part: bytes
+    register_id: bytes
     value: bytes | None
     replaces: Clock
     result: Result
 
 
-def join(first: Clock, second: Clock) -> Clock:
+def join_clocks(first: Clock, second: Clock) -> Clock:
     """Returns the clock that covers what either covers: for each site, the later timestamp."""
     return first | {site: max(timestamp, first.get(site, 0)) for site, timestamp in second.items()}
 
@@ -57,15 +57,15 @@ def covers(clock: Clock, version: Version) -> bool:
 
 def clock_of(register: Register) -> Clock:
     """Returns the clock of all writes that a register has seen, current or replaced."""
-    return join(register.replaced, {version.site: version.timestamp for version in register.versions})
+    return join_clocks(register.replaced, {version.site: version.timestamp for version in register.versions})
 
 
-def merged(register: Register, write: Write) -> Register:
+def merge_write(register: Register, write: Write) -> Register:
     """Returns the register with the write's version, and without the versions that any write has replaced.
 
     Neither the order of writes nor a repeated one changes the result. That is why sites converge.
     """
-    replaced = join(register.replaced, write.replaces)
+    replaced = join_clocks(register.replaced, write.replaces)
     versions = sorted({*register.versions, write.version})
     return Register(tuple(version for version in versions if not covers(replaced, version)), replaced)
 
@@ -78,14 +78,14 @@ class Item:
     registers: dict[DataType, dict[bytes, Register]] = field(default_factory=dict)
     seen: Clock = field(default_factory=dict)  # The writes to any of the registers.
 
-    def register(self, type_: DataType, part: bytes = b"") -> Register:
+    def register(self, type_: DataType, register_id: bytes = b"") -> Register:
         """Returns one register, which is empty if it was never written."""
-        return self.registers.get(type_, {}).get(part) or Register()
+        return self.registers.get(type_, {}).get(register_id) or Register()
 
-    def put(self, type_: DataType, part: bytes, register: Register) -> None:
+    def put(self, type_: DataType, register_id: bytes, register: Register) -> None:
         """Replaces one register."""
-        self.registers.setdefault(type_, {})[part] = register
-        self.seen = join(self.seen, clock_of(register))
+        self.registers.setdefault(type_, {})[register_id] = register
+        self.seen = join_clocks(self.seen, clock_of(register))
 
     def read(self, command: str, args: list[bytes]) -> tuple[Result, int | None]:
         """Returns the reply and, for a value, its version. Raises `CommandRefused`."""
@@ -95,7 +95,7 @@ class Item:
             case "set":
                 return [*self._elements("set")], None
             case "list":
-                start, stop = map(_integer, args)
+                start, stop = map(_parse_integer, args)
                 end = None if stop == -1 else stop + 1  # As in Redis, `stop` is included and -1 is the last.
                 return [*self._elements("list")[start:end]], None
         register, values = self.register("value"), self._values()
@@ -106,7 +106,7 @@ class Item:
         latest = values[-1] if values else None
         return latest, version
 
-    def change(self, command: str, args: list[bytes], site: str, timestamp: int) -> Change:
+    def plan_change(self, command: str, args: list[bytes], site: str, timestamp: int) -> Change:
         """Turns a command into the write of one register. Raises `CommandRefused`."""
         type_ = self._type_for(command)
         registers = self.registers.get(type_, {})
@@ -114,29 +114,31 @@ class Item:
         value = args[-1] if args else None
         result: Result = 1 if command == "DEL" else "+OK"
         if command in ("INCR", "INCRBY"):
-            step = _integer(args[0]) if args else 1
+            step = _parse_integer(args[0]) if args else 1
             if type_ == "counter":
                 # Each site writes only its own share, so concurrent increments cannot overwrite each other.
                 register_id = site.encode()
-                value = b"%d" % (self._share(register_id) + step)
+                value = b"%d" % (self._get_site_share(register_id) + step)
                 result = self._total() + step
             else:
-                result = self._number() + step
+                result = self._get_number() + step
                 value = b"%d" % result
-            _integer(b"%d" % result)  # Refuses an overflow.
+            _parse_integer(b"%d" % result)  # Refuses an overflow.
         elif type_ == "set":
             register_id = args[0]
             adds = command == "SADD"
-            was_member = bool(_present(self.register(type_, register_id)))
+            was_member = bool(_get_live_values(self.register(type_, register_id)))
             value = register_id if adds else None
             result = 0 if adds == was_member else 1  # How many elements the command added or removed.
         elif type_ == "list":
             register_id = timestamp.to_bytes(8)  # Unique, and sorts the same way at every site.
             result = len(registers) + 1
         if register_id not in registers and len(registers) >= MAX_ELEMENTS:
-            raise Refused(f"-ERR a {type_} has at most {MAX_ELEMENTS} elements, including removed ones")
+            raise CommandRefused(
+                f"-ERR a {type_} has at most {MAX_ELEMENTS} elements, including removed ones"
+            )
         if command == "MVSET":
-            replaces = self._replaced_by(_context(args[0]))
+            replaces = self._replaced_by(_parse_context(args[0]))
         else:
             # A write replaces only what its site has seen, so a concurrent one survives it.
             replaces = clock_of(self.register(type_, register_id))
@@ -155,20 +157,22 @@ class Item:
                     replaces[site] = timestamp
         siblings = [version for version in register.versions if not covers(replaces, version)]
         if len(siblings) >= MAX_SIBLINGS:
-            raise Refused(f"-ERR the key has {MAX_SIBLINGS} siblings; write with MVGET's context")
+            raise CommandRefused(f"-ERR the key has {MAX_SIBLINGS} siblings; write with MVGET's context")
         return replaces
 
-    def _share(self, site: bytes) -> int:
+    def _get_site_share(self, site: bytes) -> int:
         """Returns the sum of one site's increments of a counter."""
         versions = self.register("counter", site).versions
         return int(versions[-1].value or 0) if versions else 0
 
-    def _number(self) -> int:
+    def _get_number(self) -> int:
         """Returns a plain value as the number that an increment starts from."""
         values = self._values()
         if len(values) > 1:
-            raise Refused(f"-CONFLICT the key has {len(values)} values; resolve them by MVGET and MVSET")
-        return _integer(values[0]) if values else 0
+            raise CommandRefused(
+                f"-CONFLICT the key has {len(values)} values; resolve them by MVGET and MVSET"
+            )
+        return _parse_integer(values[0]) if values else 0
 
     def _type_for(self, command: str) -> DataType:
         """Returns the type that a command works on, and raises `CommandRefused` if the key has another.
@@ -179,41 +183,43 @@ class Item:
         actual = min(self.registers, default=None)
         required = _COLLECTIONS.get(command, "value")
         if required != "value" and not merges:
-            raise Refused(f"-ERR a {required} needs a store with conflicts: merge")
+            raise CommandRefused(f"-ERR a {required} needs a store with conflicts: merge")
         if merges and (command in ("INCR", "INCRBY") or (command, actual) == ("GET", "counter")):
             required = "counter"
         if actual not in (None, required):
-            raise Refused(f"-WRONGTYPE the key holds a {actual}, and {command} needs a {required}")
+            raise CommandRefused(f"-WRONGTYPE the key holds a {actual}, and {command} needs a {required}")
         return required
 
     def _values(self) -> list[bytes]:
         register = self.register("value")
         if self.settings.conflicts == "keepBoth":
-            return _present(register)
-        return _present(Register(register.versions[-1:]))  # The last writer wins.
+            return _get_live_values(register)
+        return _get_live_values(Register(register.versions[-1:]))  # The last writer wins.
 
     def _elements(self, type_: DataType) -> list[bytes]:
         registers = self.registers.get(type_, {})
         return [
-            values[-1] for register_id in sorted(registers) if (values := _present(registers[register_id]))
+            values[-1]
+            for register_id in sorted(registers)
+            if (values := _get_live_values(registers[register_id]))
         ]
 
     def _total(self) -> int:
         return sum(map(int, self._elements("counter")))
 
 
-def _present(register: Register) -> list[bytes]:
+def _get_live_values(register: Register) -> list[bytes]:
     return [version.value for version in register.versions if version.value is not None]
 
 
-def _integer(text: bytes) -> int:
+def _parse_integer(text: bytes) -> int:
     if not re.fullmatch(rb"-?\d{1,19}", text) or abs(int(text)) >= 2**63:
-        raise Refused("-ERR value is not an integer or out of range")
+        raise CommandRefused("-ERR value is not an integer or out of range")
     return int(text)
 
 
-def _context(text: bytes) -> Clock:
+def _parse_context(text: bytes) -> Clock:
     try:
         return msgspec.json.decode(text or b"{}", type=Clock)
     except (msgspec.MsgspecError, UnicodeError) as error:
-        raise Refused("-ERR the context must be empty or one that MVGET returned") from error
+        raise CommandRefused("-ERR the context must be empty or one that MVGET returned") from error

@@ -22,7 +22,7 @@ from faultlab.contract.facts.stores import ConflictingWrite, Conflicts
 from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, ProtocolRole, Request
 
 from . import messages as m
-from .datatypes import READS, Item, Refused, join, merged
+from .datatypes import READS, CommandRefused, Item, join_clocks, merge_write
 from .rules import BrokenRule
 
 STREAMS = 4
@@ -67,7 +67,7 @@ class Site(ProtocolRole[m.DurableState]):
             case Request(client, _, command, (key, *args)):
                 try:
                     self.serve(client, command, key, args)
-                except Refused as refusal:
+                except CommandRefused as refusal:
                     self.send(client, Answer, str(refusal))
             case m.Batch(peer, _, stream, writes):
                 self.receive(peer, stream, writes)
@@ -91,15 +91,15 @@ class Site(ProtocolRole[m.DurableState]):
         Raises `CommandRefused`.
         """
         if max(map(len, (key, *args))) > MAX_ARGUMENT_BYTES:
-            raise Refused(f"-ERR an argument may have at most {MAX_ARGUMENT_BYTES} bytes")
+            raise CommandRefused(f"-ERR an argument may have at most {MAX_ARGUMENT_BYTES} bytes")
         item = self.items.get(key) or Item(self.settings)
         if command in READS:
             self.send(client, Answer, *item.read(command, args))
             return
         if self.outbox_size >= MAX_OUTBOX:
-            raise Refused(f"-BUSY {MAX_OUTBOX} writes wait for another site; nothing happened")
+            raise CommandRefused(f"-BUSY {MAX_OUTBOX} writes wait for another site; nothing happened")
         timestamp = self.next_timestamp()
-        type_, register_id, value, replaces, result = item.change(command, args, self.name, timestamp)
+        type_, register_id, value, replaces, result = item.plan_change(command, args, self.name, timestamp)
         if self.rule == BrokenRule.REPLACE_UNREAD:
             replaces = item.seen
         base = max((current.timestamp for current in item.register(type_, register_id).versions), default=0)
@@ -124,12 +124,12 @@ class Site(ProtocolRole[m.DurableState]):
     def apply(self, write: m.Write) -> None:
         """Merges a write, local or remote, into this site's copy."""
         item = self.items[write.key]
-        register = merged(item.register(write.type, write.part), write)
+        register = merge_write(item.register(write.type, write.part), write)
         if self.rule == BrokenRule.LAST_ARRIVAL_WINS:
             register = m.Register((write.version,), register.replaced)
         item.put(write.type, write.part, register)
         self.table[write.type, write.key, write.part] = register
-        applied = join(self.durable.applied, {write.version.site: write.version.timestamp})
+        applied = join_clocks(self.durable.applied, {write.version.site: write.version.timestamp})
         self.durable = m.DurableState(applied, self.durable.positions)
 
     # Sending. A stream has one batch in flight.
@@ -168,13 +168,13 @@ class Site(ProtocolRole[m.DurableState]):
         waiting = len(queue)
         while queue and queue[0].version.timestamp <= timestamp:
             write = queue.popleft()
-            if self.confirmed_by_all(write, stream):
+            if self.is_confirmed_by_all(write, stream):
                 del self.table[outbox_row(write)]
                 self.outbox_size -= 1
         if len(queue) < waiting:
             self.ship(peer, stream)
 
-    def confirmed_by_all(self, write: m.Write, stream: int) -> bool:
+    def is_confirmed_by_all(self, write: m.Write, stream: int) -> bool:
         """Returns whether no peer needs a write any more. Queues are in order, so their heads decide."""
         for peer in self.peers:
             queue = self.outgoing[peer, stream]
@@ -195,7 +195,7 @@ class Site(ProtocolRole[m.DurableState]):
             advanced[peer, stream] = position
         conflicts: list[m.Write] = []
         # One write can be the missing cause of others, in any stream.
-        while link := self.next_due():
+        while link := self.find_due_stream():
             write = self.held[link].popleft()
             our_latest = self.items[write.key].seen.get(self.name, 0)
             if our_latest > write.seen.get(self.name, 0):  # Its site had not seen our write to this key.
@@ -209,14 +209,14 @@ class Site(ProtocolRole[m.DurableState]):
         for start in range(0, len(conflicts), MAX_BATCH_WRITES):
             self.report(conflicts[start : start + MAX_BATCH_WRITES])
 
-    def next_due(self) -> tuple[str, int] | None:
+    def find_due_stream(self) -> tuple[str, int] | None:
         """Returns a peer and stream whose first held write can be applied, if there is one."""
         for link, held in self.held.items():
-            if held and self.due(held[0]):
+            if held and self.is_due(held[0]):
                 return link
         return None
 
-    def due(self, write: m.Write) -> bool:
+    def is_due(self, write: m.Write) -> bool:
         """Returns whether a write may be applied now. This is the dependency check of COPS (4).
 
         Without it, a reader could see an answer before the question, because streams overtake each other.

@@ -192,7 +192,7 @@ class Invariants(Observer):
         return False
 
 
-def _adjust(rng: Random, options: Options) -> Options:
+def _adjust_options(rng: Random, options: Options) -> Options:
     """Adds clock jumps, and sometimes a power cut while a slow disk is still writing."""
     if rng.random() < 0.1:
         options = replace(options, disk_ns=50 * MS, faults=options.faults | {"powerAll": 6.0})
@@ -213,7 +213,7 @@ class MultiLeaderCase(HostedCase, frozen=True, kw_only=True, rename="camel", for
             "conflicts": ("lastWriterWins", "keepBoth", "merge", "merge"),
             "delivery": ("causal", "asItComes"),
         },
-        adjust=_adjust,
+        adjust=_adjust_options,
     )
     formatter = formatter_of(SYSTEM, {"site": "leader"}, routine=Applied)
 

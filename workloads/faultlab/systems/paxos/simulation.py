@@ -93,12 +93,13 @@ class OneValue(Observer):
                 member, f"one value: {remembered.decode()} was chosen, and {member} says that nothing is"
             )
 
-    def _choose(self, member: str, value: bytes, why: str) -> None:
+    def _choose(self, member: str, value: bytes, evidence: str) -> None:
         if self._chosen is None:
             self._chosen = value
         elif value != self._chosen:
             self.violated(
-                member, f"one value: {self._chosen.decode()} was chosen, and now {value.decode()} is: {why}"
+                member,
+                f"one value: {self._chosen.decode()} was chosen, and now {value.decode()} is: {evidence}",
             )
 
 

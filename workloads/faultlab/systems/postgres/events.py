@@ -15,14 +15,14 @@ from faultlab.contract.postgres import FailoverAgentSettings, Fence, Progress
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.events import EventRing
 from faultlab.systems.postgres.messages import Action, Clone, Role, Server
-from faultlab.systems.postgres.protocol import Keeper
+from faultlab.systems.postgres.protocol import FailoverAgent
 
 log = logging.getLogger("faultlab.keeper")
 
 _CHECKPOINT_S = 0.5
 
 
-class Narrator:
+class EventReporter:
     """Emits a failover agent's events. Besides those that `MemberEvent` lists, there are these:
 
     - `FencingRequested`, `Fenced`: the winner of an election asked to have members ended, and heard that they
@@ -30,83 +30,83 @@ class Narrator:
     - `DataReplaced`: the member's log did not fit the leader's, so it copies the leader's data.
     """
 
-    def __init__(self, keeper: Keeper, settings: FailoverAgentSettings) -> None:
+    def __init__(self, agent: FailoverAgent, settings: FailoverAgentSettings) -> None:
         self.events: EventRing[MemberEvent] = EventRing()
         self.incarnation = secrets.token_hex(8)
         self.latest = ""
-        self._keeper = keeper
+        self._agent = agent
         self._has_terms = settings.by_majority
         self._clock = SystemClock()
         self.started_at = self._clock.wall_time()
-        self._role: Role = keeper.role
+        self._role: Role = agent.role
         self._leader: str | None = None
         self._fence: Fence | None = None
         self._checkpoint = (0, 0.0)
-        self.picture: dict[str, Any] = {}
+        self.progress: dict[str, Any] = {}
         """The server's `Progress` when it was last reported."""
-        self._picture_due = 0.0
-        self._tell("Started", "starts as a replica", role="replica")
+        self._progress_due = 0.0
+        self._emit("Started", "starts as a replica", role="replica")
 
     @property
     def term(self) -> int | None:
         """The term; None without elections, where a later term does not outrank an earlier leader."""
-        return self._keeper.kept.term if self._has_terms else None
+        return self._agent.durable.term if self._has_terms else None
 
     def after_step(self, now: float, server: Server | None, action: Action | None) -> None:
         """Emits an event for each change that the agent's last step made."""
-        agent = self._keeper
+        agent = self._agent
         if agent.role != self._role:
-            self._role_changed()
+            self._emit_role_change()
         elif agent.leader != self._leader and agent.leader is None:
-            self._tell("LeaderLost", f"no longer hears {self._leader}")
+            self._emit("LeaderLost", f"no longer hears {self._leader}")
         elif agent.leader != self._leader:
-            self._tell("LeaderKnown", f"follows {agent.leader}", leader=agent.leader)
+            self._emit("LeaderKnown", f"follows {agent.leader}", leader=agent.leader)
         if agent.fence and agent.fence != self._fence:
             members = ", ".join(agent.fence.members)
             message = f"won, and asks to have {members} ended"
-            self._tell("FencingRequested", message, facts=Fencing(agent.fence.members), detail=members)
+            self._emit("FencingRequested", message, facts=Fencing(agent.fence.members), detail=members)
         elif self._fence and not agent.fence and agent.role == "candidate":
             members = ", ".join(self._fence.members)
             message = f"hears that the pod of {members} has ended"
-            self._tell("Fenced", message, facts=Fencing(self._fence.members), detail=members)
+            self._emit("Fenced", message, facts=Fencing(self._fence.members), detail=members)
         if isinstance(action, Clone) and server is not None:
             message = f"cannot follow {action.leader} with its own log, and copies that one's data"
-            self._tell("DataReplaced", message, facts=DataReplaced(action.leader), detail=action.leader)
+            self._emit("DataReplaced", message, facts=DataReplaced(action.leader), detail=action.leader)
         if server and server.lsn != self._checkpoint[0] and now >= self._checkpoint[1]:
             self._checkpoint = server.lsn, now + _CHECKPOINT_S
-            self._tell("Position", f"is at byte {server.lsn} of its log", "checkpoint", index=server.lsn)
+            self._emit("Position", f"is at byte {server.lsn} of its log", "checkpoint", index=server.lsn)
         self._role, self._leader, self._fence = agent.role, agent.leader, agent.fence
 
-    def show(self, now: float, progress: Progress) -> None:
+    def report_progress(self, now: float, progress: Progress) -> None:
         """Reports the server's progress if it has changed, at most twice a second."""
         snapshot = msgspec.to_builtins(progress)
-        if snapshot != self.picture and now >= self._picture_due:
-            self.picture, self._picture_due = snapshot, now + _CHECKPOINT_S
+        if snapshot != self.progress and now >= self._progress_due:
+            self.progress, self._progress_due = snapshot, now + _CHECKPOINT_S
             facts = ReplicaState(picture=snapshot)
-            self._tell(REPLICA_STATE, f"has {progress.writes} writes", "checkpoint", facts=facts)
+            self._emit(REPLICA_STATE, f"has {progress.writes} writes", "checkpoint", facts=facts)
 
-    def _role_changed(self) -> None:
-        agent = self._keeper
+    def _emit_role_change(self) -> None:
+        agent = self._agent
         if agent.role == "leader":
-            self._tell("RoleChanged", "is promoted", "detail", role="leader", leader=agent.name)
-            self._tell("LeaderElected", "is the leader", role="leader", leader=agent.name)
+            self._emit("RoleChanged", "is promoted", "detail", role="leader", leader=agent.name)
+            self._emit("LeaderElected", "is the leader", role="leader", leader=agent.name)
         elif agent.role == "candidate":
             message = "asks for votes" if self._has_terms else "promotes itself"
-            self._tell("RoleChanged", message, role="candidate")
+            self._emit("RoleChanged", message, role="candidate")
         else:
-            self._tell("RoleChanged", f"steps down: {agent.resigned_because}", role="replica")
+            self._emit("RoleChanged", f"steps down: {agent.resigned_because}", role="replica")
 
-    def _tell(
+    def _emit(
         self, kind: str, text: str, weight: Weight = "news", facts: Facts | None = None, **fields: Any
     ) -> None:
-        message = f"{self._keeper.name} {text}"
+        message = f"{self._agent.name} {text}"
         if weight != "checkpoint":
             self.latest = message
             log.info("%s", message)
         self.events.add(
             MemberEvent(
                 id=self.events.next_id,
-                member=self._keeper.name,
+                member=self._agent.name,
                 type=kind,
                 term=self.term,
                 wall_time=self._clock.wall_time(),

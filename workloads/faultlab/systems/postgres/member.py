@@ -22,11 +22,11 @@ from faultlab.runtime.logical_clocks import start_clocks
 from faultlab.runtime.peers.key import read_key
 from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
-from faultlab.runtime.process import end_broken
-from faultlab.systems.postgres.events import Narrator
+from faultlab.runtime.process import exit_broken
+from faultlab.systems.postgres.events import EventReporter
 from faultlab.systems.postgres.messages import DurableState, Report, Server
-from faultlab.systems.postgres.protocol import LEASE_SHARE, Keeper
-from faultlab.systems.postgres.server import LocalServer, store
+from faultlab.systems.postgres.protocol import LEASE_SHARE, FailoverAgent
+from faultlab.systems.postgres.server import LocalServer, store_json
 
 log = logging.getLogger("faultlab.keeper")
 
@@ -37,7 +37,7 @@ _LINK_HEARTBEAT_S: Final = 0.5
 ResultT = TypeVar("ResultT")
 
 
-class KeeperMember:
+class FailoverAgentMember:
     """The process of one failover agent. Implements `process.Member` and `admin.ObservableMember`."""
 
     def __init__(self, config: GroupConfig, name: str, listen: str) -> None:
@@ -46,30 +46,30 @@ class KeeperMember:
         if name not in members:
             raise ConfigError(f"{name} is not among the members: {', '.join(members)}")
         self._config, self._address, self._listen = config, members[name], listen
-        self._kept_file = Path(config.data_dir) / "keeper.json"
+        self._state_file = Path(config.data_dir) / "keeper.json"
         try:
             settings = msgspec.convert(config.settings or {}, FailoverAgentSettings)
         except msgspec.ValidationError as error:
             raise ConfigError(f"settings: {error}") from error
-        self._stored = self._read_kept()
-        self._keeper = Keeper(name, list(members), settings, self._stored, time.monotonic())
+        self._stored = self._read_state()
+        self._agent = FailoverAgent(name, list(members), settings, self._stored, time.monotonic())
         self._server = LocalServer(self._address, config.members, Path(config.data_dir), settings)
         self._step_timeout_s = settings.after_ms / 1000 * LEASE_SHARE
-        self._seen: Server | None = None
+        self._observed: Server | None = None
         self._call: asyncio.Task[Any] | None = None
         self._problem = ""
-        self._narrator = Narrator(self._keeper, settings)
-        self.incarnation, self.events = self._narrator.incarnation, self._narrator.events
+        self._reporter = EventReporter(self._agent, settings)
+        self.incarnation, self.events = self._reporter.incarnation, self._reporter.events
         key = read_key(Path(config.peer_key_file)) if config.peer_key_file else None
         self.proof = hmac.new(key, f"admin {config.cluster}".encode(), "sha256").hexdigest() if key else None
-        self.actions: Mapping[str, Action] = {"/fenced": self._fenced}
+        self.actions: Mapping[str, Action] = {"/fenced": self._handle_fenced}
         self._transport = PeerTransport(
             config.cluster,
             name,
             {member.name: (member.host, member.peer_port) for member in config.members},
             LinkTimes.for_heartbeat(_LINK_HEARTBEAT_S),
             random.Random(config.seed),
-            on_frame=self._received,
+            on_frame=self._on_frame,
             on_up=lambda _peer: None,
             on_down=lambda _peer: None,
             key=key,
@@ -100,27 +100,27 @@ class KeeperMember:
                 await self._tick()
                 await asyncio.sleep(TICK_S)
         except Exception as error:
-            end_broken(log, error)
+            exit_broken(log, error)
 
     async def _tick(self) -> None:
-        agent = self._keeper
-        self._seen = await self._ask(self._server.observe())
+        agent = self._agent
+        self._observed = await self._call_server(self._server.observe())
         now = time.monotonic()
-        action = agent.step(now, self._seen, empty=self._server.empty)
-        if agent.kept != self._stored:
-            await asyncio.to_thread(store, self._kept_file, agent.kept)
-            self._stored = agent.kept
+        action = agent.step(now, self._observed, empty=self._server.empty)
+        if agent.durable != self._stored:
+            await asyncio.to_thread(store_json, self._state_file, agent.durable)
+            self._stored = agent.durable
         self._server.grant(agent.lease_until - time.monotonic())
-        self._narrator.after_step(now, self._seen, action)
-        if self._seen is not None:
-            self._narrator.show(now, self._server.progress(self._seen))
+        self._reporter.after_step(now, self._observed, action)
+        if self._observed is not None:
+            self._reporter.report_progress(now, self._server.progress(self._observed))
         if action is not None:
-            await self._ask(self._server.perform(action))
+            await self._call_server(self._server.perform(action))
         report = msgspec.msgpack.encode(agent.report(now))
         for link in self._transport.links.values():
             link.send_urgent(_CHANNEL, report)
 
-    async def _ask(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
+    async def _call_server(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
         """Runs a call to the server, and returns its result, or None if the server fails or is too slow.
 
         A slow call is left to end before the next begins, because a cancelled one could still take effect
@@ -129,11 +129,11 @@ class KeeperMember:
         if self._call is not None and not self._call.done():
             call.close()
             return None
-        self._call = task = asyncio.create_task(self._logging_failure(call))
+        self._call = task = asyncio.create_task(self._log_failure_of(call))
         await asyncio.wait([task], timeout=self._step_timeout_s)
         return task.result() if task.done() else None
 
-    async def _logging_failure(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
+    async def _log_failure_of(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
         try:
             return await call
         except (psycopg.Error, OSError) as error:
@@ -143,27 +143,29 @@ class KeeperMember:
             self._problem = problem
             return None
 
-    def _received(self, peer: str, _channel: int, payload: bytes) -> None:
+    def _on_frame(self, peer: str, _channel: int, payload: bytes) -> None:
         try:
             report = msgspec.msgpack.decode(payload, type=Report)
         except msgspec.DecodeError as error:
             log.warning("dropped a message from %s: %s", peer, error)
             return
         if report.member == peer and any(peer == member.name for member in self._config.members):
-            self._keeper.hear(report, time.monotonic())
+            self._agent.hear(report, time.monotonic())
 
-    async def _fenced(self, body: bytes) -> tuple[int, msgspec.Struct]:
+    async def _handle_fenced(self, body: bytes) -> tuple[int, msgspec.Struct]:
         fence = msgspec.json.decode(body, type=Fence)
-        self._keeper.fenced(fence)
+        self._agent.confirm_fence(fence)
         return 200, fence
 
-    def _read_kept(self) -> DurableState:
+    def _read_state(self) -> DurableState:
         try:
-            return msgspec.json.decode(self._kept_file.read_bytes(), type=DurableState)
+            return msgspec.json.decode(self._state_file.read_bytes(), type=DurableState)
         except FileNotFoundError:
             return DurableState()
         except (OSError, msgspec.DecodeError) as error:
-            raise _Damaged(f"{self._kept_file}: {error}; delete this member's volume and pod") from error
+            raise _DamagedStateError(
+                f"{self._state_file}: {error}; delete this member's volume and pod"
+            ) from error
 
     def status(self) -> FailoverAgentStatus:
         return FailoverAgentStatus(
@@ -171,24 +173,24 @@ class KeeperMember:
             cluster=self._config.cluster,
             member=self._address.name,
             version=self._server.version,
-            role=self._keeper.role,
-            term=self._narrator.term,
-            leader=self._keeper.leader,
+            role=self._agent.role,
+            term=self._reporter.term,
+            leader=self._agent.leader,
             ready=self.not_ready() is None,
-            started_at=self._narrator.started_at,
-            applied_index=self._seen.lsn if self._seen else None,
-            latest=self._narrator.latest,
-            shows={"picture": self._narrator.picture},
-            fence=self._keeper.fence,
+            started_at=self._reporter.started_at,
+            applied_index=self._observed.lsn if self._observed else None,
+            latest=self._reporter.latest,
+            shows={"picture": self._reporter.progress},
+            fence=self._agent.fence,
         )
 
     def not_ready(self) -> str | None:
-        if self._seen is None:
+        if self._observed is None:
             return "the server is not running"
-        if self._keeper.leader is None:
+        if self._agent.leader is None:
             return "no leader is known"
-        if self._keeper.role != "leader" and not self._seen.streaming:
-            return f"the server does not stream from {self._keeper.leader}"
+        if self._agent.role != "leader" and not self._observed.streaming:
+            return f"the server does not stream from {self._agent.leader}"
         return None
 
     async def metrics(self) -> bytes:
@@ -197,7 +199,7 @@ class KeeperMember:
         return metrics.render(gauges, {}, {})
 
 
-class _Damaged(ConfigError):
+class _DamagedStateError(ConfigError):
     """The agent's stored promises cannot be read."""
 
     exit_code = EXIT_DATA

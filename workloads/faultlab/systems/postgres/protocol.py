@@ -50,7 +50,7 @@ from faultlab.systems.postgres.messages import (
 
 LEASE_SHARE: Final = 2 / 3
 """The lease as a share of `after`. The rest allows for clock drift and for stopping the server."""
-FRESH_S: Final = 1.0
+MAX_REPORT_AGE_S: Final = 1.0
 """How long a report counts."""
 STUCK_S: Final = 20.0
 """A replica that is behind and replays nothing for this long lacks log that the leader no longer has."""
@@ -72,11 +72,11 @@ def is_prefix(server: Server, history: History) -> bool:
     )
 
 
-def _positions(peers: list[Report]) -> dict[str, tuple[int, int]]:
+def _get_settled_positions(peers: list[Report]) -> dict[str, tuple[int, int]]:
     return {peer.member: peer.server.position for peer in peers if peer.server and peer.server.settled}
 
 
-class Keeper:
+class FailoverAgent:
     """One member's decisions. Times are seconds on a monotonic clock of its own.
 
     After each `step` the host stores `durable`, passes `lease_until` on to the server, performs the action,
@@ -88,11 +88,11 @@ class Keeper:
         name: str,
         members: Sequence[str],
         settings: FailoverAgentSettings,
-        kept: DurableState,
+        durable: DurableState,
         now: float,
     ) -> None:
         self.name = name
-        self.kept = kept
+        self.durable = durable
         self.role: Role = "replica"
         self.leader: str | None = None
         self.lease_until = -math.inf
@@ -118,7 +118,7 @@ class Keeper:
         """Takes another agent's report. Reports may be lost, late and out of order."""
         self._heard[report.member] = report, now
 
-    def fenced(self, fence: Fence) -> None:
+    def confirm_fence(self, fence: Fence) -> None:
         """Takes the confirmation that these members' pods have ended."""
         if fence == self.fence:
             self.fence = None
@@ -129,50 +129,52 @@ class Keeper:
         `server` is None while it is down, and `empty` says that the member has no data at all.
         """
         self._server, self._empty = server, empty
-        peers = [report for report, at in self._heard.values() if now - at < FRESH_S]
+        peers = [report for report, at in self._heard.values() if now - at < MAX_REPORT_AGE_S]
         if self.role == "replica":
-            return self._as_replica(now, peers)
+            return self._step_replica(now, peers)
         if server is None or (self.role == "leader" and not server.primary):
             self._resign(now, "its server is down")
-        elif self._settings.by_majority and any(peer.kept.term > self.kept.term for peer in peers):
+        elif self._settings.by_majority and any(peer.kept.term > self.durable.term for peer in peers):
             self._resign(now, "there is a later term")
         elif not self._renew_lease(now):
             self._resign(now, "it has no majority")
         elif self.role == "candidate":
-            return self._as_candidate(server, peers)
+            return self._step_candidate(server, peers)
         return None
 
     def report(self, now: float) -> Report:
         silence_s = now - self._backed_at
-        return Report(self.name, self.role, self.kept, self._server, self._empty, silence_s, now, self._echo)
+        return Report(
+            self.name, self.role, self.durable, self._server, self._empty, silence_s, now, self._echo
+        )
 
     # A replica follows the latest leader that it hears. Without one it votes, or campaigns.
 
-    def _as_replica(self, now: float, peers: list[Report]) -> Action | None:
-        leaders = [peer for peer in peers if peer.role == "leader" and peer.kept.term >= self.kept.term]
+    def _step_replica(self, now: float, peers: list[Report]) -> Action | None:
+        leaders = [peer for peer in peers if peer.role == "leader" and peer.kept.term >= self.durable.term]
         if leaders:
             leader = max(leaders, key=lambda peer: (peer.kept.term, peer.member))
-            self.kept, self.leader = (
+            self.durable, self.leader = (
                 DurableState(leader.kept.term, leader.member, (leader.member,)),
                 leader.member,
             )
             self._back(leader)
             return self._follow(now, leader)
         for peer in peers:
-            if peer.role == "candidate" and self._backs(self.kept, peer.member, peer.kept.term):
+            if peer.role == "candidate" and self._backs(self.durable, peer.member, peer.kept.term):
                 self._back(peer)
         server, lost = self._server, now - self._backed_at >= self._after_s
         self._progress = (0, now)
         if lost:
             self.leader = None
         if server is None:
-            return self._without_a_server(peers, lost=lost)
+            return self._step_without_server(peers, lost=lost)
         if not server.settled:
             return Detach() if lost and server.attached and self._settings.mode != "none" else None
         self._seek_a_leader(now, server, peers, lost=lost)
         return None
 
-    def _without_a_server(self, peers: list[Report], *, lost: bool) -> Action | None:
+    def _step_without_server(self, peers: list[Report], *, lost: bool) -> Action | None:
         """Decides for a member whose server is down.
 
         An empty member votes only for the best log of all. In a new store, the first member creates the
@@ -181,7 +183,7 @@ class Keeper:
         if not self._empty:
             return None
         if lost and self._settings.by_majority and self._all_logs_known(peers):
-            self._vote(max(_positions(peers).values(), default=(0, 0)), peers)
+            self._vote(max(_get_settled_positions(peers).values(), default=(0, 0)), peers)
         return Create() if self._others_are_empty(peers) and self.name == self._members[0] else None
 
     def _seek_a_leader(self, now: float, server: Server, peers: list[Report], *, lost: bool) -> None:
@@ -194,7 +196,7 @@ class Keeper:
             if server.history and server.history[-1].leader == self.name:
                 self._campaign(now, server, peers, unopposed=True)
         elif lost and mode == "timeout":
-            if not any(self._goes_first(peer) for peer in peers):
+            if not any(self._has_priority(peer) for peer in peers):
                 self._campaign(now, server, peers, unopposed=True)
         elif lost and not self._vote(server.position, peers) and self._would_win(server, peers):
             self._campaign(now, server, peers, unopposed=False)
@@ -226,7 +228,7 @@ class Keeper:
             return Detach() if server.attached else None
         return Follow(history) if is_prefix(server, history) else Clone(leader.member)
 
-    def _goes_first(self, peer: Report) -> bool:
+    def _has_priority(self, peer: Report) -> bool:
         """Returns whether a peer should promote itself before this member does, in the mode `timeout`.
 
         Replicas lose the leader at slightly different times, so half the silence is enough here.
@@ -239,7 +241,7 @@ class Keeper:
     def _vote(self, position: tuple[int, int], peers: list[Report]) -> bool:
         """Votes for a candidate of a later term whose log reaches `position`. Returns whether it voted."""
         for peer in peers:
-            asks = peer.role == "candidate" and peer.kept.term > self.kept.term
+            asks = peer.role == "candidate" and peer.kept.term > self.durable.term
             if asks and peer.server is not None and peer.server.position >= position:
                 self._promise(peer.kept.term, peer.member)
                 self._back(peer)
@@ -249,7 +251,7 @@ class Keeper:
     def _would_win(self, server: Server, peers: list[Report]) -> bool:
         """Returns whether enough members are free to vote, and this one has the most log among them."""
         free = [peer for peer in peers if peer.role == "replica" and peer.silence_s >= self._after_s]
-        logs = {self.name: server.position} | _positions(free)
+        logs = {self.name: server.position} | _get_settled_positions(free)
         best = max(logs, key=lambda member: (logs[member], -self._members.index(member)))
         enough = len(logs) >= votes_needed(len(self._members), self._settings.acks)
         return best == self.name and (enough or self._all_logs_known(free))
@@ -259,15 +261,17 @@ class Keeper:
 
         A member without data may have lost it, so it votes only for the longest of all logs.
         """
-        return len(_positions(peers)) + sum(peer.empty for peer in peers) == len(self._members) - 1
+        return (
+            len(_get_settled_positions(peers)) + sum(peer.empty for peer in peers) == len(self._members) - 1
+        )
 
     def _promise(self, term: int, member: str) -> None:
-        self.kept = DurableState(term, member, tuple(sorted({*self.kept.suspects, member})))
+        self.durable = DurableState(term, member, tuple(sorted({*self.durable.suspects, member})))
 
     # A candidate collects votes, waits for the fencing, and promotes its server.
 
     def _campaign(self, now: float, server: Server, peers: list[Report], *, unopposed: bool) -> None:
-        terms = [self.kept.term]
+        terms = [self.durable.term]
         terms += [epoch.term for epoch in server.history]
         terms += [peer.kept.term for peer in peers]
         self._promise(max(terms) + 1, self.name)
@@ -276,33 +280,33 @@ class Keeper:
         self.lease_until = now + self._lease_s
         self._won = self._next_history(server) if unopposed else None
 
-    def _as_candidate(self, server: Server, peers: list[Report]) -> Action | None:
+    def _step_candidate(self, server: Server, peers: list[Report]) -> Action | None:
         if self._won is None:
-            voters = [peer for peer in peers if self._backs(peer.kept, self.name, self.kept.term)]
+            voters = [peer for peer in peers if self._backs(peer.kept, self.name, self.durable.term)]
             if 1 + len(voters) < votes_needed(len(self._members), self._settings.acks):
                 return None
             self._won = self._next_history(server)
-            suspects = set(self.kept.suspects).union(*(voter.kept.suspects for voter in voters))
+            suspects = set(self.durable.suspects).union(*(voter.kept.suspects for voter in voters))
             suspects -= {self.name, *(voter.member for voter in voters)}
             if suspects and self._settings.mode == "fenced":
-                self.fence = Fence(self.kept.term, tuple(sorted(suspects)))
+                self.fence = Fence(self.durable.term, tuple(sorted(suspects)))
         if self.fence is not None:
             return None
         if not server.primary:
             return Promote(self._won)
         self.role, self.leader = "leader", self.name
-        self.kept = DurableState(self.kept.term, self.name, (self.name,))
+        self.durable = DurableState(self.durable.term, self.name, (self.name,))
         return None
 
     def _next_history(self, server: Server) -> History:
-        return (*server.written, Epoch(self.kept.term, self.name, server.lsn))
+        return (*server.written, Epoch(self.durable.term, self.name, server.lsn))
 
     def _renew_lease(self, now: float) -> bool:
         """Extends the lease as far as the echoes allow; returns whether it still runs."""
         echoes = [
             peer.echo
             for peer, _ in self._heard.values()
-            if peer.echo is not None and self._backs(peer.kept, self.name, self.kept.term)
+            if peer.echo is not None and self._backs(peer.kept, self.name, self.durable.term)
         ]
         latest = sorted([now, *echoes], reverse=True)
         needed = len(self._members) // 2 + 1 if self._settings.by_majority else 1
@@ -316,5 +320,5 @@ class Keeper:
         self.fence = self._won = None
 
     @staticmethod
-    def _backs(kept: DurableState, member: str, term: int) -> bool:
-        return (kept.term, kept.backs) == (term, member)
+    def _backs(durable: DurableState, member: str, term: int) -> bool:
+        return (durable.term, durable.backs) == (term, member)

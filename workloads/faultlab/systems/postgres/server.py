@@ -88,7 +88,7 @@ class LocalServer:
 
     def grant(self, seconds: float) -> None:
         """Lets the server be a primary for `seconds` from now."""
-        _replace(self._run_dir / "lease", f"{time.monotonic_ns()} {int(max(seconds, 0) * 100)}\n")
+        _replace_text(self._run_dir / "lease", f"{time.monotonic_ns()} {int(max(seconds, 0) * 100)}\n")
 
     async def observe(self) -> Server | None:
         """Returns the server's state, or None while the script carries out an order."""
@@ -98,9 +98,9 @@ class LocalServer:
         row = await (await self._execute(_OBSERVE)).fetchone()
         assert row is not None
         primary, lsn, received, attached, streaming, idle, self._writes = row
-        history = self._history()
+        history = self._read_history()
         if primary and time.monotonic() >= self._slots_due:
-            await self._keep_slots(history)
+            await self._reconcile_slots(history)
         settled = self._is_settled(int(lsn), int(received), idle=idle and not attached)
         return Server(history, int(lsn), primary, attached, streaming, settled)
 
@@ -115,21 +115,21 @@ class LocalServer:
         self._idle_since = None
         match action:
             case Create():
-                self._order("create")
+                self._write_order("create")
             case Clone(leader):
-                self._order(f"clone {self._members[leader].host} {self._members[leader].client_port}")
+                self._write_order(f"clone {self._members[leader].host} {self._members[leader].client_port}")
             case Detach():
                 await self._configure(primary_conninfo="")
             case Follow(history):
-                self._store(history)
+                self._store_history(history)
                 await self._configure(
-                    primary_slot_name=self._slot(self._member.name, history),
-                    primary_conninfo=self._source(self._members[history[-1].leader]),
+                    primary_slot_name=self._slot_name(self._member.name, history),
+                    primary_conninfo=self._build_conninfo(self._members[history[-1].leader]),
                 )
             case Promote(history):
                 self._writes_at_promotion = self._writes
-                self._store(history)
-                await self._keep_slots(history)
+                self._store_history(history)
+                await self._reconcile_slots(history)
                 await self._execute("SELECT pg_promote(wait => false) WHERE pg_is_in_recovery()")
 
     async def close(self) -> None:
@@ -148,7 +148,7 @@ class LocalServer:
         self._idle_since = self._idle_since or (lsn, time.monotonic())
         return received <= lsn or time.monotonic() - self._idle_since[1] > 2 * self._retry_s
 
-    def _source(self, leader: PeerAddress) -> str:
+    def _build_conninfo(self, leader: PeerAddress) -> str:
         # Without the timeout, a connection attempt during a partition would outlast the partition.
         return make_conninfo(
             host=leader.host,
@@ -158,11 +158,11 @@ class LocalServer:
             tcp_user_timeout=2000,
         )
 
-    def _slot(self, member: str, history: History) -> str:
+    def _slot_name(self, member: str, history: History) -> str:
         return f"member_{list(self._members).index(member)}_term_{history[-1].term}"
 
-    async def _keep_slots(self, history: History) -> None:
-        slots = [self._slot(name, history) for name in self._members if name != self._member.name]
+    async def _reconcile_slots(self, history: History) -> None:
+        slots = [self._slot_name(name, history) for name in self._members if name != self._member.name]
         await self._execute(_DROP_SLOTS, slots)
         await self._execute(_CREATE_SLOTS, slots)
         self._slots_due = time.monotonic() + _SLOTS_EVERY_S
@@ -184,22 +184,22 @@ class LocalServer:
             )
         return await self._session.execute(statement, values or None)
 
-    def _order(self, order: str) -> None:
+    def _write_order(self, order: str) -> None:
         if not (self._run_dir / "order").exists():
-            _replace(self._run_dir / "order", f"{order}\n")
+            _replace_text(self._run_dir / "order", f"{order}\n")
 
-    def _history(self) -> History:
+    def _read_history(self) -> History:
         try:
             return msgspec.json.decode(self._history_file.read_bytes(), type=History)
         except FileNotFoundError:
             return ()
 
-    def _store(self, history: History) -> None:
-        if history != self._history():
-            store(self._history_file, history)
+    def _store_history(self, history: History) -> None:
+        if history != self._read_history():
+            store_json(self._history_file, history)
 
 
-def store(path: Path, value: object) -> None:
+def store_json(path: Path, value: object) -> None:
     """Replaces a file by `value` as JSON, atomically and durably."""
     temporary = path.with_suffix(".tmp")
     with temporary.open("wb") as file:
@@ -214,7 +214,7 @@ def store(path: Path, value: object) -> None:
         os.close(directory)
 
 
-def _replace(path: Path, text: str) -> None:
+def _replace_text(path: Path, text: str) -> None:
     temporary = path.with_suffix(".tmp")
     temporary.write_text(text)
     temporary.replace(path)

@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from faultlab.runtime.lies import LieSwitch, forged
+from faultlab.runtime.lies import LieSwitch, forge_value
 from faultlab.systems.raft.core.configuration import NodeId
 from faultlab.systems.raft.core.messages import Append, EntryKind, Message, encode
 from faultlab.systems.raft.kv.commands import MAX_VALUE_BYTES, Op
@@ -41,7 +41,7 @@ class Equivocator:
             for entry in message.entries
         ]
         if entries != message.entries:
-            self._switch.told()
+            self._switch.count_lie()
         return replace(message, entries=entries)
 
     def _is_deceived(self, follower: NodeId) -> bool:
@@ -53,7 +53,7 @@ def forge(command: bytes) -> bytes:
     """Returns the command with a forged value if it is a plain SET, also inside a REQ; else unchanged."""
     match msgspec.msgpack.decode(command) if command else None:
         case [Op.SET, key, value]:
-            return msgspec.msgpack.encode((int(Op.SET), key, forged(value)[:MAX_VALUE_BYTES]))
+            return msgspec.msgpack.encode((int(Op.SET), key, forge_value(value)[:MAX_VALUE_BYTES]))
         case [Op.REQ, session, number, inner, *rest]:
             return msgspec.msgpack.encode((int(Op.REQ), session, number, forge(inner), *rest))
     return command

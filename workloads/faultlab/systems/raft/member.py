@@ -22,7 +22,7 @@ from faultlab.runtime.logical_clocks import start_clocks
 from faultlab.runtime.peers.key import read_key
 from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
-from faultlab.runtime.process import EXIT_BROKEN, end_broken, end_refused
+from faultlab.runtime.process import EXIT_BROKEN, exit_broken, exit_refused
 from faultlab.runtime.resp.acl import AccessControl
 from faultlab.runtime.resp.handler import CommandSpec
 from faultlab.runtime.resp.server import RespServer
@@ -218,9 +218,9 @@ def _log_removed(older: list[str]) -> None:
 
 def _exit_broken(error: BaseException) -> NoReturn:
     """Exits the process, because a failed core or state machine, or damaged data, must not serve again."""
-    end_broken(log, error, EXIT_DATA if isinstance(error, StorageError) else EXIT_BROKEN)
+    exit_broken(log, error, EXIT_DATA if isinstance(error, StorageError) else EXIT_BROKEN)
 
 
 def _exit_refused(message: str) -> NoReturn:
     """Exits the process, because a member that has lost acknowledged state must not continue under its id."""
-    end_refused(log, message)
+    exit_refused(log, message)

@@ -19,7 +19,7 @@ from faultlab.runtime.logical_clocks import start_clocks
 from faultlab.runtime.peers.key import read_key
 from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
-from faultlab.runtime.process import EXIT_BROKEN, end_broken, end_refused
+from faultlab.runtime.process import EXIT_BROKEN, exit_broken, exit_refused
 from faultlab.runtime.resp.acl import AccessControl
 from faultlab.runtime.resp.server import RespServer
 from faultlab.runtime.shell import Components, MemberShell
@@ -176,8 +176,8 @@ class ShardMember(MemberShell):
         try:
             disks.begin_replacement(RealFiles(), Path(self._config.data_dir), self._address.name)
         except OSError as error:
-            end_refused(log, f"{reason}; cannot prepare its replacement: {error}")
-        end_refused(log, f"{reason}. Start it again: it will rejoin under a new id and copy its shards")
+            exit_refused(log, f"{reason}; cannot prepare its replacement: {error}")
+        exit_refused(log, f"{reason}. Start it again: it will rejoin under a new id and copy its shards")
 
     def _info(self) -> InfoSections:
         return {"Shards": {"map_version": self._node.maps.version, "groups": len(self._node.groups)}}
@@ -206,4 +206,4 @@ class ShardMember(MemberShell):
 
 def _exit_broken(error: BaseException) -> NoReturn:
     """Exits the process, because a state machine that failed halfway must not serve again."""
-    end_broken(log, error, EXIT_DATA if isinstance(error, StorageError) else EXIT_BROKEN)
+    exit_broken(log, error, EXIT_DATA if isinstance(error, StorageError) else EXIT_BROKEN)

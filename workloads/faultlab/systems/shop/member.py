@@ -14,7 +14,7 @@ from .tasks import Task, Tasks
 from .work_log import WorkLog
 
 _IDLE_POLLS: Final = 3
-_ASK_TIMEOUT_MS: Final = 2000
+_REQUEST_TIMEOUT_MS: Final = 2000
 
 
 class DurableState(msgspec.Struct, frozen=True):
@@ -86,7 +86,7 @@ class Member(ProtocolRole[DurableState]):
         """Registers the handler of a kind of message. A coroutine runs as a task of its own."""
         self._handlers[kind] = handler
 
-    def offer(self, name: str, procedure: Callable[..., Awaitable[Any]]) -> None:
+    def register_procedure(self, name: str, procedure: Callable[..., Awaitable[Any]]) -> None:
         """Lets other members call a procedure, whose arguments and result are plain values."""
         self._procedures[name] = procedure
 
@@ -98,7 +98,7 @@ class Member(ProtocolRole[DurableState]):
             raise Unavailable(f"{server}: {reason}")
         return result.result
 
-    async def insist(self, server: str, command: Any) -> Any:
+    async def execute_until_answered(self, server: str, command: Any) -> Any:
         """Sends a command until the server answers. It may then have been executed several times."""
         reported = False
         while True:
@@ -113,11 +113,11 @@ class Member(ProtocolRole[DurableState]):
     async def set_up(self, server: str, command: Any) -> None:
         """Creates tables or queues; the member is not ready until then."""
         self.waits_for.add(server)
-        await self.insist(server, command)
+        await self.execute_until_answered(server, command)
         self.waits_for.discard(server)
 
-    async def ask(
-        self, member: str, procedure: str, *arguments: Any, timeout_ms: int = _ASK_TIMEOUT_MS
+    async def call_procedure(
+        self, member: str, procedure: str, *arguments: Any, timeout_ms: int = _REQUEST_TIMEOUT_MS
     ) -> Any:
         """Runs another member's procedure and returns its result. Raises Unavailable."""
         number = self.rng.getrandbits(62)  # A counter would repeat after a restart.
@@ -127,35 +127,35 @@ class Member(ProtocolRole[DurableState]):
             raise Unavailable(f"{member} did not answer in time")
         return reply.value
 
-    async def reach(self, *moments: str) -> None:
+    async def reach_failpoints(self, *failpoints: str) -> None:
         """Returns once everything so far is durable, and a fault has had its chance at these failpoints."""
-        for name in moments:
+        for name in failpoints:
             self.moment(name)
         # The host sends no message, not even this one to itself, before the step is on disk.
         number = self.rng.getrandbits(62)
         self.send(self.name, Reply, number, None)
-        await self.tasks.wait(("reply", number), _ASK_TIMEOUT_MS)
+        await self.tasks.wait(("reply", number), _REQUEST_TIMEOUT_MS)
 
     def report(self, event: str, message: str, facts: Facts, weight: Weight = "news") -> None:
         """Emits an event with facts for the judge. Readers of earlier releases look for them in `detail`."""
         self.emit(event, message, facts=facts, detail=msgspec.json.encode(facts).decode(), weight=weight)
 
-    def polled(self, duty: str, *, idle: bool) -> None:
+    def record_poll(self, duty: str, *, idle: bool) -> None:
         """Records whether a task found nothing to do. An audit waits until all tasks are idle."""
         self._idle_polls[duty] = self._idle_polls.get(duty, 0) + 1 if idle else 0
 
     async def watch_idle(self, duty: str, is_idle: Callable[[], bool]) -> None:
         """Polls a condition for ever, and passes each result to `record_poll`."""
         while True:
-            self.polled(duty, idle=is_idle())
+            self.record_poll(duty, idle=is_idle())
             await self.tasks.sleep(self.settings.poll_ms)
 
     async def _is_idle(self) -> bool:
         return not self.waits_for and all(polls >= _IDLE_POLLS for polls in self._idle_polls.values())
 
-    async def _serve(self, ask: Ask) -> None:
+    async def _serve(self, request: Ask) -> None:
         try:
-            value = await self._procedures[ask.procedure](*ask.arguments)
+            value = await self._procedures[request.procedure](*request.arguments)
         except Unavailable:
             return  # The caller times out.
-        self.send(ask.sender, Reply, ask.number, msgspec.to_builtins(value))
+        self.send(request.sender, Reply, request.number, msgspec.to_builtins(value))

@@ -32,8 +32,8 @@ class Projector:
         self._digest = 0
         self._sends_mail = member.name == member.group["projector"][0]
         Consumer(member, "projector", self.handle, replays=True)
-        member.offer("orders", self._read)
-        member.offer("books", self._books)
+        member.register_procedure("orders", self._read)
+        member.register_procedure("books", self._read_books)
 
     async def handle(self, delivery: Delivery) -> None:
         """Applies one event. The model depends on nothing but the events, so a replay rebuilds it."""
@@ -82,7 +82,7 @@ class Projector:
         latest = list(states)[-limit:]
         return {order: states[order] for order in (*latest, *unseen) if order in states}
 
-    async def _books(self, customer: str) -> tuple[dict[str, str], dict[str, int]]:
+    async def _read_books(self, customer: str) -> tuple[dict[str, str], dict[str, int]]:
         """Returns the state of each of a customer's orders, and the number of mails sent for each."""
         states, table = self.model.get(customer, {}), self._member.table
         return states, {order: table[order] for order in states if order in table}

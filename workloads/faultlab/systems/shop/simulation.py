@@ -28,14 +28,18 @@ from faultlab.sim.loop import MS
 
 from .servers.commands import Fetch, Transaction
 from .servers.fakes import FakePostgres, FakeRabbitMQ
-from .services.contract import STEPS, moment_before
-from .storefront import books_of
+from .services.contract import STEPS, failpoint_before
+from .storefront import combine_books
 from .system import SYSTEM, service_of
 from .transactions.coordinators import Alive
 
 _CUSTOMERS: Final = ("ann", "bob", "eve")
 _ITEMS: Final = (*PRICES, *["lamp"] * 6, "piano", "chair")
-_CRASHES: Final = {f"{CRASH_AT}beforeCommit": 1.5, f"{CRASH_AT}unconfirmed": 4.0, f"{CRASH_AT}overtaken": 6.0}
+_MEAN_CRASHES: Final = {
+    f"{CRASH_AT}beforeCommit": 1.5,
+    f"{CRASH_AT}unconfirmed": 4.0,
+    f"{CRASH_AT}overtaken": 6.0,
+}
 """The mean number of crashes at the failpoints that matter only together, or are seldom reached."""
 _NEED_EVERY_MESSAGE: Final = ("ordersFinished", "shippedIfPaid", "moneyConserved", "stockConserved")
 """The rules that an order breaks by stopping between two steps."""
@@ -61,13 +65,13 @@ MARKS: Final = {
 }
 
 
-class Promises(Observer):
+class Invariants(Observer):
     """Collects the replies that customers got, and audits the books at the end."""
 
     def configured(self, settings: Any, rules: Mapping[str, str]) -> None:
         del rules
         self._settings: Settings = settings
-        self._told: dict[str, list[ReportedState]] = defaultdict(list)
+        self._replies: dict[str, list[ReportedState]] = defaultdict(list)
         self._with_gap: set[str] = set()
         """The members that have finished a message of their log, and not all earlier ones."""
 
@@ -103,10 +107,10 @@ class Promises(Observer):
         command, customer, *arguments = (word.decode() for word in reply.request)
         if command != "ORDERS":
             if reply.result != b"declined":
-                self._told[customer].append(ReportedState(arguments[0], reply.result.decode()))
+                self._replies[customer].append(ReportedState(arguments[0], reply.result.decode()))
             return
         states = msgspec.json.decode(reply.result)
-        self._told[customer] += [ReportedState(*order_and_state) for order_and_state in states.items()]
+        self._replies[customer] += [ReportedState(*order_and_state) for order_and_state in states.items()]
         if self._settings.wait_for_position and not states.keys() >= set(arguments):
             self.violated(reply.member, f"ownOrdersSeen: {customer} does not see {arguments[0]}")
 
@@ -116,11 +120,11 @@ class Promises(Observer):
             for name in database.prepared:
                 self.violated(f"{service}-db-0", f"locksReleased: {name} is still prepared")
         audits = [
-            Audit(customer, read_books(states, self._settings, customer), self._told[customer])
+            Audit(customer, read_books(states, self._settings, customer), self._replies[customer])
             for customer in _CUSTOMERS
         ]
-        abandoned = self._abandoned(states)
-        audits = _less_stranded_stock(audits, abandoned)
+        abandoned = self._find_abandoned(states)
+        audits = _subtract_stranded_stock(audits, abandoned)
         for name, rule in {**BOOKS, "mailsOnce": check_mails_once}.items():
             for problem in chain.from_iterable(map(rule, audits)):
                 if name not in _NEED_EVERY_MESSAGE or problem.order not in abandoned:
@@ -134,7 +138,7 @@ class Promises(Observer):
         if any(audit.books.mails for audit in audits):
             self.reached("mailed")
 
-    def _abandoned(self, states: Mapping[str, FinalState]) -> set[str]:
+    def _find_abandoned(self, states: Mapping[str, FinalState]) -> set[str]:
         """Returns the orders of which a log has lost a step. The projector's log carries no steps."""
         broker: Any = states["broker-0"].fake if "broker-0" in states else FakeRabbitMQ()
         abandoned: set[str] = set()
@@ -156,10 +160,10 @@ def read_books(states: Mapping[str, FinalState], settings: Settings, customer: s
     all_mails = states["projector-0"].table if "projector-0" in states else {}
     own_orders = [row[0] for row in found["orders"][0]]
     mails = {order: all_mails[order] for order in own_orders if order in all_mails}
-    return books_of(found, {"projector-0": ({}, mails)})
+    return combine_books(found, {"projector-0": ({}, mails)})
 
 
-def _less_stranded_stock(audits: Sequence[Audit], abandoned: Set[str]) -> list[Audit]:
+def _subtract_stranded_stock(audits: Sequence[Audit], abandoned: Set[str]) -> list[Audit]:
     """Puts back what abandoned orders have reserved and not shipped, so that the rest must still add up."""
     stranded = 0
     for audit in audits:
@@ -194,12 +198,12 @@ class Customer(Client):
         return f"ORDER {customer} o{number} {item} {rng.randint(1, 3)}".encode().split()
 
 
-def _adjust(rng: Random, options: Options) -> Options:
+def _adjust_options(rng: Random, options: Options) -> Options:
     """Limits loss, since every step crosses the network several times, and aims crashes at failpoints."""
     roles_before_actions: dict[str, list[str]] = {}
     for step in STEPS:
         for action in (step.action, step.compensation):
-            roles_before_actions[moment_before(action)] = [step.service]
+            roles_before_actions[failpoint_before(action)] = [step.service]
     return replace(
         options,
         network=replace(
@@ -210,7 +214,7 @@ def _adjust(rng: Random, options: Options) -> Options:
         quiet_ns=500 * MS,
         clients=replace(options.clients, operations=40, count=3, pause_ns=100 * MS, timeout_ns=300 * MS),
         faults={
-            kind: _CRASHES.get(kind, 0.5) if kind.startswith(CRASH_AT) else mean
+            kind: _MEAN_CRASHES.get(kind, 0.5) if kind.startswith(CRASH_AT) else mean
             for kind, mean in options.faults.items()
         },
         moment_roles={
@@ -227,7 +231,7 @@ def _adjust(rng: Random, options: Options) -> Options:
 
 SIMULATED = Simulated(
     SYSTEM._replace(patience_s=0.15),
-    Promises,
+    Invariants,
     MARKS,
     roles={
         **{"orders": (1, 2), "inventory": (1, 2), "payments": (1,), "shipping": (1,)},
@@ -247,7 +251,7 @@ SIMULATED = Simulated(
         "pollMs": (80,),
     },
     fakes={**{f"{service}-db": FakePostgres for service in SERVICES}, "broker": FakeRabbitMQ},
-    adjust=_adjust,
+    adjust=_adjust_options,
 )
 
 

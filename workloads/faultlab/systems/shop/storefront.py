@@ -69,12 +69,12 @@ class Storefront:
             return f"-ERR there is no {item}; the shop has {', '.join(PRICES)}"
         if not units.isdigit() or not 1 <= int(units) <= MAX_UNITS:
             return f"-ERR order 1 to {MAX_UNITS} units"
-        return _reply(await self._transactions.place(Order(name, customer, item, int(units))))
+        return _format_reply(await self._transactions.place(Order(name, customer, item, int(units))))
 
     async def _cancel(self, *arguments: str) -> bytes | str:
         customer, name = arguments
         rows = await self._database.query(FIND, id=name, customer=customer)
-        return _reply(await self._transactions.cancel(Order(*rows[0])) if rows else TOO_LATE)
+        return _format_reply(await self._transactions.cancel(Order(*rows[0])) if rows else TOO_LATE)
 
     async def _read(self, *arguments: str) -> bytes | str:
         """Answers ORDERS. The arguments after the customer's name are orders that she has placed and not yet
@@ -85,7 +85,7 @@ class Storefront:
             rows = await self._database.query(LATEST, customer=customer, limit=_LATEST_ORDERS)
             return msgspec.json.encode({row[0]: row[1] for row in reversed(rows)})
         projector = member.rng.choice(member.group["projector"])
-        states = await member.ask(
+        states = await member.call_procedure(
             projector, "orders", customer, unseen, _LATEST_ORDERS, timeout_ms=_READ_TIMEOUT_MS
         )
         return msgspec.json.encode(states)
@@ -98,19 +98,23 @@ class Storefront:
             if member.tasks.now_ms >= deadline_ms:
                 return f"-TRYAGAIN {busy} is still at work"
             await member.tasks.sleep(member.settings.poll_ms // 2)
-        found = {role: await member.ask(member.group[role][0], "books", customer) for role in SERVICES}
-        projected = {name: await member.ask(name, "books", customer) for name in member.group["projector"]}
-        return msgspec.json.encode(books_of(found, projected))
+        found = {
+            role: await member.call_procedure(member.group[role][0], "books", customer) for role in SERVICES
+        }
+        projected = {
+            name: await member.call_procedure(name, "books", customer) for name in member.group["projector"]
+        }
+        return msgspec.json.encode(combine_books(found, projected))
 
     async def _find_busy(self) -> str | None:
         for role in (*SERVICES, "coordinator", "projector"):
             for name in self._member.group[role]:
-                if not await self._member.ask(name, "idle"):
+                if not await self._member.call_procedure(name, "idle"):
                     return name
         return None
 
 
-def books_of(services: dict[str, Any], projectors: dict[str, Any]) -> Books:
+def combine_books(services: dict[str, Any], projectors: dict[str, Any]) -> Books:
     """Combines the rows and the total of each service with the states and the mails of each projector."""
     ledger: list[Any] = []
     for step in STEPS:
@@ -132,5 +136,5 @@ def books_of(services: dict[str, Any], projectors: dict[str, Any]) -> Books:
     )
 
 
-def _reply(result: str) -> bytes | str:
+def _format_reply(result: str) -> bytes | str:
     return _REPLIES.get(result, "-TRYAGAIN the transaction was aborted; nothing happened")

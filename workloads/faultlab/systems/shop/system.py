@@ -14,7 +14,7 @@ from .member import Ask, DurableState, Member, Reply
 from .projector import Projector
 from .rules import BrokenRule
 from .servers.commands import Envelope
-from .services.contract import STEPS, Service, moment_before
+from .services.contract import STEPS, Service, failpoint_before
 from .services.database import Database
 from .services.inventory import INVENTORY
 from .services.orders import EVENT_SOURCED, ROWS
@@ -103,7 +103,7 @@ def _command(name: str, arity: int, kind: Kind, summary: str) -> tuple[str, Comm
 def _failpoints_before_actions() -> list[str]:
     names: list[str] = []
     for step in STEPS:
-        names += [moment_before(step.action), moment_before(step.compensation)]
+        names += [failpoint_before(step.action), failpoint_before(step.compensation)]
     return names
 
 

@@ -23,9 +23,9 @@ class WorkLog:
         self._is_waiting = False
         self._was_busy = False
         """Whether it has taken messages since it last said that none were left."""
-        self._begin()
+        self._reset()
 
-    def _begin(self) -> None:
+    def _reset(self) -> None:
         self._steps: list[Progress] = []
         self._published = Counter[str]()
         self._skipped = self._taken = self._ticks = self._waiting_ticks = 0
@@ -37,11 +37,11 @@ class WorkLog:
         else:
             self._skipped += 1
 
-    def published(self, recipients: Iterable[str]) -> None:
+    def record_published(self, recipients: Iterable[str]) -> None:
         """Notes one message for each of these roles."""
         self._published.update(recipients)
 
-    def took(self, next_offset: int | None) -> None:
+    def record_taken(self, next_offset: int | None) -> None:
         """Notes a message that was taken from a queue (None) or a log."""
         self._taken += 1
         self._offset = next_offset
@@ -67,5 +67,5 @@ class WorkLog:
         )
         worth_reporting = work.steps or work.published or work.taken or (self._was_busy and keeps_up)
         self._was_busy = bool(work.taken) or (self._was_busy and not keeps_up)
-        self._begin()
+        self._reset()
         return work if worth_reporting else None

@@ -46,7 +46,9 @@ class StagedRuns:
             return web.Response(status=202, body=msgspec.json.encode(Progress("Fault", 12_000, 40_000)))
         lesson = catalogue.load(LESSON)
         settings = lesson.resolve(self.started[int(request.match_info["uid"])])
-        run = msgspec.structs.replace(run_experiment(lesson.experiment(settings), 1, settings), origin="live")
+        run = msgspec.structs.replace(
+            run_experiment(lesson.build_experiment(settings), 1, settings), origin="live"
+        )
         return web.Response(body=msgspec.json.encode(Played(run, play.outcome(lesson, run))))
 
 
@@ -119,5 +121,8 @@ async def test_a_lesson_runs_live_with_the_pages_token_and_picture(
     assert reading == "https://raft.github.io/raft.pdf"
     assert await student.sees(".ending code") == "faultlab exercise raft-vote"
     await check_the_task(student, chromium)
-    assert [lesson.resolve(each) for each in runs.started] == [lesson.resolve(), lesson.other()]
+    assert [lesson.resolve(each) for each in runs.started] == [
+        lesson.resolve(),
+        lesson.get_comparison_settings(),
+    ]
     assert chromium.complaints == []

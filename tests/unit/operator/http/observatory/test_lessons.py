@@ -103,10 +103,12 @@ async def test_a_lesson_on_real_servers_has_its_recording(page: aiohttp.ClientSe
 @pytest.mark.slow
 async def test_a_child_simulates_the_same_run_as_the_terminal(page: aiohttp.ClientSession) -> None:
     lesson = catalogue.load("leader-cut-off")
-    settings = lesson.other()
+    settings = lesson.get_comparison_settings()
     query = "&".join(f"set={name}={value}" for name, value in settings.items())
     played = await got(page, f"/v1/course/{lesson.name}/run?seed=3&{query}")
-    assert msgspec.convert(played["run"], Run) == run_experiment(lesson.experiment(settings), 3, settings)
+    assert msgspec.convert(played["run"], Run) == run_experiment(
+        lesson.build_experiment(settings), 3, settings
+    )
 
 
 async def test_few_wait_for_a_simulation_and_nobody_for_one_that_is_known(
@@ -182,7 +184,7 @@ async def test_an_inconclusive_run_gets_its_reason_and_no_lesson(
 
 async def test_two_runs_are_compared_by_their_facts(page: aiohttp.ClientSession) -> None:
     lesson = catalogue.load(LESSON)
-    runs = [recordings.load(lesson, each) for each in recordings.offered(lesson)]
+    runs = [recordings.load(lesson, each) for each in recordings.list_setting_combinations(lesson)]
     run, other = ({"settings": each.settings, "facts": each.facts} for each in runs)
     answer = await page.post(f"{PATH}/comparison", json={"run": run, "other": other})
     assert await answer.json() == as_json(play.side_by_side(lesson, *runs))

@@ -12,7 +12,7 @@ from faultlab.contract.run import MemberView, RunEvent
 from faultlab.history.events import Event, EventType
 from faultlab.history.operations import pair_events
 from faultlab.runtime.hosted.protocol import Place, Request
-from faultlab.systems.locks.critical_section.protocol import Guard, Nothing
+from faultlab.systems.locks.critical_section.protocol import Guard, NoState
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.locks.account import account
 from faultlab_operator.systems.locks.checks import mutual_exclusion, stale_writes_refused
@@ -53,7 +53,7 @@ class Script:
         ]
 
     def events(self, without: str = "") -> list[RunEvent]:
-        guard = Guard(Place("g", {"guard": ("g",)}, Random(1)), Nothing(), lambda: self.now_ms / 1000)
+        guard = Guard(Place("g", {"guard": ("g",)}, Random(1)), NoState(), lambda: self.now_ms / 1000)
         events = []
         for at_ms, command, args in sorted(self.commands, key=lambda each: each[0]):
             self.now_ms = at_ms

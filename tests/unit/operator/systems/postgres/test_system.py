@@ -16,9 +16,9 @@ from faultlab.contract.postgres import (
 )
 from faultlab.contract.run import MemberView, RunEvent
 from faultlab.history.operations import Operation
-from faultlab.systems.postgres.events import Narrator
+from faultlab.systems.postgres.events import EventReporter
 from faultlab.systems.postgres.messages import DurableState
-from faultlab.systems.postgres.protocol import Keeper
+from faultlab.systems.postgres.protocol import FailoverAgent
 from faultlab_operator.children.group import group_children
 from faultlab_operator.core import Key
 from faultlab_operator.replay.view_model import replica_counts
@@ -225,10 +225,10 @@ def test_fencing_and_copying_are_told_from_facts():
 
 
 def test_a_keeper_reports_its_progress_for_the_picture_when_it_changes_and_at_most_twice_a_second():
-    narrator = Narrator(
-        Keeper("a", ["a"], FailoverAgentSettings(), DurableState(), 0), FailoverAgentSettings()
+    narrator = EventReporter(
+        FailoverAgent("a", ["a"], FailoverAgentSettings(), DurableState(), 0), FailoverAgentSettings()
     )
     for now, writes in [(1.0, 1), (1.1, 2), (1.6, 3), (9.0, 3)]:
-        narrator.show(now, Progress(writes, "1/a"))
+        narrator.report_progress(now, Progress(writes, "1/a"))
     reports = [replica_counts(event.facts) for event in narrator.events if event.type == "ReplicaState"]
     assert reports == [{"picture": {"writes": writes, "epoch": "1/a"}} for writes in (1, 3)]

@@ -8,7 +8,7 @@ import pytest
 
 from faultlab.course import catalogue
 from faultlab.course.experiments import ExperimentError, run_experiment
-from faultlab.course.experiments.storyboard import MOST_STEPS, Picture, Storyboard, exchange
+from faultlab.course.experiments.storyboard import MAX_STEPS, Snapshot, Storyboard, describe_exchange
 from faultlab.course.run import Message, Run, Value
 from faultlab.sim.loop import Loop
 
@@ -27,7 +27,7 @@ def with_fault(**fault: Any) -> dict[str, Any]:
 
 def run_of(name: str, **settings: Value) -> Run:
     lesson = catalogue.load(name)
-    return run_experiment(lesson.experiment(settings), lesson.seed)
+    return run_experiment(lesson.build_experiment(settings), lesson.seed)
 
 
 def test_a_seed_decides_the_whole_run() -> None:
@@ -78,7 +78,7 @@ def test_random_pauses_beat_only_a_scheduler_with_a_bound(pause: str, bound: int
 
 
 def test_a_lost_write_is_found_even_if_no_client_reads_it() -> None:
-    table = catalogue.load("stale-candidate").experiment({"voting": "first"})
+    table = catalogue.load("stale-candidate").build_experiment({"voting": "first"})
     table["clients"] = {"Ana": {"member": "leader", "script": table["clients"]["Ana"]["script"][:1]}}
     assert run_experiment(table, 1).facts["lost_writes"] == 1
     assert run_experiment(table | {"rule": ""}, 1).facts["lost_writes"] == 0
@@ -112,25 +112,25 @@ def test_a_bad_experiment_is_refused_with_the_reason(table: dict[str, Any], mess
 
 
 def test_a_long_run_loses_its_inessential_steps_first_and_keeps_its_end() -> None:
-    story = Storyboard(Loop(), Picture, 0, 0)
-    for number in range(MOST_STEPS + 5):
+    story = Storyboard(Loop(), Snapshot, 0, 0)
+    for number in range(MAX_STEPS + 5):
         story.add("detail", essential=False)
         story.add(str(number))
-    assert [step.text for step in story.steps()] == [*map(str, range(MOST_STEPS - 1)), str(MOST_STEPS + 4)]
+    assert [step.text for step in story.steps()] == [*map(str, range(MAX_STEPS - 1)), str(MAX_STEPS + 4)]
 
 
 def test_a_late_message_is_not_shown_with_its_round() -> None:
     loop = Loop()
-    story = Storyboard(loop, Picture, 0, 10)
+    story = Storyboard(loop, Snapshot, 0, 10)
     for at_ns, source in ((0, "a"), (5, "b"), (50, "c")):
         loop.run(at_ns)
-        story.add_to_round("yes", Message(source=source, target="z", label="yes"), exchange)
+        story.add_to_round("yes", Message(source=source, target="z", label="yes"), describe_exchange)
     assert [step.text for step in story.steps()] == ["a and b send yes to z.", "c sends yes to z."]
 
 
 def test_lost_messages_are_named_by_who_misses_them() -> None:
     arrows = [Message(source=one, target=to, label="M", lost=to == "y") for one in "ab" for to in "xy"]
-    assert exchange(arrows) == "a and b send M to x and y. Nothing arrives at y."
+    assert describe_exchange(arrows) == "a and b send M to x and y. Nothing arrives at y."
 
 
 @pytest.mark.slow

@@ -20,7 +20,7 @@ PanelT = TypeVar("PanelT", bound=Panel)
 
 def run_of(name: str, **settings: Value) -> Run:
     lesson = catalogue.load(name)
-    return run_experiment(lesson.experiment(settings), lesson.seed)
+    return run_experiment(lesson.build_experiment(settings), lesson.seed)
 
 
 def step_with(run: Run, words: str) -> Step:
@@ -75,13 +75,13 @@ def test_reading_the_state_changes_nothing_of_a_run(
 @pytest.fixture
 def checked_members(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Compares each picture of Raft with the simulator's own record of what each member has written."""
-    take_picture, compared = stage.Stage._picture, []
+    take_picture, compared = stage.Stage._take_snapshot, []
 
     def checked(self: raft.RaftStage) -> Any:
         picture = take_picture(self)
         step = Step(at_ms=0, text="", members=picture.members, state=picture.state)
         logs = {log.name: log for log in panel(step, Logs).logs}
-        for process in self.world.processes():
+        for process in self.simulation.processes():
             name, core = process.machine.name, process.node.core
             shown = {
                 index: entry for entry in logs[name].entries for index in range(entry.first, entry.last + 1)
@@ -97,7 +97,7 @@ def checked_members(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
             compared.append(name)
         return picture
 
-    monkeypatch.setattr(raft.RaftStage, "_picture", checked)
+    monkeypatch.setattr(raft.RaftStage, "_take_snapshot", checked)
     yield
     assert compared
 
@@ -148,7 +148,7 @@ def test_a_leader_without_a_majority_has_too_few_copies_and_a_silent_one_lets_ti
 )
 def test_a_cut_off_leader_keeps_its_lease_only_on_a_far_too_slow_clock(clock: str, lease: str) -> None:
     lesson = catalogue.load("lease-on-a-slow-clock")
-    table = lesson.experiment({"clock": clock})
+    table = lesson.build_experiment({"clock": clock})
     # A lease is a little shorter than the time after which a leader gives up.
     runs = (run_experiment(table | {"lasts_ms": ms}, lesson.seed) for ms in range(940, 850, -10))
     timers = (column(run.steps[-1], "election timer")["node-0"] for run in runs)

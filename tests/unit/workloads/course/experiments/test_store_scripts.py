@@ -70,7 +70,7 @@ SLOW: dict[tuple[str, Value], dict[str, Value]] = {
 
 def run_of(name: str, value: Value, seed: int) -> Run:
     lesson = catalogue.load(name)
-    return run_experiment(lesson.experiment({lesson.settings[0].name: value}), seed)
+    return run_experiment(lesson.build_experiment({lesson.settings[0].name: value}), seed)
 
 
 def check_design(designs: dict[tuple[str, Value], dict[str, Value]], seed: int) -> None:

@@ -30,7 +30,7 @@ S = 1_000_000_000
 )
 def test_a_lessons_run_shows_its_point(name, value, expected, step):
     lesson = catalogue.load(name)
-    run = run_experiment(lesson.experiment({lesson.settings[0].name: value}), lesson.seed)
+    run = run_experiment(lesson.build_experiment({lesson.settings[0].name: value}), lesson.seed)
     assert {fact: run.facts[fact] for fact in expected} == expected
     assert any(step in each.text for each in run.steps)
     assert not any("-db-" in member.name for each in run.steps for member in each.members)
@@ -40,8 +40,8 @@ def test_a_lessons_run_shows_its_point(name, value, expected, step):
 def test_the_saga_is_compared_by_its_final_answer():
     lesson = catalogue.load("saga")
     saga, two_phase = (
-        run_experiment(lesson.experiment(settings), lesson.seed).facts
-        for settings in (lesson.resolve(), lesson.other())
+        run_experiment(lesson.build_experiment(settings), lesson.seed).facts
+        for settings in (lesson.resolve(), lesson.get_comparison_settings())
     )
     assert [name for name in lesson.comparison.facts if "_ms" in name] == ["order_outcome_ms_in_fault"]
     # The order is placed 0.9 s before payments resumes, and neither design can reject it earlier.

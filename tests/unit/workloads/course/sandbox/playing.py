@@ -7,7 +7,7 @@ from faultlab.course.sandbox import Start, link
 from faultlab.course.sandbox.documents import View
 from faultlab.course.sandbox.engine import commands
 from faultlab.course.sandbox.engine.session import Session
-from faultlab.course.sandbox.engine.view import view
+from faultlab.course.sandbox.engine.view import build_view
 from faultlab.course.sandbox.links import parse_link
 
 
@@ -23,8 +23,8 @@ def replayed(shown: View) -> View:
     whole = Session(Start(system=start.system, settings=start.settings))
     for action in whole.setup.parse(*start.actions):
         whole.tape.append(action)
-    whole.go(shown.position)
-    return view(whole)
+    whole.seek(shown.position)
+    return build_view(whole)
 
 
 def answers(shown: View) -> list[str]:

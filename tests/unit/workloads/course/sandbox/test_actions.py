@@ -7,7 +7,7 @@ import pytest
 from faultlab.course.mechanism import Logs
 from faultlab.course.run import Value
 from faultlab.course.sandbox.engine import commands
-from faultlab.course.sandbox.engine.network import MOST_FLIGHTS
+from faultlab.course.sandbox.engine.network import MAX_FLIGHTS
 
 from tests.support.budget import seeds
 from tests.unit.workloads.course.sandbox.playing import answers, broken, played, random_action, roles, story
@@ -48,7 +48,7 @@ def test_a_paused_leader_believes_that_it_leads_until_it_resumes() -> None:
 
 def test_the_flood_after_a_long_pause_hides_no_important_message() -> None:
     shown = played("raft", "pause node-1, wait 9000, resume node-1, write node-0", members=3)
-    assert len(shown.flights) == MOST_FLIGHTS
+    assert len(shown.flights) == MAX_FLIGHTS
     assert [flight.target for flight in shown.flights if flight.label == "entry 2"] == ["node-1", "node-2"]
 
 

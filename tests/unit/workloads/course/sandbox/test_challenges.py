@@ -3,7 +3,7 @@
 import pytest
 
 from faultlab.course.sandbox import Start, link
-from faultlab.course.sandbox.challenges import Challenge, challenges
+from faultlab.course.sandbox.challenges import Challenge, load_challenges
 from faultlab.course.sandbox.documents import Task, View
 from faultlab.course.sandbox.engine import commands
 
@@ -12,11 +12,13 @@ from tests.unit.workloads.course.sandbox.playing import broken, story
 MOST_CLICKS = 35
 
 pytestmark = pytest.mark.slow
-for_each_challenge = pytest.mark.parametrize("challenge", challenges(), ids=lambda challenge: challenge.name)
+for_each_challenge = pytest.mark.parametrize(
+    "challenge", load_challenges(), ids=lambda challenge: challenge.name
+)
 
 
 def attempt(name: str, *actions: str) -> View:
-    (system,) = (challenge.system for challenge in challenges() if challenge.name == name)
+    (system,) = (challenge.system for challenge in load_challenges() if challenge.name == name)
     return commands.show(link(Start(system=system, challenge=name, actions=actions)))
 
 
@@ -62,7 +64,7 @@ def test_a_replay_tells_each_part_of_the_solution_and_ends_solved(challenge: Cha
 
 
 def test_the_students_own_actions_are_not_called_the_solution_even_if_they_equal_it() -> None:
-    challenge = challenges()[0]
+    challenge = load_challenges()[0]
     assert not task(attempt(challenge.name, *challenge.solution_actions)).guide
 
     shown = commands.show(task(attempt(challenge.name)).solution_link)

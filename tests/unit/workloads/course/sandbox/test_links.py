@@ -10,10 +10,10 @@ from faultlab.course import catalogue
 from faultlab.course.errors import CourseError
 from faultlab.course.sandbox import Start, check, link
 from faultlab.course.sandbox.actions import VERBS
-from faultlab.course.sandbox.challenges import challenges
+from faultlab.course.sandbox.challenges import load_challenges
 from faultlab.course.sandbox.engine import commands
-from faultlab.course.sandbox.links import MOST_ACTIONS, MOST_CHARACTERS, parse_link
-from faultlab.course.sandbox.systems import SYSTEMS, spell
+from faultlab.course.sandbox.links import MAX_ACTIONS, MAX_CHARACTERS, parse_link
+from faultlab.course.sandbox.systems import SYSTEMS, format_setting_value
 
 from tests.support import ROOT
 from tests.support.budget import seeds
@@ -94,7 +94,7 @@ def test_a_lesson_gives_settings_as_values() -> None:
         ("raft&at=1e3", "the position must be a whole number"),
         pytest.param("raft&do=" + "step," * 1000 + "step", "at most 1000 actions", id="actions"),
         pytest.param("raft&do=" + "read+node-0," * 101 + "step", "at most 100 reads", id="requests"),
-        pytest.param("raft&" + "x" * MOST_CHARACTERS, "longer than 36000 characters", id="length"),
+        pytest.param("raft&" + "x" * MAX_CHARACTERS, "longer than 36000 characters", id="length"),
         pytest.param("raft&do=%1b" + "x" * 1000, f"no action “?{'x' * 39}…” here", id="quote"),
     ],
 )
@@ -104,7 +104,7 @@ def test_a_bad_link_is_refused_with_the_reason(fields: str, message: str) -> Non
 
 
 def test_the_longest_run_fits_into_a_link() -> None:
-    actions = ("delay acceptor-4 proposer-1 999",) * MOST_ACTIONS
+    actions = ("delay acceptor-4 proposer-1 999",) * MAX_ACTIONS
     start = Start(
         system="paxos", settings={"acceptors": "5", "rule": "ignoreAccepted"}, actions=actions, at=999
     )
@@ -137,7 +137,7 @@ def test_a_damaged_link_opens_or_is_refused_in_a_short_sentence(seed: int) -> No
 
 @pytest.mark.slow
 def test_every_action_of_a_lessons_sandbox_has_an_effect() -> None:
-    endings = [catalogue.load(name).ending for name in catalogue.names()]
+    endings = [catalogue.load(name).ending for name in catalogue.list_lesson_names()]
     fragments = {link(ending.sandbox) for ending in endings if ending.sandbox}
     assert fragments
     assert [fragment for fragment in fragments if "does nothing" in story(commands.show(fragment))] == []
@@ -146,8 +146,17 @@ def test_every_action_of_a_lessons_sandbox_has_an_effect() -> None:
 def test_the_manual_names_every_action_setting_and_challenge_and_its_links_work() -> None:
     page = (ROOT / "docs" / "sandbox.md").read_text(encoding="utf-8")
     settings = [setting for system in SYSTEMS.values() for setting in system.settings]
-    names = [*VERBS, *(challenge.name for challenge in challenges()), *(setting.name for setting in settings)]
-    names += [spell(value) for setting in settings for value in setting.choices if isinstance(value, str)]
+    names = [
+        *VERBS,
+        *(challenge.name for challenge in load_challenges()),
+        *(setting.name for setting in settings),
+    ]
+    names += [
+        format_setting_value(value)
+        for setting in settings
+        for value in setting.choices
+        if isinstance(value, str)
+    ]
     assert [name for name in names if not re.search(f"`{name}[` ]", page)] == []
     for fragment in re.findall(r"#sandbox=\S+", page):
         parse_link(fragment)

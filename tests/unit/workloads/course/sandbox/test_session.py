@@ -90,7 +90,7 @@ def test_a_refused_action_changes_nothing() -> None:
 
 
 def test_steps_cannot_go_beyond_the_time_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("faultlab.course.sandbox.engine.playground.MOST_TIME_MS", 1200)
+    monkeypatch.setattr("faultlab.course.sandbox.engine.playground.MAX_TIME_MS", 1200)
     shown = played("quorum", "step, step, step, step, wait 100", n=2)
     assert shown.now_ms == 1200
     with pytest.raises(CourseError, match="are over; go back"):
@@ -110,7 +110,7 @@ def test_going_back_late_in_a_run_replays_little(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(Playground, "apply", counted)
     for position in (499, 250, 480):
         applied.clear()
-        session.go(position)
+        session.seek(position)
         assert len(applied) < 50
 
 

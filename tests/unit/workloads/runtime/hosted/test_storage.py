@@ -5,7 +5,7 @@ from contextlib import closing
 import pytest
 
 from faultlab.runtime.files import RealFiles
-from faultlab.runtime.hosted.storage import Damaged, Storage
+from faultlab.runtime.hosted.storage import DamagedDataError, Storage
 from faultlab.systems.paxos.system import SYSTEM as PAXOS
 
 from tests.example_system.member.protocol import DurableState
@@ -44,7 +44,7 @@ def test_a_flipped_bit_before_the_last_record_is_refused(tmp_path):
     log, last = two_writes(tmp_path)
     for at in range(last):
         (tmp_path / "table.log").write_bytes(log[:at] + bytes([log[at] ^ 1]) + log[at + 1 :])
-        with pytest.raises(Damaged, match="bad record"):
+        with pytest.raises(DamagedDataError, match="bad record"):
             opened(tmp_path)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from faultlab.runtime.peers.frames import FrameReader
-from faultlab.runtime.peers.handshake import Dialling, Hello, Identity, encode_hello
+from faultlab.runtime.peers.handshake import DiallingHandshake, Hello, Identity, encode_hello
 from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
 
@@ -105,7 +105,7 @@ class Stranger:
 
     async def shake_hands(self, own: Identity, to: str) -> tuple[int, bytes]:
         """As a member with `own` identity would; the last frame of the answer."""
-        dialling = Dialling(own, to, lambda _id, _uuid: None)
+        dialling = DiallingHandshake(own, to, lambda _id, _uuid: None)
         frame = await self.exchange(dialling.hello())
         if (proof := dialling.received(*frame)) is not None:
             frame = await self.exchange(proof)

@@ -26,15 +26,15 @@ from faultlab.runtime.peers.frames import (
 from faultlab.runtime.peers.handshake import (
     NONCE_BYTES,
     PROTOCOL_VERSION,
-    Answering,
+    AnsweringHandshake,
     Challenge,
-    Dialling,
+    DiallingHandshake,
     Hello,
     Identity,
     IdentityRefused,
     encode_hello,
 )
-from faultlab.runtime.peers.incoming import Incoming
+from faultlab.runtime.peers.incoming import IncomingConnection
 from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
 
@@ -142,8 +142,8 @@ class Member:
         if self.broken:
             raise ProtocolError("not a message")
 
-    def connect(self) -> tuple[Incoming, Socket]:
-        connection, socket = Incoming(self.transport), Socket()
+    def connect(self) -> tuple[IncomingConnection, Socket]:
+        connection, socket = IncomingConnection(self.transport), Socket()
         connection.connection_made(socket)
         return connection, socket
 
@@ -153,9 +153,9 @@ class Member:
         for chunk in chunks:
             connection.data_received(chunk)
             if connection.peer is None:
-                assert connection._reader.held_bytes <= MAX_HANDSHAKE_BYTES + 5
+                assert connection._reader.buffered_bytes <= MAX_HANDSHAKE_BYTES + 5
         connection.connection_lost(None)
-        assert not self.transport._strangers
+        assert not self.transport._pending_handshakes
         assert not self.transport._incoming
         return bytes(socket.out)
 
@@ -173,7 +173,7 @@ def answered(data: bytes) -> set[int]:
     """The channels of what was answered, which has to be whole frames."""
     reader = FrameReader()
     found = {channel for channel, _ in reader.feed(data)}
-    assert reader.held_bytes == 0
+    assert reader.buffered_bytes == 0
     return found
 
 
@@ -211,8 +211,8 @@ def test_whoever_comes_without_a_key_breaks_nothing(data: st.DataObject) -> None
 
 def recorded() -> list[bytes]:
     """Everything that passes when a comes to b, both ways, and what it says then."""
-    one = Dialling(A, "b", lambda *_: None)
-    other = Answering(B, lambda _hello: None, lambda *_: None)
+    one = DiallingHandshake(A, "b", lambda *_: None)
+    other = AnsweringHandshake(B, lambda _hello: None, lambda *_: None)
     hello = one.hello()
     challenge = other.received(*unframed(hello))
     proof = one.received(*unframed(challenge))
@@ -254,7 +254,7 @@ def test_a_peer_whose_bytes_are_bent_is_accepted_up_to_there_and_cut_off(data: s
         member = Member(key=KEY)
         member.broken = broken
         connection, socket = member.connect()
-        dialling = Dialling(A, "b", lambda *_: None)
+        dialling = DiallingHandshake(A, "b", lambda *_: None)
         connection.data_received(dialling.hello())
         proof = dialling.received(*unframed(bytes(socket.out)))
         assert proof is not None
@@ -275,7 +275,7 @@ def test_a_peer_whose_bytes_are_bent_is_accepted_up_to_there_and_cut_off(data: s
 @budget(75)
 @given(st.lists(st.tuples(channels, payloads), max_size=6), st.booleans())
 def test_who_dials_believes_nobody_without_the_key(answers: list[tuple[int, bytes]], keyed: bool) -> None:
-    one = Dialling(A if keyed else msgspec.structs.replace(A, key=None), "b", lambda *_: None)
+    one = DiallingHandshake(A if keyed else msgspec.structs.replace(A, key=None), "b", lambda *_: None)
     try:
         for channel, payload in answers:
             one.received(channel, payload)
@@ -289,8 +289,8 @@ def test_who_dials_believes_nobody_without_the_key(answers: list[tuple[int, byte
 @budget(75)
 @given(st.data())
 def test_who_dials_is_not_fooled_by_bent_or_reordered_answers(data: st.DataObject) -> None:
-    one = Dialling(A, "b", lambda *_: None)
-    other = Answering(B, lambda _hello: None, lambda *_: None)
+    one = DiallingHandshake(A, "b", lambda *_: None)
+    other = AnsweringHandshake(B, lambda _hello: None, lambda *_: None)
     challenge = other.received(*unframed(one.hello()))
     old = recorded()
     bent = data.draw(mutated(challenge))
@@ -321,8 +321,8 @@ def outcome(chunks: list[bytes], bound: int) -> tuple[list[tuple[int, bytes]], b
     try:
         for chunk in chunks:
             found += reader.feed(chunk)
-            assert reader.held_bytes <= bound + 5
+            assert reader.buffered_bytes <= bound + 5
     except ProtocolError:
         # What came before the bad header in the same chunk is not delivered: only that it is bad counts.
         return [], True, 0
-    return found, False, reader.held_bytes
+    return found, False, reader.buffered_bytes

@@ -26,9 +26,9 @@ from faultlab.runtime.peers.frames import (
 )
 from faultlab.runtime.peers.handshake import (
     NONCE_BYTES,
-    Answering,
+    AnsweringHandshake,
     Challenge,
-    Dialling,
+    DiallingHandshake,
     Hello,
     Identity,
     IdentityRefused,
@@ -59,12 +59,14 @@ def payload(data: bytes) -> tuple[int, bytes]:
     return one
 
 
-def dialling(own: Identity = A, known: dict[str, str] | None = None) -> Dialling:
-    return Dialling(own, "b", lambda member, uuid: problem(known or {}, member, uuid))
+def dialling(own: Identity = A, known: dict[str, str] | None = None) -> DiallingHandshake:
+    return DiallingHandshake(own, "b", lambda member, uuid: problem(known or {}, member, uuid))
 
 
-def answering(own: Identity = B, known: dict[str, str] | None = None) -> Answering:
-    return Answering(own, lambda _hello: None, lambda member, uuid: problem(known or {}, member, uuid))
+def answering(own: Identity = B, known: dict[str, str] | None = None) -> AnsweringHandshake:
+    return AnsweringHandshake(
+        own, lambda _hello: None, lambda member, uuid: problem(known or {}, member, uuid)
+    )
 
 
 def problem(known: dict[str, str], member: str, uuid: str) -> str | None:
@@ -97,7 +99,7 @@ def test_who_answers_without_the_key_learns_no_proof() -> None:
 @pytest.mark.parametrize("key", [OTHER_KEY, None])
 def test_who_dials_without_the_key_is_refused(key: bytes | None) -> None:
     other = answering()
-    liar = Dialling(msgspec.structs.replace(A, key=key), "b", lambda *_: None)
+    liar = DiallingHandshake(msgspec.structs.replace(A, key=key), "b", lambda *_: None)
     challenge = msgspec.msgpack.decode(payload(other.received(*payload(liar.hello())))[1], type=Challenge)
     with pytest.raises(Refusal, match="did not prove") as refused:
         other.received(PROOF, challenge.proof)  # the other side's own proof, sent back
@@ -145,7 +147,7 @@ def test_only_a_member_that_has_proved_itself_can_refuse_an_identity() -> None:
     assert proof is not None
     with pytest.raises(Refusal, match="lost its data") as refused:
         other.received(*payload(proof))
-    last = payload(other.refusal_frame(refused.value))
+    last = payload(other.encode_refusal(refused.value))
     assert last[0] == REFUSED_IDENTITY
     forged = msgspec.msgpack.encode(("a has lost its data", bytes(32)))
     with pytest.raises(Refusal, match="somebody other than"):
@@ -244,7 +246,7 @@ async def test_a_member_without_the_key_is_refused_by_who_has_it(pair: Members, 
 async def test_a_replayed_handshake_is_refused_and_counted(pair: Members) -> None:
     a = await pair.start("a", key=KEY)
     stranger = await Stranger.connect(pair.ports["a"])
-    recorded = Dialling(msgspec.structs.replace(B, uuid=""), "a", lambda *_: None)
+    recorded = DiallingHandshake(msgspec.structs.replace(B, uuid=""), "a", lambda *_: None)
     proof = recorded.received(*await stranger.exchange(recorded.hello()))
     assert proof is not None
     assert (await stranger.exchange(proof))[0] == WELCOME
@@ -345,7 +347,7 @@ async def test_strangers_do_not_keep_a_peer_out(pair: Members, monkeypatch: pyte
         if number % 2:
             stranger.writer.write(half)
     await until(lambda: a.refusals().get("crowded", 0) == 16)
-    assert len(a.transport._strangers) == transport_module.MAX_STRANGERS
+    assert len(a.transport._pending_handshakes) == transport_module.MAX_PENDING_HANDSHAKES
     b = await pair.start("b", key=KEY)
     await until(lambda: b.connected("a"))
     for stranger in strangers:
@@ -369,7 +371,7 @@ async def test_who_does_not_finish_the_handshake_is_dropped_however_slowly_it_ta
     talking = asyncio.ensure_future(trickle())
     await until(lambda: a.refusals() == {"timeout": 3}, within_s=5)
     talking.cancel()
-    await until(lambda: not a.transport._strangers)  # the last one's socket closes in a later turn
+    await until(lambda: not a.transport._pending_handshakes)  # the last one's socket closes in a later turn
     assert await silent.answer() == (0, b"")
 
 
@@ -377,9 +379,9 @@ async def test_a_stranger_makes_us_hold_no_more_than_a_handshake(pair: Members) 
     a = await pair.start("a", key=KEY)
     stranger = await Stranger.connect(pair.ports["a"])
     stranger.writer.write(encode_frame(HELLO, bytes(MAX_HANDSHAKE_BYTES))[:-1])
-    await until(lambda: a.transport._strangers)
-    [served] = a.transport._strangers
-    await until(lambda: served._reader.held_bytes == MAX_HANDSHAKE_BYTES - 1)
+    await until(lambda: a.transport._pending_handshakes)
+    [served] = a.transport._pending_handshakes
+    await until(lambda: served._reader.buffered_bytes == MAX_HANDSHAKE_BYTES - 1)
     greedy = await Stranger.connect(pair.ports["a"])
     assert (await greedy.exchange(encode_frame(HELLO, bytes(1_000_000))))[0] == REFUSED
 

@@ -71,7 +71,7 @@ def test_nothing_is_written_to_a_connection_that_was_dropped_a_moment_ago() -> N
         link.send_urgent(FIRST_CHANNEL, b"lost")
         link.send_bulk(FIRST_CHANNEL, b"lost")
         assert not link.send_request(FIRST_CHANNEL, b"refused")
-        link.writable(True)
+        link.set_writable(True)
         assert link.dropped_frames == dropped + 2
         await until(lambda: a.downs == ["b"])
         await until(lambda: link.connected)
@@ -88,7 +88,7 @@ async def test_bulk_over_the_bound_drops_the_oldest_and_requests_are_refused(
     a, b = await pair.start("a"), await pair.start("b")
     link = a.transport.links["b"]
     await until(lambda: link.connected)
-    link.writable(False)
+    link.set_writable(False)
     for number in range(20):
         link.send_bulk(FIRST_CHANNEL, b"%03d" % number + bytes(97))
     accepted = [link.send_request(FIRST_CHANNEL + 1, bytes(100)) for _ in range(20)]
@@ -96,7 +96,7 @@ async def test_bulk_over_the_bound_drops_the_oldest_and_requests_are_refused(
     link.send_urgent(FIRST_CHANNEL + 2, b"heartbeat")
     await until(lambda: b.received)
     assert b.received == [("a", 18, b"heartbeat")], "an urgent frame waited behind bulk"
-    link.writable(True)
+    link.set_writable(True)
     await until(lambda: len([r for r in b.received if r[1] == 16]) == 9)
     assert [r[2][:3] for r in b.received if r[1] == 16] == [b"%03d" % n for n in range(11, 20)]
     assert len([r for r in b.received if r[1] == 17]) == accepted.count(True)
@@ -126,12 +126,12 @@ def test_a_reader_holds_one_frame_and_nothing_of_one_too_long() -> None:
     reader = FrameReader(1000)
     for byte in encode_frame(FIRST_CHANNEL, bytes(900))[:-1]:
         assert reader.feed(bytes([byte])) == []
-    assert reader.held_bytes == 899
+    assert reader.buffered_bytes == 899
     assert reader.feed(b"x" + encode_frame(17, b"next"))[1] == (17, b"next")
-    assert reader.held_bytes == 0
+    assert reader.buffered_bytes == 0
     with pytest.raises(ProtocolError):
         reader.feed(b"\xe9\x03\x00\x00\x10" + bytes(1001))
-    assert reader.held_bytes == 0
+    assert reader.buffered_bytes == 0
 
 
 async def test_a_peer_that_is_added_is_dialled_and_one_that_is_removed_is_not(pair: Members) -> None:

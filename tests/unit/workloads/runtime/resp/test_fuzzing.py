@@ -124,7 +124,7 @@ class Client:
     def check_bounds(self) -> None:
         served = self.connection
         assert len(served._slots) <= max(MAX_IN_FLIGHT.values())
-        assert served._parser.held_bytes <= 2 * MAX_REQUEST_BYTES
+        assert served._parser.buffered_bytes <= 2 * MAX_REQUEST_BYTES
 
     def replies(self) -> list[object]:
         """Everything that was answered, which has to be whole replies and nothing else."""

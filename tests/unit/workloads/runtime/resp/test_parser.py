@@ -148,7 +148,7 @@ def test_empty_requests_are_passed_over_as_in_redis(empty: bytes) -> None:
     parser = RequestParser()
     parser.feed(empty * 2 + pack(b"PING") + empty)
     assert drain(parser) == [[b"PING"]]
-    assert parser.held_bytes == 0
+    assert parser.buffered_bytes == 0
 
 
 @pytest.mark.parametrize(

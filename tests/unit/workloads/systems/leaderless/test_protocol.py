@@ -205,5 +205,5 @@ def test_the_lowest_key_is_followed_until_nobody_asks_for_it():
         (b"c", 2, b"a"),
         (b"c", FORGET_MS + 2, b"c"),
     ]:
-        sampler.saw(key, now_ms)
+        sampler.on_request(key, now_ms)
         assert sampler.key == followed

@@ -3,7 +3,7 @@
 import pytest
 
 from faultlab.systems.leaderless.simulation import MARKS, SIMULATION
-from faultlab.systems.leaderless.staleness import DEPLOYMENTS, fresh_percent
+from faultlab.systems.leaderless.staleness import DEPLOYMENTS, measure_fresh_percent
 
 pytestmark = pytest.mark.slow
 
@@ -33,8 +33,10 @@ def test_each_broken_rule_violates_an_invariant(rule):
 
 @pytest.mark.parametrize("name", DEPLOYMENTS)
 def test_fresh_reads_are_within_two_points_of_the_pbs_paper(name):
-    assert fresh_percent(DEPLOYMENTS[name], 3000) == pytest.approx(DEPLOYMENTS[name].published_percent, abs=2)
+    assert measure_fresh_percent(DEPLOYMENTS[name], 3000) == pytest.approx(
+        DEPLOYMENTS[name].published_percent, abs=2
+    )
 
 
 def test_overlapping_quorums_are_always_fresh():
-    assert fresh_percent(DEPLOYMENTS["WAN"], 300, quorum=2) == 100
+    assert measure_fresh_percent(DEPLOYMENTS["WAN"], 300, quorum=2) == 100

@@ -71,7 +71,7 @@ def test_a_client_hears_before_the_end_that_it_loses_its_lock_and_keeps_none_for
     monkeypatch: pytest.MonkeyPatch, answers: bool, work_s: float, notice: float
 ) -> None:
     """One that gets no answer, and one that hangs in its write."""
-    monkeypatch.setattr(client, "NOTICE", notice)
+    monkeypatch.setattr(client, "NOTICE_SHARE", notice)
     retry_if_late(functools.partial(_loses_its_lock, monkeypatch, answers, work_s))
 
 

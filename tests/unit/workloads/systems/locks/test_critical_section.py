@@ -10,7 +10,7 @@ from faultlab.contract.facts.locks import LateWrite
 from faultlab.contract.locks import Contents, GuardedRegister, LockCounts
 from faultlab.runtime.hosted.protocol import Answer, Place, Request
 from faultlab.systems.locks.critical_section import protocol
-from faultlab.systems.locks.critical_section.protocol import Guard, Nothing
+from faultlab.systems.locks.critical_section.protocol import Guard, NoState
 
 
 class Section:
@@ -19,7 +19,7 @@ class Section:
     def __init__(self) -> None:
         self.now = 100.0
         self.guard = Guard(
-            Place("demo-guard", {"guard": ("demo-guard",)}, Random(1)), Nothing(), lambda: self.now
+            Place("demo-guard", {"guard": ("demo-guard",)}, Random(1)), NoState(), lambda: self.now
         )
         self.events: list[str] = []
 

@@ -19,7 +19,7 @@ from faultlab.systems.postgres.messages import (
     Promote,
     Server,
 )
-from faultlab.systems.postgres.protocol import Keeper, is_prefix, votes_needed
+from faultlab.systems.postgres.protocol import FailoverAgent, is_prefix, votes_needed
 
 TICK_S = 0.2
 SEEDS = range(12 * int(os.environ.get("FAULTLAB_FUZZ") or 1))
@@ -35,7 +35,7 @@ class Pod:
 
     name: str
     speed: float
-    keeper: Keeper | None = None
+    keeper: FailoverAgent | None = None
     kept: DurableState = field(default_factory=DurableState)
     log: list[int] | None = None
     history: tuple[Epoch, ...] = ()
@@ -137,20 +137,22 @@ class World:
         now = self.now * pod.speed
         if self.now < pod.keeper_from:
             return
-        keeper = pod.keeper = pod.keeper or Keeper(pod.name, list(self.pods), self.settings, pod.kept, now)
+        keeper = pod.keeper = pod.keeper or FailoverAgent(
+            pod.name, list(self.pods), self.settings, pod.kept, now
+        )
         server = None
         if pod.log is not None and not pod.order and self.now >= pod.server_from:
             settled = not pod.primary and not pod.attached
             server = Server(pod.history, len(pod.log), pod.primary, pod.attached, settled=settled)
         action = keeper.step(now, server, empty=pod.log is None)
-        pod.kept, pod.lease_until = keeper.kept, keeper.lease_until
+        pod.kept, pod.lease_until = keeper.durable, keeper.lease_until
         self._perform(pod, action)
         if keeper.fence and self.rng.random() < 0.5:
             for member in keeper.fence.members:
                 self.seen[f"fenced {member}"] += 1
                 self.pods[member].restart_server(self.now + 2)
                 self.pods[member].keeper, self.pods[member].keeper_from = None, self.now + 2
-            keeper.fenced(keeper.fence)
+            keeper.confirm_fence(keeper.fence)
         report = keeper.report(now)
         for other in self.pods.values():
             if other is not pod and self.rng.random() < 0.95:
@@ -264,7 +266,7 @@ def test_only_the_old_leader_is_fenced_and_a_cut_off_replica_disturbs_nobody():
 
 def test_a_winner_is_not_promoted_until_the_fencing_is_confirmed(monkeypatch):
     world = started(mode="fenced", acks=1)
-    monkeypatch.setattr(Keeper, "fenced", lambda *_: None)
+    monkeypatch.setattr(FailoverAgent, "confirm_fence", lambda *_: None)
     world.isolate("m0")
     world.run(20)
     assert world.seen["fenced m0"]

@@ -6,9 +6,9 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.clocks import Stamp
 from faultlab.course.run import Member
-from faultlab.runtime.logical_clocks import Carried, LogicalClocks
+from faultlab.runtime.logical_clocks import CarriedClocks, LogicalClocks
 
-from .world import Invariant, Move, World
+from .world import Harness, Invariant, Move
 
 _NAMES: Final = ("A", "B", "C")
 _CLOCK_CONDITION: Final = Invariant("clock condition", "An event has a higher time than all that led to it.")
@@ -25,7 +25,7 @@ class _Event(NamedTuple):
     """The names of all events that led to it."""
 
 
-class _Clocks(World):
+class _ClockHarness(Harness):
     seeds = 60
     opening = "Three processes start, with their clocks at zero."
 
@@ -34,7 +34,7 @@ class _Clocks(World):
         self.clocks = {name: LogicalClocks(name) for name in _NAMES}
         self.events: list[_Event] = []
         self._pasts: dict[str, frozenset[str]] = dict.fromkeys(_NAMES, frozenset())
-        self._in_flight: list[tuple[str, _Event, Carried]] = []
+        self._in_flight: list[tuple[str, _Event, CarriedClocks]] = []
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
@@ -60,18 +60,19 @@ class _Clocks(World):
             clocks.receive(carried)
             self._pasts[member] |= sent.causes | {sent.name}
             event, action = self._record(member), f"receives the message of {sent.name}"
-            self.arrow(sent.stamp.host, member, self.time(sent.stamp))
+            self.add_arrow(sent.stamp.host, member, self.format_time(sent.stamp))
         else:
             return
         self.check(event)
-        self.end_step(f"{member} {action}. That is event {event.name}, with {self.time(event.stamp)}.")
+        self.end_step(f"{member} {action}. That is event {event.name}, with {self.format_time(event.stamp)}.")
 
     def members(self) -> list[Member]:
         return [
-            Member(name=name, role="process", caption=self.time(self.clocks[name].now())) for name in _NAMES
+            Member(name=name, role="process", caption=self.format_time(self.clocks[name].now()))
+            for name in _NAMES
         ]
 
-    def time(self, stamp: Stamp) -> str:
+    def format_time(self, stamp: Stamp) -> str:
         """Formats the reading of the clock that the exercise is about."""
         raise NotImplementedError
 
@@ -87,10 +88,10 @@ class _Clocks(World):
         return event
 
 
-class LamportClocks(_Clocks):
+class LamportClocks(_ClockHarness):
     """Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System", 1978."""
 
-    def time(self, stamp: Stamp) -> str:
+    def format_time(self, stamp: Stamp) -> str:
         return f"time {stamp.lamport}"
 
     def check(self, event: _Event) -> None:
@@ -107,10 +108,10 @@ class LamportClocks(_Clocks):
             self.report_violation(_NO_JUMPS, description, event.stamp.host)
 
 
-class VectorClocks(_Clocks):
+class VectorClocks(_ClockHarness):
     """Fidge 1988; Mattern 1989."""
 
-    def time(self, stamp: Stamp) -> str:
+    def format_time(self, stamp: Stamp) -> str:
         return "{" + " ".join(f"{host}:{count}" for host, count in sorted(stamp.vector.items())) + "}"
 
     def check(self, event: _Event) -> None:
@@ -122,7 +123,9 @@ class VectorClocks(_Clocks):
         claims_before = first.stamp.happened_before(second.stamp)
         if claims_before == (first.name in second.causes):
             return
-        first_text, second_text = (f"{event.name} {self.time(event.stamp)}" for event in (first, second))
+        first_text, second_text = (
+            f"{event.name} {self.format_time(event.stamp)}" for event in (first, second)
+        )
         if first is second:
             description = f"Your code says that {first_text} happened before itself."
         elif claims_before:

@@ -8,12 +8,12 @@ from faultlab.runtime.hosted.protocol import Answer, Group, MemberContext, Messa
 from faultlab.runtime.hosted.system import HostedSystem
 from faultlab.runtime.hosted.table import Table
 
-from .world import Network
+from .world import NetworkHarness
 
 CLIENT: Final = "client"
 
 
-class Hosted(Network):
+class HostedHarness(NetworkHarness):
     """A harness for a hosted protocol.
 
     Messages between members wait for a move. Those to the sender itself or to a client arrive at once.
@@ -74,7 +74,7 @@ class Hosted(Network):
         self.observe(name, ready)
         for message in ready.messages:
             if isinstance(message, Answer):
-                self.answered(message)
+                self.on_answer(message)
             elif not isinstance(message, Moment):
                 self.send(message)
 
@@ -87,5 +87,5 @@ class Hosted(Network):
     def observe(self, name: str, ready: Ready) -> None:
         """Called with each member's output."""
 
-    def answered(self, answer: Answer) -> None:
+    def on_answer(self, answer: Answer) -> None:
         """Called with each answer to a client."""

@@ -10,7 +10,7 @@ from faultlab.runtime.hosted.protocol import Answer, Message, Ready
 from faultlab.systems.paxos.protocol import Accept, Accepted, Ask, Ballot, Prepare, Promise
 from faultlab.systems.paxos.system import SYSTEM
 
-from .hosted import Hosted
+from .hosted import HostedHarness
 from .world import Disaster, Invariant, Move
 
 _VALUES: Final = {"P1": "red", "P2": "blue"}
@@ -27,7 +27,7 @@ _LIVENESS: Final = Invariant(
 )
 
 
-class ThreeAcceptors(Hosted):
+class ThreeAcceptors(HostedHarness):
     """A value is chosen when a majority has accepted it in one ballot, whether anybody knows or not."""
 
     seeds = 150
@@ -70,7 +70,7 @@ class ThreeAcceptors(Hosted):
             proposer = "P2" if proposer == "P1" else "P1"
         moves += late
         if rng.random() < 0.2:
-            moves = _overlapped(moves, rng)
+            moves = _interleave(moves, rng)
         return moves
 
     def play(self, move: Move) -> None:
@@ -107,9 +107,9 @@ class ThreeAcceptors(Hosted):
                 voters = self._accepted[message.ballot]
                 voters.add(message.sender)
                 if len(voters) == self._majority:
-                    self._choose(message.value, voters)
+                    self._on_chosen(message.value, voters)
 
-    def answered(self, answer: Answer) -> None:
+    def on_answer(self, answer: Answer) -> None:
         self._unanswered.discard(answer.sender)
         if answer.result is None:
             description = (
@@ -120,13 +120,13 @@ class ThreeAcceptors(Hosted):
     def label(self, message: Message) -> str:
         match message:
             case Prepare(ballot=ballot):
-                return f"prepare {_ballot(ballot)}"
+                return f"prepare {_format_ballot(ballot)}"
             case Promise(value=None):
                 return "promise"
             case Promise(accepted=accepted, value=bytes(value)):
-                return f"promise, has {_text(value)} from {_ballot(accepted)}"
+                return f"promise, has {_format_value(value)} from {_format_ballot(accepted)}"
             case Accept(ballot=ballot, value=value):
-                return f"accept {_text(value)} in {_ballot(ballot)}"
+                return f"accept {_format_value(value)} in {_format_ballot(ballot)}"
             case Accepted():
                 return "accepted"
         return "refused"
@@ -138,8 +138,12 @@ class ThreeAcceptors(Hosted):
         ]
         for name in self.acceptors:
             state = self.states[name]
-            promised = _ballot(state.ballot) if state.ballot[0] else "-"
-            accepted = f"{_text(state.value)} {_ballot(state.accepted)}" if state.value is not None else "-"
+            promised = _format_ballot(state.ballot) if state.ballot[0] else "-"
+            accepted = (
+                f"{_format_value(state.value)} {_format_ballot(state.accepted)}"
+                if state.value is not None
+                else "-"
+            )
             members.append(Member(name=name, role="acceptor", caption=f"{promised} | {accepted}"[:16]))
         return members
 
@@ -152,17 +156,17 @@ class ThreeAcceptors(Hosted):
             if self.states[proposer].ballot != before:
                 break
             self.tick(proposer)
-        self.end_step(f"{proposer} begins ballot {_ballot(self.states[proposer].ballot)}.")
+        self.end_step(f"{proposer} begins ballot {_format_ballot(self.states[proposer].ballot)}.")
 
-    def _choose(self, value: bytes, voters: set[str]) -> None:
+    def _on_chosen(self, value: bytes, voters: set[str]) -> None:
         if value != self._chosen:
-            self.say(f"A majority has accepted {_text(value)}, so it is chosen.")
-        if _text(value) not in _VALUES.values():
-            self.report_violation(_VALIDITY, f"“{_text(value)}” is chosen, which nobody proposed.", *voters)
-        elif self._chosen not in (None, value):
-            description = (
-                f"Two values are chosen: first {_text(self._chosen or b'')}, and now {_text(value)}."
+            self.add_consequence(f"A majority has accepted {_format_value(value)}, so it is chosen.")
+        if _format_value(value) not in _VALUES.values():
+            self.report_violation(
+                _VALIDITY, f"“{_format_value(value)}” is chosen, which nobody proposed.", *voters
             )
+        elif self._chosen not in (None, value):
+            description = f"Two values are chosen: first {_format_value(self._chosen or b'')}, and now {_format_value(value)}."
             self.report_violation(_AGREEMENT, description, *voters)
         self._chosen = value
 
@@ -174,7 +178,7 @@ class FiveAcceptors(ThreeAcceptors):
     acceptors = ("A1", "A2", "A3", "A4", "A5")
 
 
-def _overlapped(moves: list[Move], rng: Random) -> list[Move]:
+def _interleave(moves: list[Move], rng: Random) -> list[Move]:
     """Interleaves the two proposers' moves at random. Each proposer keeps its own order."""
     remaining: dict[str, Iterator[Move]] = {}
     for name in _VALUES:
@@ -183,10 +187,10 @@ def _overlapped(moves: list[Move], rng: Random) -> list[Move]:
     return [next(remaining[proposer]) for proposer in order]
 
 
-def _ballot(ballot: Ballot) -> str:
+def _format_ballot(ballot: Ballot) -> str:
     """Returns `2.1` for round 2 of P1, which sorts as the ballot does."""
     return f"{ballot[0]}.{ballot[1].removeprefix('P')}"
 
 
-def _text(value: bytes) -> str:
+def _format_value(value: bytes) -> str:
     return repr(value[:20])[2:-1]

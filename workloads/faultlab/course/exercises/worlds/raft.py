@@ -19,7 +19,7 @@ from faultlab.systems.raft.core.messages import (
 )
 from faultlab.systems.raft.core.raft import Raft
 
-from .world import Disaster, Invariant, Move, Network, listed
+from .world import Disaster, Invariant, Move, NetworkHarness, format_list
 
 _NAMES: Final = ("A", "B", "C")
 _ELECTION_TICKS: Final = 2
@@ -31,7 +31,7 @@ _COMMITMENT: Final = Invariant("commitment", "A committed entry is on a majority
 _LIVENESS: Final = Invariant("liveness", "Any majority whose messages arrive elects a leader and commits.")
 
 
-class _Cores(Network):
+class _RaftHarness(NetworkHarness):
     """Runs Raft without pre-vote and with one write in each append, as in the paper's figures."""
 
     opening = "Three members start with empty logs. A message that you do not see arrive is lost."
@@ -50,7 +50,7 @@ class _Cores(Network):
     def play(self, move: Move) -> None:
         name, core = move.member, self._cores[move.member]
         if move.kind == "stand":
-            self._stand(name, overtakes=bool(move.number))
+            self._campaign(name, overtakes=bool(move.number))
         elif move.kind == "vote":
             if requests := [
                 message for message in self.waiting(name, move.other) if isinstance(message, VoteRequest)
@@ -68,19 +68,21 @@ class _Cores(Network):
         up = [name for name in _NAMES if name != self._down]
         for name in up:
             others = [other for other in up if other != name]
-            self._stand(name, overtakes=True)
+            self._campaign(name, overtakes=True)
             for other in others:
                 self.play(Move("vote", name, other))
             if self._cores[name].role == "leader":
                 break
         else:
-            raise Disaster(_LIVENESS, f"{listed(up)} have each stood for election, and none has won.", *up)
+            raise Disaster(
+                _LIVENESS, f"{format_list(up)} have each stood for election, and none has won.", *up
+            )
         index = self._write(name)
         for other in others:
             self._replicate(name, other, entries=_MAX_EXCHANGES)
         if self._cores[name].commit < index:
             raise Disaster(
-                _LIVENESS, f"{listed(up)} have entry {index}, but {name} does not commit it.", name
+                _LIVENESS, f"{format_list(up)} have entry {index}, but {name} does not commit it.", name
             )
 
     def handle(self, message: Message) -> None:
@@ -129,7 +131,7 @@ class _Cores(Network):
         first = SnapshotMeta(configuration=Configuration(_NAMES))
         return Raft(config, self._hard_states[name], first, list(self._logs[name]), self._rng, lambda: 0)
 
-    def _stand(self, name: str, *, overtakes: bool) -> None:
+    def _campaign(self, name: str, *, overtakes: bool) -> None:
         """Lets a member's election timer expire once or, with `overtakes`, until its term is the highest."""
         restarts = self._cores[name].role == "leader"
         if restarts:
@@ -165,8 +167,8 @@ class _Cores(Network):
             stored += isinstance(answer, AppendResponse) and not answer.rejected
         if answer is None:
             return
-        self.arrow(leader, follower, "append")
-        self.arrow(follower, leader, self.label(answer))
+        self.add_arrow(leader, follower, "append")
+        self.add_arrow(follower, leader, self.label(answer))
         if isinstance(answer, AppendResponse) and not answer.rejected:
             self.end_step(f"{leader} replicates its log up to entry {answer.index} to {follower}.")
         else:
@@ -190,12 +192,12 @@ class _Cores(Network):
             if any(event.type == "LeaderElected" for event in ready.events):
                 self._on_elected(name, core.term)
             for entry in ready.committed:
-                self._commit(name, entry)
+                self._on_committed(name, entry)
         if len(self._committed) > commit:
-            self.say(f"{name} commits up to entry {len(self._committed)}.")
+            self.add_consequence(f"{name} commits up to entry {len(self._committed)}.")
 
     def _on_elected(self, name: str, term: int) -> None:
-        self.say(f"{name} is leader, and appends an empty entry.")
+        self.add_consequence(f"{name} is leader, and appends an empty entry.")
         if (first := self._leaders.setdefault(term, name)) != name:
             self.report_violation(
                 _ELECTION_SAFETY, f"{first} and {name} have both been elected in term {term}.", first, name
@@ -209,7 +211,7 @@ class _Cores(Network):
                     _COMPLETENESS, f"{description} It will erase that entry everywhere.", name
                 )
 
-    def _commit(self, name: str, entry: Entry) -> None:
+    def _on_committed(self, name: str, entry: Entry) -> None:
         if entry.index not in self._committed:
             self._committed[entry.index] = entry, self._cores[name].term
             if sum(entry in log for log in self._logs.values()) <= len(_NAMES) // 2:
@@ -218,7 +220,7 @@ class _Cores(Network):
                 )
 
 
-class Elections(_Cores):
+class Elections(_RaftHarness):
     """Candidates meet in one term, and logs differ in length and in their last terms."""
 
     seeds = 120
@@ -248,7 +250,7 @@ class Elections(_Cores):
         return [*moves, Move("crash", rng.choice(_NAMES))]
 
 
-class Commits(_Cores):
+class Commits(_RaftHarness):
     """Two rivals lead in turns, which leads to figure 8 of the paper."""
 
     seeds = 100

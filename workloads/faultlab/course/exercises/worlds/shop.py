@@ -13,8 +13,8 @@ from faultlab.systems.shop.servers.fakes import FakePostgres, FakeRabbitMQ
 from faultlab.systems.shop.system import SYSTEM
 from faultlab.systems.shop.transactions.two_phase_commit import Decision, Prepare, Vote
 
-from .hosted import CLIENT, Hosted
-from .world import Disaster, Invariant, Move, listed
+from .hosted import CLIENT, HostedHarness
+from .world import Disaster, Invariant, Move, format_list
 
 _MAX_CALLS: Final = 200
 """The limit on calls to the servers in one move."""
@@ -25,7 +25,7 @@ _ALL_EFFECTS: Final = Invariant("atomicity", "The effects of a message happen to
 _AT_LEAST_ONCE: Final = Invariant("liveness", "Every message takes effect in the end.")
 
 
-class _Shop(Hosted):
+class _ShopHarness(HostedHarness):
     def __init__(
         self, forget: Callable[[], None], roles: tuple[str, ...], settings: Mapping[str, Any]
     ) -> None:
@@ -42,7 +42,7 @@ class _Shop(Hosted):
         else:
             self._pending.append(message)
 
-    def work_off(self) -> None:
+    def drain_pending(self) -> None:
         """Lets the servers answer, and delivers the messages that the diagram leaves out."""
         for _ in range(_MAX_CALLS):
             if not self._pending:
@@ -60,13 +60,13 @@ class _Shop(Hosted):
 
     def handle(self, message: Message) -> None:
         super().handle(message)
-        self.work_off()
+        self.drain_pending()
 
     def query(self, service: str, text: str) -> list[tuple[Any, ...]]:
         return list(self.servers[f"{service}-db"].execute("world", Transaction([Sql(text)])).rows)
 
 
-class TwoPhaseCommit(_Shop):
+class TwoPhaseCommit(_ShopHarness):
     """One order. A participant may vote no, and a Prepare may be lost."""
 
     seeds = 40
@@ -80,11 +80,11 @@ class TwoPhaseCommit(_Shop):
         super().__init__(forget, ("coordinator", *SERVICES), settings)
         self._votes: dict[str, bool] = {}
         self._decision = ""
-        self._told: bytes | None = None
+        self._client_result: bytes | None = None
         self._ordered = False
         for name in self.running:
             self.flush(name)
-        self.work_off()
+        self.drain_pending()
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
@@ -95,13 +95,13 @@ class TwoPhaseCommit(_Shop):
     def play(self, move: Move) -> None:
         if move.kind == "order":
             (item, units), self._ordered = self._ORDERS[move.number], True
-            self.arrow(CLIENT, "orders", "order")
-            self.arrow("orders", "coordinator", "begin")
+            self.add_arrow(CLIENT, "orders", "order")
+            self.add_arrow("orders", "coordinator", "begin")
             self.request(self.new_client(), "orders", "ORDER", "ann", "o1", item, str(units))
             self.end_step(f"Ann orders {f'{units} {item}s' if units > 1 else f'a {item}'}.")
         elif lost := self.waiting("coordinator", move.member):
             self.in_flight.remove(lost[0])
-            self.arrow("coordinator", move.member, "prepare", lost=True)
+            self.add_arrow("coordinator", move.member, "prepare", lost=True)
             self.end_step(f"The coordinator's “prepare” to {move.member} is lost.")
 
     def finish(self) -> None:
@@ -111,7 +111,7 @@ class TwoPhaseCommit(_Shop):
         if not self._decision:
             for _ in range(self._TIMEOUT_TICKS):
                 self.tick("coordinator")
-            self.work_off()
+            self.drain_pending()
             self.end_step("The coordinator has waited long enough.")
             self.deliver_all()
         committed = [service for service in SERVICES if self._has_committed(service)]
@@ -119,10 +119,10 @@ class TwoPhaseCommit(_Shop):
         if committed and others:
             raise Disaster(
                 _ATOMICITY,
-                f"The order is committed at {listed(committed)}, but not at {listed(others)}.",
+                f"The order is committed at {format_list(committed)}, but not at {format_list(others)}.",
                 *others,
             )
-        if others and self._told == b"confirmed":
+        if others and self._client_result == b"confirmed":
             raise Disaster(
                 _ATOMICITY, "Ann is told that her order is confirmed, but no service has it.", *others
             )
@@ -136,11 +136,11 @@ class TwoPhaseCommit(_Shop):
             self._votes[message.sender] = message.refusal is None
         elif isinstance(message, Decision) and not self._decision:
             self._decision = self.label(message)
-            self.say(f"The coordinator decides to {self._decision}.")
+            self.add_consequence(f"The coordinator decides to {self._decision}.")
         super().send(message)
 
-    def answered(self, answer: Answer) -> None:
-        self._told = answer.result
+    def on_answer(self, answer: Answer) -> None:
+        self._client_result = answer.result
 
     def label(self, message: Message) -> str:
         if isinstance(message, Vote):
@@ -166,7 +166,7 @@ class TwoPhaseCommit(_Shop):
         return bool(self.query(service, f"SELECT 1 FROM {'orders' if service == 'orders' else 'ledger'}"))
 
 
-class IdempotentConsumer(_Shop):
+class IdempotentConsumer(_ShopHarness):
     """The payments service gets messages twice, and crashes at the worst times."""
 
     seeds = 40
@@ -181,7 +181,7 @@ class IdempotentConsumer(_Shop):
         """How many of the order's transactions the worker lives to commit. It also dies before an ack."""
         self._is_down = False
         self.flush("payments")
-        self.work_off()
+        self.drain_pending()
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
@@ -254,18 +254,18 @@ class IdempotentConsumer(_Shop):
 
     def _crash(self, when: str) -> None:
         self._is_down = True
-        self.say(f"The service crashes {when}.")
+        self.add_consequence(f"The service crashes {when}.")
 
     def _consume(self, message: str, text: str) -> None:
         before = self._ledger()
-        self.arrow("broker", "payments", message)
+        self.add_arrow("broker", "payments", message)
         for _ in range(self._POLL_TICKS):
             if not self._is_down:
                 self.tick("payments")
-                self.work_off()
+                self.drain_pending()
         after = self._ledger()
         for order, effect in after - before:
-            self.arrow("payments", "database", f"{order} {effect}")
+            self.add_arrow("payments", "database", f"{order} {effect}")
             text += f" The service commits that {order} is {effect}."
             if after[order, effect] > 1:
                 self.report_violation(

@@ -12,8 +12,8 @@ from faultlab.systems.leaderless.versions import Record
 from faultlab.systems.multileader.messages import Batch
 from faultlab.systems.multileader.system import SYSTEM as MULTILEADER
 
-from .hosted import CLIENT, Hosted
-from .world import Disaster, Invariant, Move, listed
+from .hosted import CLIENT, HostedHarness
+from .world import Disaster, Invariant, Move, format_list
 
 _NAMES: Final = ("A", "B", "C")
 _KEY: Final = "x"
@@ -31,7 +31,7 @@ _CAUSALITY: Final = Invariant("causal order", "A site shows a post only with all
 _DELIVERY: Final = Invariant("liveness", "Once all messages have arrived, every site shows every post.")
 
 
-class _Replicas(Hosted):
+class _ReplicaHarness(HostedHarness):
     """One key. Nothing repairs a copy in the background, which would hide mistakes."""
 
     def __init__(self, forget: Callable[[], None], write_quorum: int) -> None:
@@ -45,21 +45,21 @@ class _Replicas(Hosted):
     def label(self, message: Message) -> str:
         match message:
             case leaderless.Put(record=record):
-                return f"store {_record(record)}"
+                return f"store {_format_record(record)}"
             case leaderless.Got(record=record):
-                return _record(record)
+                return _format_record(record)
             case leaderless.Get():
                 return "read"
         return "stored"
 
     def members(self) -> list[Member]:
         replicas = [
-            Member(name=name, role="replica", caption=_record(self.copy(name))[:16]) for name in _NAMES
+            Member(name=name, role="replica", caption=_format_record(self.copy(name))[:16]) for name in _NAMES
         ]
         return [*replicas, Member(name=CLIENT, role="client")]
 
 
-class QuorumReads(_Replicas):
+class QuorumReads(_ReplicaHarness):
     """N = 3, W = 2, R = 2, with clocks that agree."""
 
     seeds = 120
@@ -98,7 +98,7 @@ class QuorumReads(_Replicas):
                 value[0] if value else "deleted",
             )
             request_text = f"set x to {value[0]}" if value else "delete x"
-            self.arrow(CLIENT, move.member, request_text)
+            self.add_arrow(CLIENT, move.member, request_text)
             self.request(client, move.member, move.kind, _KEY, *value)
             self.end_step(f"At time {self.clock_us} the client asks {move.member} to {request_text}.")
 
@@ -112,16 +112,16 @@ class QuorumReads(_Replicas):
                 description = f"{coordinator} has its own reply and {other}'s, but the client gets no answer."
                 raise Disaster(_AVAILABLE, description, coordinator)
 
-    def answered(self, answer: Answer) -> None:
+    def on_answer(self, answer: Answer) -> None:
         if answer.to in self._writes:
             self._acknowledged = max(self._acknowledged, self._writes[answer.to])
-            self.arrow(answer.sender, CLIENT, "OK")
-            self.say("The write is acknowledged.")
+            self.add_arrow(answer.sender, CLIENT, "OK")
+            self.add_consequence("The write is acknowledged.")
             return
         coordinator, required = self._reads.pop(answer.to)
         value_read = "nothing" if answer.result is None else answer.result.decode(errors="replace")[:20]
-        self.arrow(answer.sender, CLIENT, value_read)
-        self.say(f"The client reads {value_read}.")
+        self.add_arrow(answer.sender, CLIENT, value_read)
+        self.add_consequence(f"The client reads {value_read}.")
         allowed = [value for timestamp, value in self._written.items() if timestamp >= required]
         if value_read not in [value.replace("deleted", "nothing") for value in allowed]:
             description = (
@@ -132,12 +132,12 @@ class QuorumReads(_Replicas):
     def _read(self, coordinator: str) -> None:
         client = self.new_client()
         self._reads[client] = coordinator, self._acknowledged
-        self.arrow(CLIENT, coordinator, "read x")
+        self.add_arrow(CLIENT, coordinator, "read x")
         self.request(client, coordinator, "GET", _KEY)
         self.end_step(f"The client asks {coordinator} for x. The first reply is {coordinator}'s own copy.")
 
 
-class Convergence(_Replicas):
+class Convergence(_ReplicaHarness):
     """W = 1, with coarse clocks that disagree. Each of them only moves forward."""
 
     seeds = 150
@@ -163,7 +163,7 @@ class Convergence(_Replicas):
             self._clocks[move.member] += move.number
             self.clock_us, value = self._clocks[move.member], _VALUES[len(self._writes)]
             self._writes.append((self.clock_us, value.encode()))
-            self.arrow(CLIENT, move.member, f"set x to {value}")
+            self.add_arrow(CLIENT, move.member, f"set x to {value}")
             self.request(self.new_client(), move.member, "SET", _KEY, value)
             self.end_step(
                 f"The client sets x to {value} at {move.member}, whose clock shows {self.clock_us}."
@@ -179,17 +179,19 @@ class Convergence(_Replicas):
         self.deliver_all()
         copies = {name: self.copy(name) for name in _NAMES}
         if len({tuple(copy.values) for copy in copies.values()}) > 1:
-            held = listed(f"{name} has {_record(copy)}" for name, copy in copies.items())
+            held = format_list(f"{name} has {_format_record(copy)}" for name, copy in copies.items())
             raise Disaster(_CONVERGENCE, f"Every write has reached every replica, but {held}.", *_NAMES)
         if self._writes:
             latest = max(timestamp for timestamp, _ in self._writes)
             survivor = copies["A"].versions[-1]
             if survivor.timestamp != latest or (survivor.timestamp, survivor.value) not in self._writes:
-                description = f"All replicas keep {_record(copies['A'])}, but the last write was at {latest}."
+                description = (
+                    f"All replicas keep {_format_record(copies['A'])}, but the last write was at {latest}."
+                )
                 raise Disaster(_LAST_WRITER, description, *_NAMES)
 
 
-class CausalDelivery(Hosted):
+class CausalDelivery(HostedHarness):
     """Each post is a key of its own. The keys travel in several streams, so posts can overtake each other."""
 
     seeds = 120
@@ -199,7 +201,7 @@ class CausalDelivery(Hosted):
         super().__init__(forget, MULTILEADER, {"site": _NAMES}, {"delivery": "causal"})
         self._causes: dict[int, set[int]] = {}
         """Maps each post to the posts that its site showed when it was written."""
-        self._shown: dict[str, set[int]] = {name: set() for name in _NAMES}
+        self._visible: dict[str, set[int]] = {name: set() for name in _NAMES}
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
@@ -222,10 +224,10 @@ class CausalDelivery(Hosted):
 
     def play(self, move: Move) -> None:
         if move.kind == "post":
-            post, causes = len(self._causes) + 1, set(self._shown[move.member])
+            post, causes = len(self._causes) + 1, set(self._visible[move.member])
             self._causes[post], self.clock_us = causes, move.number
             self.request(self.new_client(), move.member, "SET", str(post), "text")
-            reading = f"reads {_posts(causes)} and " if causes else ""
+            reading = f"reads {_format_posts(causes)} and " if causes else ""
             self.end_step(f"Somebody at {move.member} {reading}writes post {post}.")
         elif waiting := [
             message for message in self.waiting(move.member, move.other) if isinstance(message, Batch)
@@ -234,26 +236,30 @@ class CausalDelivery(Hosted):
 
     def finish(self) -> None:
         self.deliver_all()
-        for name, visible in self._shown.items():
+        for name, visible in self._visible.items():
             if missing := self._causes.keys() - visible:
                 raise Disaster(
-                    _DELIVERY, f"Nothing is on its way any more, but {name} lacks {_posts(missing)}.", name
+                    _DELIVERY,
+                    f"Nothing is on its way any more, but {name} lacks {_format_posts(missing)}.",
+                    name,
                 )
 
     def observe(self, name: str, ready: Ready) -> None:
         del ready
         visible = {int(key) for key, stored in self.running[name].items.items() if stored.registers}
-        for post in sorted(visible - self._shown[name]):
+        for post in sorted(visible - self._visible[name]):
             if missing := self._causes[post] - visible:
                 description = (
-                    f"{name} shows post {post} without {_posts(missing)}, which its author had read."
+                    f"{name} shows post {post} without {_format_posts(missing)}, which its author had read."
                 )
                 self.report_violation(_CAUSALITY, description, name)
-        self._shown[name] = visible
+        self._visible[name] = visible
 
     def label(self, message: Any) -> str:
         return (
-            _posts({int(write.key) for write in message.writes}) if isinstance(message, Batch) else "applied"
+            _format_posts({int(write.key) for write in message.writes})
+            if isinstance(message, Batch)
+            else "applied"
         )
 
     def members(self) -> list[Member]:
@@ -261,16 +267,16 @@ class CausalDelivery(Hosted):
             Member(
                 name=name, role="site", caption=f"shows {' '.join(map(str, sorted(visible))) or 'nothing'}"
             )
-            for name, visible in self._shown.items()
+            for name, visible in self._visible.items()
         ]
 
 
-def _record(record: Record) -> str:
+def _format_record(record: Record) -> str:
     if not record.versions:
         return "nothing"
     value = record.versions[-1].value
     return f"{'deleted' if value is None else repr(value[:20])[2:-1]} @{record.timestamp}"
 
 
-def _posts(posts: set[int]) -> str:
-    return f"post{'s' if len(posts) > 1 else ''} {listed(map(str, sorted(posts)))}"
+def _format_posts(posts: set[int]) -> str:
+    return f"post{'s' if len(posts) > 1 else ''} {format_list(map(str, sorted(posts)))}"

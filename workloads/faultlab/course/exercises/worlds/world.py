@@ -39,7 +39,7 @@ class Disaster(Exception):
         self.invariant, self.description, self.culprits = invariant, description, culprits
 
 
-class World:
+class Harness:
     """One run of an exercise. `play` and `finish` raise Disaster."""
 
     seeds: ClassVar[int]
@@ -84,7 +84,7 @@ class World:
         self._steps = []
         self.end_step(self.opening)
 
-    def drawn(self, disaster: Disaster) -> tuple[Step, ...]:
+    def get_steps(self, disaster: Disaster) -> tuple[Step, ...]:
         """Returns the steps, and a last one that says what went wrong."""
         steps = self._steps or []
         members = [
@@ -93,12 +93,12 @@ class World:
         ]
         return (*steps, Step(at_ms=0, text=disaster.description, members=tuple(members)))
 
-    def arrow(self, source: str, target: str, label: str, *, lost: bool = False) -> None:
+    def add_arrow(self, source: str, target: str, label: str, *, lost: bool = False) -> None:
         """Adds a message to the current step."""
         if self.is_drawing:
             self._arrows.append(Arrow(source=source, target=target, label=label, lost=lost))
 
-    def say(self, sentence: str) -> None:
+    def add_consequence(self, sentence: str) -> None:
         """Adds a consequence to the text of the current step."""
         self._consequences.append(sentence)
 
@@ -119,7 +119,7 @@ class World:
             raise self._disaster
 
 
-class Network(World):
+class NetworkHarness(Harness):
     """A harness whose messages have `sender` and `to`, and wait until a move delivers them."""
 
     def __init__(self, forget: Callable[[], None]) -> None:
@@ -141,7 +141,7 @@ class Network(World):
     def deliver(self, message: Any) -> None:
         self.in_flight = [other for other in self.in_flight if other is not message]
         if self.is_drawing:
-            self.arrow(message.sender, message.to, self.label(message))
+            self.add_arrow(message.sender, message.to, self.label(message))
         self.handle(message)
 
     def exchange(self, message: Any) -> None:
@@ -155,7 +155,7 @@ class Network(World):
         if self.is_drawing:
             text = f"{message.to} gets “{self.label(message)}” from {message.sender}"
             reply_labels = [f"“{self.label(reply)}”" for reply in replies]
-            text += f", and answers {listed(reply_labels)}." if replies else "."
+            text += f", and answers {format_list(reply_labels)}." if replies else "."
         self.end_step(text)
 
     def deliver_all(self) -> None:
@@ -171,11 +171,11 @@ class Network(World):
             text = ""
             if self.is_drawing:
                 labels = dict.fromkeys(f"“{self.label(message)}”" for message in wave)
-                text = f"Messages arrive: {listed(labels)}."
+                text = f"Messages arrive: {format_list(labels)}."
             self.end_step(text)
 
 
-def listed(words: Iterable[str]) -> str:
+def format_list(words: Iterable[str]) -> str:
     """Joins words like `a, b and c`."""
     *others, last = words
     return f"{', '.join(others)} and {last}" if others else last

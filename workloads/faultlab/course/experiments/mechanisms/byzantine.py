@@ -1,46 +1,46 @@
 """Panels that show what each honest member of a Byzantine group received, and the quorum that it has."""
 
-from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, row
+from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, make_row
 from faultlab.sim.hosted.world import HostedWorld
 from faultlab.systems.byzantine.messages import Kind
 from faultlab.systems.byzantine.protocol import Replica
 
 
-def byzantine_state(world: HostedWorld) -> tuple[Panel, ...]:
+def build_byzantine_panels(simulation: HostedWorld) -> tuple[Panel, ...]:
     """Returns the honest members' state. What a liar believes explains nothing."""
-    liars = world.settings.liars_among(tuple(world.machines))
-    honest: list[Replica] = [protocol for name, protocol in world.protocols.items() if name not in liars]
+    liars = simulation.settings.liars_among(tuple(simulation.machines))
+    honest: list[Replica] = [protocol for name, protocol in simulation.protocols.items() if name not in liars]
     return (
         Table(
             title="Honest members",
             columns=("member", "view", "was proposed", "prepared", "decided"),
-            rows=tuple(map(_member, honest)),
+            rows=tuple(map(_build_member_row, honest)),
         ),
         Quorums(
             title="Signed statements that each has collected",
-            quorums=tuple(quorum for replica in honest if (quorum := _latest_quorum(replica, liars))),
+            quorums=tuple(quorum for replica in honest if (quorum := _build_latest_quorum(replica, liars))),
         ),
     )
 
 
-def _values(replica: Replica, kind: Kind, view: int, signer: str) -> list[str]:
+def _get_signed_values(replica: Replica, kind: Kind, view: int, signer: str) -> list[str]:
     """Returns the values that the replica has seen `signer` sign, for one kind of statement and one view."""
     # `log` makes an entry for every key that is looked up, which would change the order of its repeats.
     statements = replica.log.get((kind, view), {})
     return [value.decode() for member, value in statements if member == signer]
 
 
-def _member(replica: Replica) -> Row:
+def _build_member_row(replica: Replica) -> Row:
     durable = replica.durable
-    proposals = _values(replica, "PRE-PREPARE", durable.view, replica.primary(durable.view))
+    proposals = _get_signed_values(replica, "PRE-PREPARE", durable.view, replica.primary(durable.view))
     prepared = durable.prepared[0].value.decode() if durable.prepared else "no"
     decided = Cell(text="no")
     if durable.committed:
         decided = Cell(text=durable.committed[0].value.decode(), tone="good")
-    return row(replica.name, str(durable.view), " and ".join(proposals) or "nothing", prepared, decided)
+    return make_row(replica.name, str(durable.view), " and ".join(proposals) or "nothing", prepared, decided)
 
 
-def _latest_quorum(replica: Replica, liars: tuple[str, ...]) -> Quorum | None:
+def _build_latest_quorum(replica: Replica, liars: tuple[str, ...]) -> Quorum | None:
     """Returns the statements that agree with the one that decided, or else with the member's latest."""
     statements = replica.durable.committed or replica.durable.sent
     if not statements:
@@ -49,7 +49,7 @@ def _latest_quorum(replica: Replica, liars: tuple[str, ...]) -> Quorum | None:
     value = latest.value.decode()
     votes: list[Vote] = []
     for member in replica.members:
-        signed = _values(replica, latest.kind, latest.view, member)
+        signed = _get_signed_values(replica, latest.kind, latest.view, member)
         # Members that leave a view agree on that, whatever each has prepared.
         agrees = bool(signed) if latest.kind == "VIEW-CHANGE" else value in signed
         remarks = ["liar"] if member in liars else []

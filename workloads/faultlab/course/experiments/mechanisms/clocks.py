@@ -4,10 +4,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
 from faultlab.contract.clocks import Stamp
-from faultlab.course.mechanism import Cell, Panel, Table, row
+from faultlab.course.mechanism import Cell, Panel, Table, make_row
 from faultlab.sim.world import World
 
-from .values import time_of_day
+from .values import format_time_of_day
 
 
 class StampedWrite(NamedTuple):
@@ -17,43 +17,45 @@ class StampedWrite(NamedTuple):
     stamp: Stamp
 
 
-def clock_state(
-    world: World[Any], kind: Literal["lamport", "vector", "entries"], writes: Sequence[StampedWrite]
+def build_clock_panels(
+    simulation: World[Any], kind: Literal["lamport", "vector", "entries"], writes: Sequence[StampedWrite]
 ) -> tuple[Panel, ...]:
     """Returns the panels for one kind of clock. The kind `entries` shows each entry of the vectors."""
-    now = {name: machine.logical_clocks.now() for name, machine in world.machines.items()}
+    now = {name: machine.logical_clocks.now() for name, machine in simulation.machines.items()}
     if kind == "entries":
-        return (_entries(now),)
+        return (_build_entries_table(now),)
     members = []
     for name, stamp in now.items():
         if kind == "lamport":
-            wall = Cell(text=time_of_day(world.machines[name].clock.wall_us()), ticking=True)
-            members.append(row(name, wall, str(stamp.lamport)))
+            wall = Cell(text=format_time_of_day(simulation.machines[name].clock.wall_us()), ticking=True)
+            members.append(make_row(name, wall, str(stamp.lamport)))
         else:
-            members.append(row(name, str(stamp.lamport), vector_text(stamp.vector, now)))
+            members.append(make_row(name, str(stamp.lamport), format_vector(stamp.vector, now)))
     columns = ("wall time", "Lamport time") if kind == "lamport" else ("Lamport time", "vector")
     clocks = Table(title="Clocks now", columns=("member", *columns), rows=tuple(members))
-    return clocks, _by_lamport_time(writes) if kind == "lamport" else _by_vector(writes, list(now))
+    return clocks, _build_lamport_table(writes) if kind == "lamport" else _build_vector_table(
+        writes, list(now)
+    )
 
 
-def vector_text(vector: Mapping[str, int], names: Iterable[str]) -> str:
+def format_vector(vector: Mapping[str, int], names: Iterable[str]) -> str:
     """Formats a vector like `[2, 0, 1]`, in the order of `names`."""
     return str([vector.get(name, 0) for name in names])
 
 
-def _by_lamport_time(writes: Sequence[StampedWrite]) -> Table:
+def _build_lamport_table(writes: Sequence[StampedWrite]) -> Table:
     rows = []
     for index, (text, stamp) in enumerate(writes):
         wall = Cell(text=stamp.wall_time[11:23])
         causes = [earlier.stamp for earlier in writes[:index] if _precedes(earlier.stamp, stamp)]
         if any(cause.wall_time > stamp.wall_time for cause in causes):
             wall = Cell(text=wall.text, detail="before its cause", tone="bad")
-        rows.append(row(f"{index + 1}. {text}", wall, str(stamp.lamport)))
+        rows.append(make_row(f"{index + 1}. {text}", wall, str(stamp.lamport)))
     columns = ("write", "wall time", "Lamport time")
     return Table(title="Writes, in their true order", columns=columns, rows=tuple(rows))
 
 
-def _by_vector(writes: Sequence[StampedWrite], names: Sequence[str]) -> Table:
+def _build_vector_table(writes: Sequence[StampedWrite], names: Sequence[str]) -> Table:
     rows = []
     for index, (text, stamp) in enumerate(writes):
         unseen = [earlier.text for earlier in writes[:index] if not _precedes(earlier.stamp, stamp)]
@@ -61,7 +63,7 @@ def _by_vector(writes: Sequence[StampedWrite], names: Sequence[str]) -> Table:
         if unseen:
             relation = Cell(text="concurrent", detail=f"with {', '.join(unseen)}", tone="warn")
         rows.append(
-            row(f"{index + 1}. {text}", str(stamp.lamport), vector_text(stamp.vector, names), relation)
+            make_row(f"{index + 1}. {text}", str(stamp.lamport), format_vector(stamp.vector, names), relation)
         )
     return Table(
         title="Writes, in their true order",
@@ -75,7 +77,7 @@ def _precedes(earlier: Stamp, later: Stamp) -> bool:
     return all(count <= later.vector.get(host, 0) for host, count in earlier.vector.items())
 
 
-def _entries(now: Mapping[str, Stamp]) -> Table:
+def _build_entries_table(now: Mapping[str, Stamp]) -> Table:
     running = {stamp.host for stamp in now.values()}
     rows = []
     hosts: set[str] = set()
@@ -85,7 +87,7 @@ def _entries(now: Mapping[str, Stamp]) -> Table:
         member, _, life = host.partition("@")
         counts = [str(stamp.vector.get(host, "")) for stamp in now.values()]
         ended = "" if host in running else Cell(text="replaced", tone="warn")
-        rows.append(row(f"{member}, start {life or 1}", *counts, ended))
+        rows.append(make_row(f"{member}, start {life or 1}", *counts, ended))
     return Table(
         title="Each member's vector",
         note="Each column is a vector. It has an entry for every process that the member has heard of.",

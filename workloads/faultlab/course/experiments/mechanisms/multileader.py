@@ -3,54 +3,58 @@
 from collections.abc import Iterable, Sequence
 from itertools import chain
 
-from faultlab.course.mechanism import Cell, Panel, Row, Table, row
+from faultlab.course.mechanism import Cell, Panel, Row, Table, make_row
 from faultlab.sim.hosted.world import HostedWorld
 from faultlab.systems.multileader.datatypes import Item
 from faultlab.systems.multileader.messages import Write
 from faultlab.systems.multileader.protocol import Site
 
-from .values import shown, time_of_day
+from .values import format_time_of_day, format_values
 
 
-def multileader_state(world: HostedWorld, keys: Sequence[str]) -> tuple[Panel, ...]:
+def build_multileader_panels(simulation: HostedWorld, keys: Sequence[str]) -> tuple[Panel, ...]:
     """Returns each site's copy of these keys, and the writes that it has sent or holds back."""
-    sites: dict[str, Site] = world.protocols
+    sites: dict[str, Site] = simulation.protocols
     copy_rows: list[Row] = []
     for name, site in sites.items():
-        cells = [_copy(site, key) for key in keys]
-        copy_rows.append(row(name, *cells))
+        cells = [_build_copy_cell(site, key) for key in keys]
+        copy_rows.append(make_row(name, *cells))
     copies = Table(title="Copies", columns=("site", *keys), rows=tuple(copy_rows))
-    running = [process.machine.name for process in world.processes()]
+    running = [process.machine.name for process in simulation.processes()]
     under_way = Table(
         title="Writes on their way",
         columns=("site", "sent, not yet confirmed", "received, but held back"),
-        rows=tuple(row(name, _unconfirmed(sites[name]), _held(sites[name])) for name in running),
+        rows=tuple(
+            make_row(name, _build_unconfirmed_cell(sites[name]), _build_held_back_cell(sites[name]))
+            for name in running
+        ),
     )
     return copies, under_way
 
 
 def value_at(site: Site, key: str) -> str:
     """Returns what a client would read at this site."""
-    item = _item(site, key)
+    item = _get_item(site, key)
     if site.settings.conflicts == "keepBoth":
-        return shown([version.value for version in item.register("value").versions])
+        return format_values([version.value for version in item.register("value").versions])
     value, _ = item.read("GET", [])
-    return shown([value if isinstance(value, bytes) else None])
+    return format_values([value if isinstance(value, bytes) else None])
 
 
-def _item(site: Site, key: str) -> Item:
+def _get_item(site: Site, key: str) -> Item:
     return site.items.get(key.encode()) or Item(site.settings)
 
 
-def _copy(site: Site, key: str) -> Cell:
-    item, text = _item(site, key), value_at(site, key)
+def _build_copy_cell(site: Site, key: str) -> Cell:
+    item, text = _get_item(site, key), value_at(site, key)
     if counts := item.registers.get("counter"):
         shares = [
-            f"{shown([count.versions[-1].value])} from {name.decode()}" for name, count in counts.items()
+            f"{format_values([count.versions[-1].value])} from {name.decode()}"
+            for name, count in counts.items()
         ]
         return Cell(text=text, detail=" + ".join(sorted(shares)))
     stamps = [
-        f"{shown([version.value])} from {version.site} at {time_of_day(version.timestamp)}"
+        f"{format_values([version.value])} from {version.site} at {format_time_of_day(version.timestamp)}"
         for version in reversed(item.register("value").versions)
     ]
     if len(stamps) < 2:
@@ -59,21 +63,21 @@ def _copy(site: Site, key: str) -> Cell:
     return Cell(text=text, detail=separator.join(stamps), tone="warn")
 
 
-def _written(writes: Iterable[Write]) -> str:
+def _format_writes(writes: Iterable[Write]) -> str:
     return ", ".join(
-        dict.fromkeys(f"{write.key.decode()} = {shown([write.version.value])}" for write in writes)
+        dict.fromkeys(f"{write.key.decode()} = {format_values([write.version.value])}" for write in writes)
     )
 
 
-def _unconfirmed(site: Site) -> Cell:
+def _build_unconfirmed_cell(site: Site) -> Cell:
     peers = dict.fromkeys(peer for (peer, _), queue in site.outgoing.items() if queue)
     if not peers:
         return Cell(text="-")
     writes = chain.from_iterable(site.outgoing.values())
-    return Cell(text=_written(writes), detail=f"waits for {', '.join(peers)} to confirm")
+    return Cell(text=_format_writes(writes), detail=f"waits for {', '.join(peers)} to confirm")
 
 
-def _held(site: Site) -> Cell:
+def _build_held_back_cell(site: Site) -> Cell:
     writes = list(chain.from_iterable(site.held.values()))
     if not writes:
         return Cell(text="-")
@@ -82,5 +86,7 @@ def _held(site: Site) -> Cell:
     for write in writes:
         awaited.update(origin for origin, stamp in write.after.items() if stamp > applied.get(origin, 0))
     return Cell(
-        text=_written(writes), detail=f"waits for a write from {', '.join(sorted(awaited))}", tone="warn"
+        text=_format_writes(writes),
+        detail=f"waits for a write from {', '.join(sorted(awaited))}",
+        tone="warn",
     )

@@ -1,27 +1,27 @@
 """Panels that show the promised and accepted ballots of Paxos, and the proposers' majorities."""
 
-from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, row
+from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, make_row
 from faultlab.sim.hosted.world import HostedWorld
 from faultlab.systems.paxos.protocol import Ballot, DurableState, Proposer
 
 _NONE = "none"
 
 
-def paxos_state(world: HostedWorld) -> tuple[Panel, ...]:
+def build_paxos_panels(simulation: HostedWorld) -> tuple[Panel, ...]:
     """Returns the acceptors' and the proposers' state. A member that is down shows what is on its disk."""
     acceptors: list[Row] = []
     proposers: list[Row] = []
     quorums: list[Quorum] = []
-    for name, protocol in world.protocols.items():
-        is_up = world.machines[name].process is not None
-        durable = protocol.durable if is_up else world.final_states()[name].durable
-        if world.roles[name] == "acceptor":
-            acceptors.append(_acceptor(name, durable))
+    for name, protocol in simulation.protocols.items():
+        is_up = simulation.machines[name].process is not None
+        durable = protocol.durable if is_up else simulation.final_states()[name].durable
+        if simulation.roles[name] == "acceptor":
+            acceptors.append(_build_acceptor_row(name, durable))
         elif isinstance(protocol, Proposer) and is_up:
-            proposers.append(_proposer(protocol))
-            quorums += _quorums(protocol)
+            proposers.append(_build_proposer_row(protocol))
+            quorums += _build_quorums(protocol)
         elif isinstance(protocol, Proposer):
-            proposers.append(row(name, ballot_text(durable.ballot), Cell(text="down", tone="bad"), ""))
+            proposers.append(make_row(name, format_ballot(durable.ballot), Cell(text="down", tone="bad"), ""))
     return (
         Table(
             title="Acceptors",
@@ -38,36 +38,36 @@ def paxos_state(world: HostedWorld) -> tuple[Panel, ...]:
     )
 
 
-def ballot_text(ballot: Ballot) -> str:
+def format_ballot(ballot: Ballot) -> str:
     """Returns a ballot as its round and its proposer's number: `2.1` is higher than `2.0`."""
     return f"{ballot[0]}.{ballot[1].rpartition('-')[2]}" if ballot[0] else _NONE
 
 
-def _value(value: bytes | None) -> str:
+def _format_value(value: bytes | None) -> str:
     return _NONE if value is None else value.decode(errors="replace")
 
 
-def _acceptor(name: str, durable: DurableState) -> Row:
-    value = Cell(text=_value(durable.value), tone="plain" if durable.value is None else "main")
-    return row(name, ballot_text(durable.ballot), ballot_text(durable.accepted), value)
+def _build_acceptor_row(name: str, durable: DurableState) -> Row:
+    value = Cell(text=_format_value(durable.value), tone="plain" if durable.value is None else "main")
+    return make_row(name, format_ballot(durable.ballot), format_ballot(durable.accepted), value)
 
 
-def _proposer(proposer: Proposer) -> Row:
-    ballot = Cell(text=ballot_text(proposer.durable.ballot))
+def _build_proposer_row(proposer: Proposer) -> Row:
+    ballot = Cell(text=format_ballot(proposer.durable.ballot))
     if proposer.highest > proposer.durable.ballot:
-        ballot = Cell(text=ballot.text, detail=f"outbid by {ballot_text(proposer.highest)}", tone="warn")
+        ballot = Cell(text=ballot.text, detail=f"outbid by {format_ballot(proposer.highest)}", tone="warn")
     requested_values = [
         value for value in (proposer.clients | proposer.waiting).values() if value is not None
     ]
     proposes = Cell(
-        text=_value(proposer.proposed),
-        detail=f"its client wants {_value(requested_values[0])}" if requested_values else "",
+        text=_format_value(proposer.proposed),
+        detail=f"its client wants {_format_value(requested_values[0])}" if requested_values else "",
     )
-    chosen = Cell(text=_value(proposer.chosen), tone="plain" if proposer.chosen is None else "good")
-    return row(proposer.name, ballot, proposes, chosen)
+    chosen = Cell(text=_format_value(proposer.chosen), tone="plain" if proposer.chosen is None else "good")
+    return make_row(proposer.name, ballot, proposes, chosen)
 
 
-def _quorums(proposer: Proposer) -> list[Quorum]:
+def _build_quorums(proposer: Proposer) -> list[Quorum]:
     """Returns the answers to the proposer's current ballot: of phase 1, and then also of phase 2."""
     ballot = proposer.durable.ballot
     if not proposer.clients and not proposer.promises:
@@ -81,14 +81,14 @@ def _quorums(proposer: Proposer) -> list[Quorum]:
         elif promise.value is None:
             promises.append(Vote(member=acceptor, answer="yes", text="has no value"))
         else:
-            reported = f"has {_value(promise.value)} from {ballot_text(promise.accepted)}"
+            reported = f"has {_format_value(promise.value)} from {format_ballot(promise.accepted)}"
             promises.append(Vote(member=acceptor, answer="yes", text=reported))
         accepted = proposer.accepted.get(acceptor, (0, ""))
-        later = f"now at {ballot_text(accepted)}" if accepted > ballot else ""
+        later = f"now at {format_ballot(accepted)}" if accepted > ballot else ""
         acceptances.append(Vote(member=acceptor, answer="yes" if accepted == ballot else "none", text=later))
-    name, number = proposer.name, ballot_text(ballot)
+    name, number = proposer.name, format_ballot(ballot)
     quorums = [Quorum(name=f"{name}, Promise {number}", needed=proposer.majority, votes=tuple(promises))]
     if proposer.proposed is not None:
-        title = f"{name}, Accepted {number} ({_value(proposer.proposed)})"
+        title = f"{name}, Accepted {number} ({_format_value(proposer.proposed)})"
         quorums.append(Quorum(name=title, needed=proposer.majority, votes=tuple(acceptances)))
     return quorums

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import reduce
 
-from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Table, Vote, row
+from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Table, Vote, make_row
 from faultlab.runtime.hosted.protocol import MemberContext
 from faultlab.sim.hosted.world import HostedWorld
 from faultlab.systems.leaderless import messages
@@ -16,7 +16,7 @@ from faultlab.systems.leaderless.protocol import Node, preference_list
 from faultlab.systems.leaderless.system import SYSTEM
 from faultlab.systems.leaderless.versions import Record
 
-from .values import shown, time_of_day
+from .values import format_time_of_day, format_values
 
 
 @dataclass
@@ -28,30 +28,35 @@ class _Request:
     failed: bool = False
 
 
-class QuorumWatch:
+class QuorumTracker:
     """Remembers the latest write and read, which the members forget. Simulate its `system` to use it."""
 
     def __init__(self) -> None:
         self._latest: dict[str, _Request] = {}
         self.system = SYSTEM._replace(roles={"node": self._create})
 
-    def state(self, world: HostedWorld, keys: Sequence[str], *, clocks: bool = False) -> tuple[Panel, ...]:
+    def state(
+        self, simulation: HostedWorld, keys: Sequence[str], *, clocks: bool = False
+    ) -> tuple[Panel, ...]:
         """Returns the copies of these keys, or else the Merkle trees. `clocks` adds the wall clocks."""
         if not keys:
-            return (_merkle_trees(world),)
+            return (_build_merkle_table(simulation),)
         requests = list(self._latest.values())
         quorums = Quorums(
             title="Who answered the latest write and read",
-            note=_overlap(world.settings),
-            quorums=tuple(map(_quorum, requests)),
+            note=_describe_overlap(simulation.settings),
+            quorums=tuple(map(_build_quorum, requests)),
         )
-        return (*(_copies(world, key, self._latest.get("write"), clocks=clocks) for key in keys), quorums)
+        return (
+            *(_build_copies_table(simulation, key, self._latest.get("write"), clocks=clocks) for key in keys),
+            quorums,
+        )
 
     def _create(self, context: MemberContext, durable: messages.DurableState) -> Node:
-        return _WatchedNode(context, durable, self._latest)
+        return _TrackedNode(context, durable, self._latest)
 
 
-class _WatchedNode(Node):
+class _TrackedNode(Node):
     """The real member, which also notes the requests that it coordinates."""
 
     def __init__(
@@ -72,23 +77,23 @@ class _WatchedNode(Node):
     def answer(self, op: Operation, error: str = "") -> None:
         for request in self._latest.values():
             if request.operation is op and request.counted is None:
-                request.counted, request.failed = _answered(op), bool(error)
+                request.counted, request.failed = _get_responders(op), bool(error)
         super().answer(op, error)
 
 
-def _answered(operation: Operation) -> frozenset[str]:
+def _get_responders(operation: Operation) -> frozenset[str]:
     return frozenset(operation.replies if operation.command.reads else operation.stored)
 
 
-def _quorum(request: _Request) -> Quorum:
+def _build_quorum(request: _Request) -> Quorum:
     operation, command = request.operation, request.operation.command
-    answered = _answered(operation)
+    answered = _get_responders(operation)
     counted = answered if request.counted is None else request.counted
     votes: list[Vote] = []
     for member, owner in sorted(operation.targets.items()):
         remarks = [f"for {owner}"] if owner != member else []
         if command.reads and member in answered:
-            remarks.append(f"has {shown(operation.replies[member].values)}")
+            remarks.append(f"has {format_values(operation.replies[member].values)}")
         if member in answered - counted:
             remarks.append("came later")
         elif member not in answered and request.counted is not None and not request.failed:
@@ -97,14 +102,14 @@ def _quorum(request: _Request) -> Quorum:
             Vote(member=member, answer="yes" if member in counted else "none", text=", ".join(remarks))
         )
     key = command.key.decode(errors="replace")
-    name = f"Read {key}" if command.reads else f"Write {key} = {shown([command.value])}"
+    name = f"Read {key}" if command.reads else f"Write {key} = {format_values([command.value])}"
     name += f" via {request.coordinator}"
     if not command.reads and operation.record.versions and not operation.record.clock:
-        name += f", timestamp {time_of_day(operation.record.timestamp)}"
+        name += f", timestamp {format_time_of_day(operation.record.timestamp)}"
     return Quorum(name=name, needed=operation.quorum, votes=tuple(votes))
 
 
-def _overlap(settings: messages.Settings) -> str:
+def _describe_overlap(settings: messages.Settings) -> str:
     copies, writes, reads = settings.copies, settings.write_quorum, settings.read_quorum
     numbers = f"Of N = {copies} copies, a write waits for W = {writes} and a read for R = {reads}."
     if settings.sloppy:
@@ -114,10 +119,10 @@ def _overlap(settings: messages.Settings) -> str:
     return f"{numbers} W + R is not above N, so a read may miss every member that took a write."
 
 
-def records_of(world: HostedWorld, member: str, key: str) -> dict[str, Record]:
+def get_records(simulation: HostedWorld, member: str, key: str) -> dict[str, Record]:
     """Returns what is on a member's disk, by owner: its own copy if it is one, and its hints for others."""
-    rows, encoded = world.final_states()[member].table, key.encode()
-    owners = preference_list(encoded, tuple(world.machines))[: world.settings.copies]
+    rows, encoded = simulation.final_states()[member].table, key.encode()
+    owners = preference_list(encoded, tuple(simulation.machines))[: simulation.settings.copies]
     return {
         owner: rows.get((owner, encoded), messages.Row()).record
         for owner in owners
@@ -125,38 +130,40 @@ def records_of(world: HostedWorld, member: str, key: str) -> dict[str, Record]:
     }
 
 
-def merged(records: Iterable[Record]) -> Record:
+def merge_records(records: Iterable[Record]) -> Record:
     """Returns what a read of all these records would find."""
     return reduce(Record.merge, records, Record())
 
 
-def _copies(world: HostedWorld, key: str, write: _Request | None, *, clocks: bool) -> Table:
-    records_by_member = {member: records_of(world, member, key) for member in world.protocols}
+def _build_copies_table(simulation: HostedWorld, key: str, write: _Request | None, *, clocks: bool) -> Table:
+    records_by_member = {member: get_records(simulation, member, key) for member in simulation.protocols}
     all_records: list[Record] = []
     for records in records_by_member.values():
         all_records += records.values()
-    winner = merged(all_records)
-    has_vectors = world.settings.versions == "vectorClocks"
+    winner = merge_records(all_records)
+    has_vectors = simulation.settings.versions == "vectorClocks"
     rows = []
     for member, records in records_by_member.items():
-        record = merged(records.values())
+        record = merge_records(records.values())
         hints = sorted(records.keys() - {member})
         remarks = [f"keeps it as a hint for {', '.join(hints)}"] if hints else []
         is_behind = bool(records) and record != winner
         if is_behind:
             remarks.insert(0, "behind")
-        text = shown(record.values) if records else "keeps no copy"
+        text = format_values(record.values) if records else "keeps no copy"
         cells = [Cell(text=text, detail=", ".join(remarks), tone="warn" if is_behind else "plain")]
         if has_vectors:
-            cells.append(Cell(text=_vector(record, winner, tuple(world.machines))))
+            cells.append(Cell(text=_format_vector(record, winner, tuple(simulation.machines))))
         elif write is not None and _has_ignored(member, key, record, write.operation):
-            ignored = f"is higher, so {shown([write.operation.command.value])} was ignored"
-            cells.append(Cell(text=time_of_day(record.timestamp), detail=ignored, tone="bad"))
+            ignored = f"is higher, so {format_values([write.operation.command.value])} was ignored"
+            cells.append(Cell(text=format_time_of_day(record.timestamp), detail=ignored, tone="bad"))
         else:
-            cells.append(Cell(text=time_of_day(record.timestamp) if record.versions else ""))
+            cells.append(Cell(text=format_time_of_day(record.timestamp) if record.versions else ""))
         if clocks:
-            cells.append(Cell(text=time_of_day(world.machines[member].clock.wall_us()), ticking=True))
-        rows.append(row(member, *cells))
+            cells.append(
+                Cell(text=format_time_of_day(simulation.machines[member].clock.wall_us()), ticking=True)
+            )
+        rows.append(make_row(member, *cells))
     columns = ["member", "value", "version vector" if has_vectors else "its timestamp"]
     if clocks:
         columns.append("clock now")
@@ -178,7 +185,7 @@ def _has_ignored(member: str, key: str, record: Record, write: Operation) -> boo
     return acknowledged and record.timestamp > write.record.timestamp
 
 
-def _vector(record: Record, winner: Record, members: Sequence[str]) -> str:
+def _format_vector(record: Record, winner: Record, members: Sequence[str]) -> str:
     """Formats a version vector. Each actor is named after its member, and later actors get primes."""
     entries: list[str] = []
     actors_so_far: Counter[str] = Counter()
@@ -190,11 +197,11 @@ def _vector(record: Record, winner: Record, members: Sequence[str]) -> str:
     return ", ".join(entries)
 
 
-def _merkle_trees(world: HostedWorld) -> Table:
+def _build_merkle_table(simulation: HostedWorld) -> Table:
     """Compares the top of the members' trees. Each has one for every peer, over the keys that both own."""
-    nodes: dict[str, Node] = world.protocols
-    rows = [row("keys", *(str(len(node.table)) for node in nodes.values()))]
-    if world.settings.copies >= len(nodes):  # Only then are a member's trees all the same.
+    nodes: dict[str, Node] = simulation.protocols
+    rows = [make_row("keys", *(str(len(node.table)) for node in nodes.values()))]
+    if simulation.settings.copies >= len(nodes):  # Only then are a member's trees all the same.
         trees = [node.trees[node.peers[0]] for node in nodes.values()]
         branches = MerkleTree().children([ROOT])
         labels = {ROOT: "root"} | {branch: f"branch {number}" for number, branch in enumerate(branches, 1)}
@@ -202,7 +209,7 @@ def _merkle_trees(world: HostedWorld) -> Table:
             hashes = [f"{tree.hashes.get(position, 0):016x}"[:4] for tree in trees]
             usual = Counter(hashes).most_common(1)[0][0]
             cells = [digest if digest == usual else Cell(text=f"{digest} ≠", tone="bad") for digest in hashes]
-            rows.append(row(label, *cells))
+            rows.append(make_row(label, *cells))
     return Table(
         title="Merkle trees",
         note="Each hash covers the keys below it, so only branches that differ have to be searched.",

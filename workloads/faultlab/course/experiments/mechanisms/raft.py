@@ -16,9 +16,9 @@ from faultlab.course.mechanism import (
     Row,
     Table,
     Tone,
-    aligned,
-    row,
-    votes,
+    align_logs,
+    make_row,
+    make_votes,
 )
 from faultlab.sim.hardware.machine import Process
 from faultlab.sim.loop import MS
@@ -30,44 +30,44 @@ from faultlab.systems.raft.node.raft_node import RaftNode
 from faultlab.systems.raft.simulation.world import RaftSimulation
 
 ROLE_TONES: dict[str, Tone] = {"leader": "main", "candidate": "warn", "pre-candidate": "warn"}
-_LONGEST_TEXT = 10
+_MAX_ENTRY_CHARACTERS = 10
 _VISIBLE_DRIFT = 0.01
 _CANDIDATES = ("pre-candidate", "candidate")
 _VOTING_RULE = "A member votes once in a term, and only for a log at least as up to date as its own."
 
 
-def raft_state(
-    world: RaftSimulation, names: Sequence[str] | None = None, labels: Mapping[str, str] | None = None
+def build_raft_panels(
+    simulation: RaftSimulation, names: Sequence[str] | None = None, labels: Mapping[str, str] | None = None
 ) -> tuple[Panel, ...]:
     """Returns the state of these members; by default of all that have ever run.
 
     A member that is down shows the term, the vote and the log that it had synced. A write to a key in
     `labels` is shown by that label.
     """
-    latest = map(world.latest_process, world.machines if names is None else names)
+    latest = map(simulation.latest_process, simulation.machines if names is None else names)
     processes = [process for process in latest if process is not None]
     members = Table(
         title="Terms and timers",
         columns=("member", "role", "term", "voted for", "election timer"),
-        rows=tuple(_member(process, world) for process in processes),
+        rows=tuple(_build_member_row(process, simulation) for process in processes),
     )
     note = "t1 means term 1. A solid entry is one that the member knows to be committed."
     if labels:
         note += f" The clients' writes are numbered, as in {next(iter(labels.values()))}."
     # The logs are much alike, so each entry is described once.
-    describe = cache(partial(_entry_text, labels=labels or {}))
+    describe = cache(partial(_format_entry, labels=labels or {}))
     logs = Logs(
         title="Logs",
         note=note,
-        logs=aligned([_log(process, describe) for process in processes]),
+        logs=align_logs([_build_log(process, describe) for process in processes]),
     )
     has_election = any(role_of(process.node) in _CANDIDATES and not process.ended for process in processes)
     counts: list[Quorum] = []
     for process in processes:
-        counts += _quorums(process)
+        counts += _build_quorums(process)
     quorums = Quorums(
         title="Majorities",
-        note=_VOTING_RULE if has_election and not world.break_rule else "",
+        note=_VOTING_RULE if has_election and not simulation.break_rule else "",
         quorums=tuple(counts),
     )
     return members, logs, quorums
@@ -78,16 +78,16 @@ def role_of(node: RaftNode) -> str:
     return "pre-candidate" if node.core.role == "preCandidate" else node.core.role
 
 
-def _member(process: Process[RaftNode], world: RaftSimulation) -> Row:
+def _build_member_row(process: Process[RaftNode], simulation: RaftSimulation) -> Row:
     core, name = process.node.core, process.machine.name
     voted_for = "nobody" if core.vote is None else name_of(core.vote)
     if process.ended:
-        return row(name, Cell(text="down", tone="bad"), str(core.term), voted_for, "")
+        return make_row(name, Cell(text="down", tone="bad"), str(core.term), voted_for, "")
     role = role_of(process.node)
     detail = "paused" if process.machine.paused else ""
     rate = process.machine.clock.rate
     speed = f"its clock runs at {rate:.0%} of the true speed" if abs(rate - 1) >= _VISIBLE_DRIFT else ""
-    if role == "leader" and world.options.reads == "lease":
+    if role == "leader" and simulation.options.reads == "lease":
         timer = Cell(
             text="thinks its lease holds" if core.has_valid_lease() else "has no lease", detail=speed
         )
@@ -96,13 +96,13 @@ def _member(process: Process[RaftNode], world: RaftSimulation) -> Row:
     else:
         elapsed, timeout = core.election_timer
         left = max(0, timeout - elapsed)
-        left_ms = left * world.options.tick_ns // MS
+        left_ms = left * simulation.options.tick_ns // MS
         timer = Cell(text=f"{left_ms} ms left", detail=speed, share=round(left / timeout, 2), ticking=True)
     role_cell = Cell(text=role, detail=detail, tone=ROLE_TONES.get(role, "plain"))
-    return row(name, role_cell, str(core.term), voted_for, timer)
+    return make_row(name, role_cell, str(core.term), voted_for, timer)
 
 
-def _log(process: Process[RaftNode], describe: Callable[[messages.Entry], str]) -> Log:
+def _build_log(process: Process[RaftNode], describe: Callable[[messages.Entry], str]) -> Log:
     core = process.node.core
     commit, last_shown = core.commit, core.synced_index if process.ended else core.last_index
     entries = tuple(
@@ -119,14 +119,14 @@ def _log(process: Process[RaftNode], describe: Callable[[messages.Entry], str]) 
     return Log(name=process.machine.name, entries=entries, position=f"commit {commit}")
 
 
-def _entry_text(entry: messages.Entry, labels: Mapping[str, str]) -> str:
+def _format_entry(entry: messages.Entry, labels: Mapping[str, str]) -> str:
     if entry.kind == messages.EntryKind.CONFIGURATION:
         return "members"
-    text = _command_text(entry.data, labels) if entry.data else "no-op"
-    return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"
+    text = _format_command(entry.data, labels) if entry.data else "no-op"
+    return text if len(text) <= _MAX_ENTRY_CHARACTERS else f"{text[: _MAX_ENTRY_CHARACTERS - 1]}…"
 
 
-def _command_text(command: bytes, labels: Mapping[str, str]) -> str:
+def _format_command(command: bytes, labels: Mapping[str, str]) -> str:
     match msgspec.msgpack.decode(command):
         case [Op.SET, key, *_] if label := labels.get(key.decode(errors="replace")):
             return label
@@ -135,7 +135,7 @@ def _command_text(command: bytes, labels: Mapping[str, str]) -> str:
         case [Op.INCR, key, amount]:
             return f"{key.decode(errors='replace')}{amount:+}"
         case [Op.REQ, _, number, inner, *_]:
-            return f"{_command_text(inner, {})} #{number}"
+            return f"{_format_command(inner, {})} #{number}"
         case [Op.SESSION_OPEN, *_]:
             return "session"
         case [op, *_]:
@@ -143,20 +143,24 @@ def _command_text(command: bytes, labels: Mapping[str, str]) -> str:
     return ""
 
 
-def _quorums(process: Process[RaftNode]) -> list[Quorum]:
+def _build_quorums(process: Process[RaftNode]) -> list[Quorum]:
     """Returns the votes that have reached a candidate, and who a leader knows to have its last entry."""
     core, name = process.node.core, process.machine.name
     if process.ended or core.role == "follower":
         return []
     if core.role == "preCandidate":
-        return _counts(f"{name}, support for term {core.term + 1} (PreVote)", core.configuration, core.votes)
-    election = _counts(f"{name}, votes in term {core.term} (RequestVote)", core.configuration, core.votes)
+        return _count_votes(
+            f"{name}, support for term {core.term + 1} (PreVote)", core.configuration, core.votes
+        )
+    election = _count_votes(
+        f"{name}, votes in term {core.term} (RequestVote)", core.configuration, core.votes
+    )
     if core.role == "candidate":
         return election
     stored = {peer: known.match_index for peer, known in core.progress.items()}
     stored[process.id] = core.synced_index
     holders = {member: True for member, index in stored.items() if index >= core.last_index}
-    copies = _counts(
+    copies = _count_votes(
         f"{name}, copies of entry {core.last_index} (AppendEntries)", core.configuration, holders
     )
     # The election is of interest only until the leader has added something to its no-op.
@@ -164,12 +168,12 @@ def _quorums(process: Process[RaftNode]) -> list[Quorum]:
     return [*election, *copies] if is_new else copies
 
 
-def _counts(title: str, configuration: Configuration, answers: Mapping[str, bool]) -> list[Quorum]:
+def _count_votes(title: str, configuration: Configuration, answers: Mapping[str, bool]) -> list[Quorum]:
     """Returns one count, or two while the voters change: the old and the new ones each need a majority."""
     by_name = {name_of(member): answer for member, answer in answers.items()}
     halves = {title: configuration.voters, f"{title}, old members": configuration.outgoing}
     return [
-        Quorum(name=label, needed=majority(len(voters)), votes=votes(map(name_of, voters), by_name))
+        Quorum(name=label, needed=majority(len(voters)), votes=make_votes(map(name_of, voters), by_name))
         for label, voters in halves.items()
         if voters
     ]

@@ -18,8 +18,8 @@ from faultlab.course.mechanism import (
     Row,
     Table,
     Vote,
-    aligned,
-    row,
+    align_logs,
+    make_row,
 )
 from faultlab.sim.hosted.world import HostedWorld
 from faultlab.systems.shop.servers.commands import LOCKED, Envelope, Sql, Transaction
@@ -28,19 +28,19 @@ from faultlab.systems.shop.services.contract import REFUSALS, STEPS
 from faultlab.systems.shop.transactions import two_phase_commit
 from faultlab.systems.shop.transactions.two_phase_commit import order_of
 
-_MOST_ORDERS = 3
-_MOST_MESSAGES = 4
+_MAX_ORDERS = 3
+_MAX_MESSAGES = 4
 _COMPENSATIONS = frozenset(step.compensated for step in STEPS)
 _BOOKKEEPING = ("inbox", "ledger")
 """Tables whose rows no other order needs."""
 
 
-class ShopWatch:
+class ShopTracker:
     """Reads a shop's servers, and remembers what they do not keep: votes, refusals and acknowledgements."""
 
-    def __init__(self, world: HostedWorld, show: Collection[str]) -> None:
+    def __init__(self, simulation: HostedWorld, show: Collection[str]) -> None:
         """`show` has the experiment's topics, which add the outbox and the inbox."""
-        self._world, self._show = world, show
+        self._simulation, self._show = simulation, show
         self._orders: list[str] = []
         self._votes: dict[str, dict[str, str | None]] = {}
         """The votes by transaction and voter: the refusal, or None for yes."""
@@ -56,7 +56,7 @@ class ShopWatch:
     def on_order(self, order: str) -> None:
         """Adds an order to those that the panels follow."""
         if order not in self._orders:
-            self._orders = [*self._orders, order][-_MOST_ORDERS:]
+            self._orders = [*self._orders, order][-_MAX_ORDERS:]
 
     def on_message(self, message: Any, *, lost: bool) -> None:
         """Records a Prepare or a Vote that has arrived or was lost."""
@@ -73,7 +73,7 @@ class ShopWatch:
 
     def on_acknowledged(self, member: str, envelope: Envelope) -> None:
         """Records that a queue has deleted a message."""
-        self._acknowledged[self._world.roles[member]].append(envelope)
+        self._acknowledged[self._simulation.roles[member]].append(envelope)
 
     def on_applied(self, projector: str, offset: int) -> None:
         """Records that a projector's read model now covers its log below `offset`."""
@@ -81,18 +81,18 @@ class ShopWatch:
 
     def state(self, models: Mapping[str, Mapping[str, str]]) -> tuple[Panel, ...]:
         """Returns the panels that the shop's settings call for. `models` has each projector's read model."""
-        if self._world.settings.transactions == "twoPhaseCommit":
-            return self._locks(), self._decisions(), self._ballots()
-        panels: list[Panel] = [self._read_models(models) if models else self._steps()]
+        if self._simulation.settings.transactions == "twoPhaseCommit":
+            return self._build_locks_table(), self._build_decisions_table(), self._build_votes_panel()
+        panels: list[Panel] = [self._build_read_models_table(models) if models else self._build_steps_table()]
         if readers := self._readers(list(models)):
-            is_log = self._world.settings.messages == "log"
-            panels.append(self._logs(readers) if is_log else self._queues(readers))
+            is_log = self._simulation.settings.messages == "log"
+            panels.append(self._build_logs(readers) if is_log else self._build_queues_table(readers))
         return tuple(panels)
 
     # The databases.
 
     def _database(self, service: str) -> FakePostgres:
-        fake = self._world.final_states()[f"{service}-db-0"].fake
+        fake = self._simulation.final_states()[f"{service}-db-0"].fake
         assert isinstance(fake, FakePostgres)
         return fake
 
@@ -110,16 +110,16 @@ class ShopWatch:
         return [effect for (effect,) in self._select(service, query, order)]
 
     def _is_down(self, member: str) -> bool:
-        return self._world.machines[member].process is None
+        return self._simulation.machines[member].process is None
 
     # Two-phase commit.
 
-    def _locks(self) -> Table:
+    def _build_locks_table(self) -> Table:
         rows: list[Row] = []
         for service in SERVICES:
-            cells = [self._part(service, order) for order in self._orders]
-            rows.append(row(service, *cells))
-        rows.append(row("waits for", *map(self._awaited, self._orders)))
+            cells = [self._build_transaction_cell(service, order) for order in self._orders]
+            rows.append(make_row(service, *cells))
+        rows.append(make_row("waits for", *map(self._build_awaited_cell, self._orders)))
         return Table(
             title="Transactions and their locks",
             note="A prepared transaction keeps its locks until it learns the decision.",
@@ -127,7 +127,7 @@ class ShopWatch:
             rows=tuple(rows),
         )
 
-    def _part(self, service: str, order: str) -> Cell:
+    def _build_transaction_cell(self, service: str, order: str) -> Cell:
         """Returns the state of an order's transaction in one service's database."""
         for name, (_, held) in self._database(service).prepared.items():
             if order_of(name) == order:
@@ -142,9 +142,9 @@ class ShopWatch:
         refusal = votes[voter]
         if refusal is None:
             return Cell(text="rolled back")
-        return Cell(text="refused", detail=_reason(refusal), tone="bad")
+        return Cell(text="refused", detail=_describe_refusal(refusal), tone="bad")
 
-    def _awaited(self, order: str) -> Cell:
+    def _build_awaited_cell(self, order: str) -> Cell:
         for service in SERVICES:
             for name in self._database(service).prepared:
                 if order_of(name) == order:
@@ -154,12 +154,12 @@ class ShopWatch:
                     return Cell(text=coordinator)
         return Cell(text="-")
 
-    def _decisions(self) -> Table:
+    def _build_decisions_table(self) -> Table:
         rows = []
-        for name in self._world.options.group.get("coordinator", ()):
-            on_disk = self._world.final_states()[name].table
+        for name in self._simulation.options.group.get("coordinator", ()):
+            on_disk = self._simulation.final_states()[name].table
             logged = [f"commit {order_of(transaction)}" for transaction in on_disk]
-            rows.append(row(name, Cell(text=", ".join(logged), tone="main") if logged else "empty"))
+            rows.append(make_row(name, Cell(text=", ".join(logged), tone="main") if logged else "empty"))
         return Table(
             title="Decisions",
             note=(
@@ -170,50 +170,50 @@ class ShopWatch:
             rows=tuple(rows),
         )
 
-    def _ballots(self) -> Quorums:
+    def _build_votes_panel(self) -> Quorums:
         latest = {order_of(name): name for name in self._votes}
         quorums = []
         for order in self._orders:
             if order in latest:
                 name = latest[order]
-                votes = tuple(self._vote(service, name) for service in SERVICES)
+                votes = tuple(self._build_vote(service, name) for service in SERVICES)
                 title = f"{order} ({self._items[order]}), at {two_phase_commit.coordinator_of(name)}"
                 quorums.append(Quorum(name=title, needed=len(SERVICES), votes=votes))
         return Quorums(title="Votes", quorums=tuple(quorums))
 
-    def _vote(self, service: str, transaction: str) -> Vote:
+    def _build_vote(self, service: str, transaction: str) -> Vote:
         votes, voter = self._votes[transaction], f"{service}-0"
         if voter not in votes:
             return Vote(member=service, answer="none")
         refusal = votes[voter]
         if refusal is None:
             return Vote(member=service, answer="yes")
-        return Vote(member=service, answer="no", text=_reason(refusal))
+        return Vote(member=service, answer="no", text=_describe_refusal(refusal))
 
     # Sagas and messages.
 
-    def _steps(self) -> Table:
+    def _build_steps_table(self) -> Table:
         columns = ["service", *self._orders]
         cells: dict[str, list[Cell]] = {}
         for service in SERVICES:
-            cells[service] = [self._step(service, order) for order in self._orders]
+            cells[service] = [self._build_step_cell(service, order) for order in self._orders]
         if "publishing" in self._show:
             columns.append("outbox")
             for service in SERVICES:
-                cells[service].append(self._outbox(service))
+                cells[service].append(self._build_outbox_cell(service))
         if "acknowledgements" in self._show:
             columns.append("inbox: messages it remembers")
             for service in SERVICES:
                 remembered = [name for (name,) in self._select(service, "SELECT id FROM inbox")]
-                cells[service].append(Cell(text=", ".join(remembered[-_MOST_MESSAGES:]) or "-"))
+                cells[service].append(Cell(text=", ".join(remembered[-_MAX_MESSAGES:]) or "-"))
         return Table(
             title="Steps that each service has committed",
             note="Each is a local transaction, which others can see at once.",
             columns=tuple(columns),
-            rows=tuple(row(service, *own) for service, own in cells.items()),
+            rows=tuple(make_row(service, *own) for service, own in cells.items()),
         )
 
-    def _step(self, service: str, order: str) -> Cell:
+    def _build_step_cell(self, service: str, order: str) -> Cell:
         effects = Counter(self._effects(service, order))
         if refusal := self._refused.get((f"{service}-0", order)):
             return Cell(text=refusal, tone="bad")
@@ -226,16 +226,16 @@ class ShopWatch:
             return Cell(text=text, detail="a compensation", tone="warn")
         return Cell(text=text or "-")
 
-    def _outbox(self, service: str) -> Cell:
-        rows = self._select(service, "SELECT envelope, sent FROM outbox ORDER BY number")[-_MOST_MESSAGES:]
+    def _build_outbox_cell(self, service: str) -> Cell:
+        rows = self._select(service, "SELECT envelope, sent FROM outbox ORDER BY number")[-_MAX_MESSAGES:]
         messages = [self._label(msgspec.json.decode(envelope, type=Envelope)) for envelope, _ in rows]
         if all(sent for _, sent in rows):
             return Cell(text=", ".join(messages) or "-", detail="sent" if rows else "")
         return Cell(text=", ".join(messages), detail="not yet sent", tone="warn")
 
-    def _read_models(self, models: Mapping[str, Mapping[str, str]]) -> Table:
+    def _build_read_models_table(self, models: Mapping[str, Mapping[str, str]]) -> Table:
         truth = {order: "".join(self._effects("orders", order)) for order in self._orders}
-        rows = [row("orders-0", *(state or "-" for state in truth.values()), "")]
+        rows = [make_row("orders-0", *(state or "-" for state in truth.values()), "")]
         for name, model in models.items():
             cells = []
             for order, state in truth.items():
@@ -245,7 +245,7 @@ class ShopWatch:
                     cells.append(Cell(text=model.get(order, "missing"), detail="behind", tone="warn"))
                 else:
                     cells.append(Cell(text=state or "-"))
-            rows.append(row(name, *cells, str(sum(self._world.protocols[name].table.values()))))
+            rows.append(make_row(name, *cells, str(sum(self._simulation.protocols[name].table.values()))))
         return Table(
             title="The orders, and the read models",
             columns=("member", *truth, "mails sent"),
@@ -254,31 +254,33 @@ class ShopWatch:
 
     @property
     def _broker(self) -> FakeRabbitMQ:
-        fake = self._world.final_states()["broker-0"].fake
+        fake = self._simulation.final_states()["broker-0"].fake
         assert isinstance(fake, FakeRabbitMQ)
         return fake
 
     def _readers(self, projectors: Sequence[str]) -> list[str]:
         """Returns the members whose messages are shown: the projectors, or else all that consume."""
-        if "broker-0" not in self._world.protocols:
+        if "broker-0" not in self._simulation.protocols:
             return []
         subscribers = self._broker.subscribers
         return [
-            name for name in projectors or self._world.protocols if self._world.roles[name] in subscribers
+            name
+            for name in projectors or self._simulation.protocols
+            if self._simulation.roles[name] in subscribers
         ]
 
     def _label(self, envelope: Envelope) -> str:
         kind = envelope.kind.removeprefix("order.")
         return kind if self._orders == [envelope.order.id] else f"{envelope.order.id} {kind}"
 
-    def _logs(self, readers: Sequence[str]) -> Logs:
+    def _build_logs(self, readers: Sequence[str]) -> Logs:
         logs = []
         for reader in readers:
-            role = self._world.roles[reader]
+            role = self._simulation.roles[reader]
             if role == "projector":  # It stores no offset.
                 offset = 0 if self._is_down(reader) else self._applied.get(reader, 0)
             else:
-                offset = self._world.final_states()[reader].durable.offset
+                offset = self._simulation.final_states()[reader].durable.offset
             entries = tuple(
                 Entry(first=position, last=position, text=self._label(envelope), settled=position < offset)
                 for position, envelope in enumerate(self._broker.stored(role))
@@ -287,25 +289,27 @@ class ShopWatch:
         return Logs(
             title="The broker's log for each reader",
             note="The offset is the position of a reader's next message. It has finished the solid ones.",
-            logs=aligned(logs),
+            logs=align_logs(logs),
         )
 
-    def _queues(self, readers: Sequence[str]) -> Table:
+    def _build_queues_table(self, readers: Sequence[str]) -> Table:
         rows = []
-        for role in dict.fromkeys(self._world.roles[reader] for reader in readers):
+        for role in dict.fromkeys(self._simulation.roles[reader] for reader in readers):
             held = self._broker.unacknowledged(role)
             delivered = Cell(text="-")
             if held:
                 holders = ", ".join(dict.fromkeys(consumer for consumer, _ in held))
                 delivered = Cell(
-                    text=self._listed([envelope for _, envelope in held]), detail=f"to {holders}", tone="warn"
+                    text=self._format_messages([envelope for _, envelope in held]),
+                    detail=f"to {holders}",
+                    tone="warn",
                 )
             rows.append(
-                row(
+                make_row(
                     role,
-                    self._listed(self._broker.stored(role)),
+                    self._format_messages(self._broker.stored(role)),
                     delivered,
-                    self._listed(self._acknowledged[role]),
+                    self._format_messages(self._acknowledged[role]),
                 )
             )
         return Table(
@@ -315,11 +319,11 @@ class ShopWatch:
             rows=tuple(rows),
         )
 
-    def _listed(self, envelopes: Sequence[Envelope]) -> str:
-        labels = [self._label(envelope) for envelope in envelopes[-_MOST_MESSAGES:]]
-        omitted = "…, " if len(envelopes) > _MOST_MESSAGES else ""
+    def _format_messages(self, envelopes: Sequence[Envelope]) -> str:
+        labels = [self._label(envelope) for envelope in envelopes[-_MAX_MESSAGES:]]
+        omitted = "…, " if len(envelopes) > _MAX_MESSAGES else ""
         return (omitted + ", ".join(labels)) or "-"
 
 
-def _reason(refusal: str) -> str:
+def _describe_refusal(refusal: str) -> str:
     return "its row is locked" if refusal == LOCKED else refusal

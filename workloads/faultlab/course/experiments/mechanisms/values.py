@@ -4,12 +4,12 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 
 
-def shown(values: Sequence[bytes | None]) -> str:
+def format_values(values: Sequence[bytes | None]) -> str:
     """Formats the concurrent values of one key like `a | b`, or as `-` if there is none."""
     return " | ".join(value.decode(errors="replace") for value in values if value is not None) or "-"
 
 
-def time_of_day(timestamp_us: int) -> str:
+def format_time_of_day(timestamp_us: int) -> str:
     """Returns microseconds since 1970 as `00:12:03.120`."""
     seconds, microseconds = divmod(timestamp_us, 1_000_000)
     return f"{datetime.fromtimestamp(seconds, UTC):%H:%M:%S}.{microseconds // 1000:03}"

@@ -12,7 +12,7 @@ from .store import Store
 
 TIMEOUT_NS = 2000 * MS
 """How long a client waits for a reply."""
-_WAY_NS = 4 * MS // 5
+_CLIENT_LATENCY_NS = 4 * MS // 5
 """The one-way latency between a client and its member, which is always near.
 
 It exceeds the latency between two near members, so a write has reached those by the time of its reply.
@@ -43,9 +43,9 @@ class Clients:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._loop = store.world.loop
+        self._loop = store.simulation.loop
         self.history: list[Event] = []
-        self._read: dict[tuple[str, str | None], tuple[bytes, list[str]]] = {}
+        self._last_read: dict[tuple[str, str | None], tuple[bytes, list[str]]] = {}
         """The context and the values that each client last read of each key, in a store with siblings."""
 
     def read(self, client: str, member: str, key: str) -> Call:
@@ -57,7 +57,7 @@ class Clients:
         """Sends a write."""
         if not self._store.has_siblings:
             return self.send(client, member, "write", key, value, [b"SET", key.encode(), value.encode()])
-        context, replaced = self._read.get((client, key), (b"", []))
+        context, replaced = self._last_read.get((client, key), (b"", []))
         args = [b"MVSET", key.encode(), context, value.encode()]
         return self.send(client, member, "update", key, {"value": value, "replaces": replaced}, args)
 
@@ -70,8 +70,11 @@ class Clients:
         if self._store.has_siblings:
             invocation.model = "siblings"
         self.history.append(invocation)
-        call = Call(invocation, lambda call, result: self._loop.after(_WAY_NS, self._complete, call, result))
-        self._loop.after(_WAY_NS, self._store.submit, member, args, call)
+        call = Call(
+            invocation,
+            lambda call, result: self._loop.after(_CLIENT_LATENCY_NS, self._complete, call, result),
+        )
+        self._loop.after(_CLIENT_LATENCY_NS, self._store.submit, member, args, call)
         self._loop.after(TIMEOUT_NS, self._complete, call, "-TIMEOUT no reply")
         return call
 
@@ -93,7 +96,7 @@ class Clients:
             call.value = result
         elif invocation.f == "read" and self._store.has_siblings:
             call.value = [value.decode() for value in result[1]]
-            self._read[str(invocation.session), invocation.key] = result[0], call.value
+            self._last_read[str(invocation.session), invocation.key] = result[0], call.value
         elif invocation.f == "read":
             call.value = None if result is None else result.decode()
         completion = Event(

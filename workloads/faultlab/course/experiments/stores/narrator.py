@@ -6,27 +6,27 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from faultlab.course.experiments.mechanisms.clocks import StampedWrite, clock_state, vector_text
+from faultlab.course.experiments.mechanisms.clocks import StampedWrite, build_clock_panels, format_vector
 from faultlab.course.run import Member, Message, Step
 from faultlab.sim.loop import MS
 from faultlab.sim.trace import TraceEvent
 
 from .script import Action, Experiment, Request, Traffic
-from .store import Content, Store, listed
+from .store import MessageContent, Store, format_sorted_list
 
 CROWD = "clients"
 """The name under which all clients of a `Traffic` action are drawn."""
 _SLICE_NS = MS // 4
 _QUIET_NS = 2 * MS
 """Messages that arrive closer together than this share a step."""
-_MOST_EXCHANGES = 8
+_MAX_EXCHANGES = 8
 """The limit on the steps with messages that one action may have."""
 
 
 class _Arrival(NamedTuple):
     source: str
     target: str
-    content: Content
+    content: MessageContent
     lost: bool
 
     @property
@@ -52,7 +52,7 @@ class Narrator:
                 self._clients[name] = Member(name=name, role="client")
         self._action = Action(show="nothing")
         self._began_ns: int | None = None
-        self._under_way: dict[int, Content] = {}
+        self._under_way: dict[int, MessageContent] = {}
         self._arrivals: list[_Arrival] = []
         self._arrived_ns = 0
         self._exchanges = 0
@@ -64,7 +64,7 @@ class Narrator:
 
     def trace(self, event: TraceEvent) -> None:
         """Follows the frames between members."""
-        if event.kind == "sent" and (content := self.store.content(event)):
+        if event.kind == "sent" and (content := self.store.describe_frame(event)):
             self._under_way[event.number] = content
         elif event.kind in ("received", "dropped") and (content := self._under_way.pop(event.number, None)):
             if content.is_detail and not isinstance(self._action, Request):
@@ -76,7 +76,7 @@ class Narrator:
 
     def run(self, until_ns: int, done: Callable[[], bool] = lambda: False) -> None:
         """Lets time pass until `until_ns`, or until `done()`."""
-        loop = self.store.world.loop
+        loop = self.store.simulation.loop
         slice_ns = _SLICE_NS if isinstance(self._action, Request) else _QUIET_NS
         while loop.now < until_ns and not done() and not loop.stopped:
             loop.run(min(until_ns, loop.now + slice_ns))
@@ -91,13 +91,13 @@ class Narrator:
                 name=name, role="client", caption=text[:16], tone="bad" if failed else "plain"
             )
 
-    def say(self, text: str, arrows: Iterable[Message] = ()) -> None:
+    def add_step(self, text: str, arrows: Iterable[Message] = ()) -> None:
         """Adds a step, with arrows for the messages that no step has shown yet."""
         between = [arrival.arrow for arrival in self._arrivals if not arrival.content.is_detail]
         self._arrivals.clear()
         if self._action.show == "nothing":
             return
-        simulation, names = self.store.world, self.store.names
+        simulation, names = self.store.simulation, self.store.names
         if self._began_ns is None:
             self._began_ns = simulation.loop.now
         # A client's request comes first, and the reply to it last.
@@ -107,39 +107,41 @@ class Narrator:
         by_link = {(arrow.source, arrow.target): arrow for arrow in in_order}
         at_ms = round((simulation.loop.now - self._began_ns) / MS, 1)
         clients = [self._clients[name] for name in sorted(self._clients)]
-        members = (*map(self._member, names), *clients)
+        members = (*map(self._describe_member, names), *clients)
         hears = simulation.network.hears
         cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
         if self._clocks == "none":
-            state = self.store.state()
+            state = self.store.build_panels()
         else:
-            state = clock_state(simulation, self._clocks, self.writes)
+            state = build_clock_panels(simulation, self._clocks, self.writes)
         messages = tuple(by_link.values())
         step = Step(at_ms=at_ms, text=text, members=members, messages=messages, cut=cut, state=state)
         self.steps.append(step)
 
     def _show_exchange(self) -> None:
         """Adds a step for the messages that have arrived since the last one, if the action shows messages."""
-        if not self._arrivals or self._action.show != "messages" or self._exchanges >= _MOST_EXCHANGES:
+        if not self._arrivals or self._action.show != "messages" or self._exchanges >= _MAX_EXCHANGES:
             return
         self._exchanges += 1
         arrivals, phrase = list(self._arrivals), self._arrivals[-1].content.phrase
-        sources = listed(arrival.source for arrival in arrivals)
+        sources = format_sorted_list(arrival.source for arrival in arrivals)
         reached = {arrival.target for arrival in arrivals if not arrival.lost}
         missed = {arrival.target for arrival in arrivals if arrival.lost} - reached
         if reached == {arrival.source for arrival in arrivals}:
             text = f"{sources} send each other {phrase}."
         elif reached:
-            text = (
-                f"{listed(reached)} {'receives' if len(reached) == 1 else 'receive'} {phrase} from {sources}"
+            text = f"{format_sorted_list(reached)} {'receives' if len(reached) == 1 else 'receive'} {phrase} from {sources}"
+            text += (
+                f", but {format_sorted_list(missed)} {'does' if len(missed) == 1 else 'do'} not."
+                if missed
+                else "."
             )
-            text += f", but {listed(missed)} {'does' if len(missed) == 1 else 'do'} not." if missed else "."
         else:
-            text = f"{sources} sends {phrase}, which does not reach {listed(missed)}."
-        self.say(text, [arrival.arrow for arrival in arrivals])
+            text = f"{sources} sends {phrase}, which does not reach {format_sorted_list(missed)}."
+        self.add_step(text, [arrival.arrow for arrival in arrivals])
 
-    def _member(self, name: str) -> Member:
-        machine, member = self.store.world.machines[name], self.store.picture(name)
+    def _describe_member(self, name: str) -> Member:
+        machine, member = self.store.simulation.machines[name], self.store.describe_member(name)
         if machine.process is None:
             return Member(name=name, state="down", tone="bad")
         if machine.paused:
@@ -149,7 +151,7 @@ class Narrator:
             case "lamport":
                 return replace(member, caption=f"Lamport time {stamp.lamport}")
             case "vector":
-                return replace(member, caption=vector_text(stamp.vector, self.store.names))
+                return replace(member, caption=format_vector(stamp.vector, self.store.names))
             case "entries":
                 return replace(member, caption=f"vector of {len(stamp.vector)}")
         return member

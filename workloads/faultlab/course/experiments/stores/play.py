@@ -6,7 +6,7 @@ from itertools import permutations
 from msgspec.structs import replace
 
 from faultlab.course.experiments.experiment import ExperimentError
-from faultlab.course.experiments.mechanisms.clocks import StampedWrite, vector_text
+from faultlab.course.experiments.mechanisms.clocks import StampedWrite, format_vector
 from faultlab.course.facts.clients import client_facts, consistency_facts
 from faultlab.course.facts.stores import clock_facts, copy_facts, request_facts, side_facts
 from faultlab.course.run import Message, Run, Value
@@ -18,19 +18,19 @@ from faultlab.sim.trace import Trace
 from . import script as s
 from .clients import TIMEOUT_NS, Call, Clients
 from .narrator import CROWD, Narrator
-from .store import Store, counted, listed
+from .store import Store, format_count, format_sorted_list
 
 MakeStore = Callable[[s.Experiment, int, Trace], Store]
 
 
-class Play:
+class ScriptRunner:
     """One run of a script on a store."""
 
     def __init__(self, experiment: s.Experiment, seed: int, make_store: MakeStore) -> None:
         self._experiment = experiment
         self._narrator = Narrator(experiment)
         self._store = self._narrator.store = make_store(experiment, seed, self._narrator.trace)
-        self._world, self._loop = self._store.world, self._store.world.loop
+        self._simulation, self._loop = self._store.simulation, self._store.simulation.loop
         self._clients = Clients(self._store)
         self._fault_began_ns: int | None = None
         self._fault_ended_ns: int | None = None
@@ -42,14 +42,14 @@ class Play:
     def run(self) -> Run:
         """Plays the script to its end. Raises ExperimentError."""
         # Only messages and writes count as events here, and not the notes of the simulator's trace.
-        self._world.recorder.clocks = {}
+        self._simulation.recorder.clocks = {}
         self._store.start()
-        for name, machine in self._world.machines.items():
+        for name, machine in self._simulation.machines.items():
             machine.logical_clocks = LogicalClocks(name)
         for action in self._experiment.script:
             if action.only in ("", self._experiment.variant):
                 self._narrator.begin(action)
-                self._do(action)
+                self._perform(action)
             if self._loop.stopped:
                 raise ExperimentError(f"a member broke an invariant or crashed during {action}")
         run = Run(
@@ -57,9 +57,9 @@ class Play:
             settings={},
             facts=self._measure(),
             steps=tuple(self._narrator.steps),
-            hash=self._world.recorder.digest(),
+            hash=self._simulation.recorder.digest(),
         )
-        self._world.close()
+        self._simulation.close()
         return run
 
     def _measure(self) -> dict[str, Value]:
@@ -77,9 +77,9 @@ class Play:
             facts |= consistency_facts(operations)
         if self._experiment.clocks != "none":
             facts |= clock_facts([write.stamp for write in self._narrator.writes])
-        return facts | self._facts | self._store.facts()
+        return facts | self._facts | self._store.compute_facts()
 
-    def _do(self, action: s.Line) -> None:
+    def _perform(self, action: s.Line) -> None:
         match action:
             case s.Read() | s.Write() | s.Increment() | s.Query():
                 self._request(action)
@@ -87,64 +87,68 @@ class Play:
                 self._traffic(action)
             case s.Wait(ms=ms):
                 self._narrator.run(self._loop.now + ms * MS)
-                self._narrator.say(f"Time passes: {_duration(ms * MS)}. {self._store.news()}".strip())
+                self._narrator.add_step(
+                    f"Time passes: {_format_duration(ms * MS)}. {self._store.describe_changes()}".strip()
+                )
             case s.Heal():
-                self._world.network.heal()
+                self._simulation.network.heal()
                 self._fault_ended_ns = self._loop.now
-                self._narrator.say("The network is repaired.")
+                self._narrator.add_step("The network is repaired.")
             case s.Start(at=at):
                 self._fault_ended_ns = self._loop.now
-                self._narrator.say(self._start(self._name(at)))
+                self._narrator.add_step(self._start(self._get_member_name(at)))
             case _:
                 if self._fault_began_ns is None:
                     self._fault_began_ns = self._loop.now
-                self._narrator.say(self._disturb(action))
+                self._narrator.add_step(self._inject(action))
 
-    def _name(self, number: int) -> str:
+    def _get_member_name(self, number: int) -> str:
         if number >= len(self._store.names):
             raise ExperimentError(f"there is no member {number}; they are 0 to {len(self._store.names) - 1}")
         return self._store.names[number]
 
     # Faults.
 
-    def _disturb(self, action: s.Delay | s.Cut | s.SetClock | s.Stop | s.Resize) -> str:
+    def _inject(self, action: s.Delay | s.Cut | s.SetClock | s.Stop | s.Resize) -> str:
         """Injects a fault, and returns a sentence about it."""
         match action:
             case s.Delay(ms=ms, between=between):
-                names = [self._name(number) for number in between] or self._store.names
+                names = [self._get_member_name(number) for number in between] or self._store.names
                 for source, target in permutations(names, 2):
-                    self._world.network.channel(source, target).faults = [lambda when, *_: (when + ms * MS,)]
-                whom = listed(names) if between else "any two servers"
-                return f"A message between {whom} takes {_duration(ms * MS)}."
+                    self._simulation.network.channel(source, target).faults = [
+                        lambda when, *_: (when + ms * MS,)
+                    ]
+                whom = format_sorted_list(names) if between else "any two servers"
+                return f"A message between {whom} takes {_format_duration(ms * MS)}."
             case s.Cut():
-                self._cut_off = side = [self._name(number) for number in action.members]
-                others = [self._name(number) for number in action.others]
+                self._cut_off = side = [self._get_member_name(number) for number in action.members]
+                others = [self._get_member_name(number) for number in action.others]
                 others = others or [name for name in self._store.names if name not in side]
                 if not side or not others:
                     raise ExperimentError("a cut needs a member on each side: check its members and others")
-                self._world.network.cut(dict.fromkeys(side, others) | dict.fromkeys(others, side))
-                return f"The network cuts {listed(side)} off from {listed(others)}."
+                self._simulation.network.cut(dict.fromkeys(side, others) | dict.fromkeys(others, side))
+                return f"The network cuts {format_sorted_list(side)} off from {format_sorted_list(others)}."
             case s.SetClock(at=at, ahead_ms=ahead_ms):
-                name = self._name(at)
-                self._world.machines[name].clock.jump((ahead_ms - self._ahead_ms.get(name, 0)) * MS)
+                name = self._get_member_name(at)
+                self._simulation.machines[name].clock.jump((ahead_ms - self._ahead_ms.get(name, 0)) * MS)
                 self._ahead_ms[name] = ahead_ms
-                state = f"{_duration(ahead_ms * MS)} ahead" if ahead_ms else "set to the right time"
+                state = f"{_format_duration(ahead_ms * MS)} ahead" if ahead_ms else "set to the right time"
                 return f"The clock of {name} is {state}."
             case s.Stop(at=at, how="pause"):
-                self._world.machines[self._name(at)].pause()
-                return f"{self._name(at)} is paused."
+                self._simulation.machines[self._get_member_name(at)].pause()
+                return f"{self._get_member_name(at)} is paused."
             case s.Stop(at=at):
-                self._world.end(self._name(at), power=False, reason="killed")
-                return f"{self._name(at)} is killed."
+                self._simulation.end(self._get_member_name(at), power=False, reason="killed")
+                return f"{self._get_member_name(at)} is killed."
         return self._store.resize(action.by)
 
     def _start(self, name: str) -> str:
         """Resumes or restarts a member, and returns a sentence about it."""
-        machine = self._world.machines[name]
+        machine = self._simulation.machines[name]
         if machine.process is not None:
             machine.resume()
             return f"{name} resumes."
-        self._world.start(name)
+        self._simulation.start(name)
         # A real process does not store its logical clocks, and starts under a new name.
         machine.logical_clocks = LogicalClocks(f"{name}@{machine.lives}")
         return f"{name} starts again."
@@ -152,7 +156,7 @@ class Play:
     # Clients.
 
     def _request(self, action: s.Read | s.Write | s.Increment | s.Query) -> None:
-        client, member, key = action.client, self._name(action.at), action.key
+        client, member, key = action.client, self._get_member_name(action.at), action.key
         note = ""
         match action:
             case s.Read():
@@ -171,22 +175,24 @@ class Play:
         arrows = [Message(source=client, target=member, label=label)]
         self._narrator.show_client(client, "waits")
         if action.show == "messages":
-            self._narrator.say(f"{client} asks {member} to {verb} {rest}.", [arrows.pop()])
+            self._narrator.add_step(f"{client} asks {member} to {verb} {rest}.", [arrows.pop()])
         self._narrator.run(self._loop.now + TIMEOUT_NS + MS, lambda: call.outcome != "invoke")
-        reply = _reply(call)
+        reply = _format_reply(call)
         self._narrator.show_client(client, f"got {reply}", failed=call.outcome != "ok")
         if call.took_ns < TIMEOUT_NS:
             arrows.append(Message(source=member, target=client, label=reply))
         if isinstance(action, s.Query):
             note = self._note_query(call)
         opening = client if action.show == "messages" else f"{client} {verb}s {rest} at {member}, and"
-        self._narrator.say(f"{opening} gets {reply} after {_duration(call.took_ns)}.{note}", arrows)
+        self._narrator.add_step(
+            f"{opening} gets {reply} after {_format_duration(call.took_ns)}.{note}", arrows
+        )
 
     def _stamp(self, member: str, write: str) -> str:
         """Counts a write as an event of the member, and returns a sentence with its clocks."""
         if self._experiment.clocks == "none":
             return ""
-        machine = self._world.machines[member]
+        machine = self._simulation.machines[member]
         machine.logical_clocks.tick()
         stamp = replace(machine.logical_clocks.now(), wall_time=machine.clock.wall_time())
         self._narrator.writes.append(StampedWrite(write, stamp))
@@ -194,7 +200,7 @@ class Play:
             case "lamport":
                 return f" The write has wall time {stamp.wall_time[11:23]} and Lamport time {stamp.lamport}."
             case "vector":
-                vector = vector_text(stamp.vector, self._store.names)
+                vector = format_vector(stamp.vector, self._store.names)
                 return f" The write has Lamport time {stamp.lamport} and the vector {vector}."
         return (
             f" The write's vector has {len(stamp.vector)} {'entry' if len(stamp.vector) == 1 else 'entries'}."
@@ -209,11 +215,11 @@ class Play:
         if call.shards is None:
             return ""
         self._facts |= {"keys_counted": call.value, "shards_asked": call.shards[0], "shards": call.shards[1]}
-        return f" {invocation.member} has asked {counted(call.shards[0], 'shard')}."
+        return f" {invocation.member} has asked {format_count(call.shards[0], 'shard')}."
 
     def _traffic(self, traffic: s.Traffic) -> None:
-        targets = [self._name(number) for number in traffic.at] or self._store.names
-        running = [name for name in targets if self._world.machines[name].process is not None]
+        targets = [self._get_member_name(number) for number in traffic.at] or self._store.names
+        running = [name for name in targets if self._simulation.machines[name].process is not None]
         if not running:
             raise ExperimentError("traffic needs a running member to go to")
         self._store.before_traffic()
@@ -236,29 +242,31 @@ class Play:
             self._loop.now + TIMEOUT_NS + MS, lambda: all(call.outcome != "invoke" for call in calls)
         )
         failed = sum(call.outcome != "ok" for call in calls)
-        requests = counted(len(calls), "read" if traffic.reads else "write")
+        requests = format_count(len(calls), "read" if traffic.reads else "write")
         keys = sorted(str(call.invocation.key) for call in calls)
         key_phrase = f"mostly of {traffic.hot_key}" if traffic.hot_key else f"of {keys[0]} to {keys[-1]}"
-        slowest = _duration(max(call.took_ns for call in calls))
+        slowest = _format_duration(max(call.took_ns for call in calls))
         result = f"{failed} of them fail" if failed else f"all succeed, the slowest after {slowest}"
         self._narrator.show_client(CROWD, f"{len(calls) - failed} of {len(calls)} OK", failed=failed > 0)
-        self._narrator.say(f"Clients send {requests} {key_phrase}: {result}. {self._store.news()}".strip())
+        self._narrator.add_step(
+            f"Clients send {requests} {key_phrase}: {result}. {self._store.describe_changes()}".strip()
+        )
 
 
-def _reply(call: Call) -> str:
+def _format_reply(call: Call) -> str:
     """Returns what the client got, in a few words."""
     if call.outcome != "ok":
         return "an error" if call.took_ns < TIMEOUT_NS else "no reply"
     if call.invocation.f in ("write", "update"):
         return "OK"
     if isinstance(call.value, list):
-        return listed(call.value) if call.value else "no value"
+        return format_sorted_list(call.value) if call.value else "no value"
     return "no value" if call.value is None else str(call.value)
 
 
-def _duration(nanoseconds: int) -> str:
+def _format_duration(nanoseconds: int) -> str:
     if nanoseconds >= 3_600_000 * MS:
-        return counted(round(nanoseconds / (3_600_000 * MS)), "hour")
+        return format_count(round(nanoseconds / (3_600_000 * MS)), "hour")
     if nanoseconds >= 1000 * MS:
         return f"{nanoseconds / (1000 * MS):.1f} s".replace(".0 ", " ")
     return f"{max(1, round(nanoseconds / MS))} ms"

@@ -4,8 +4,8 @@ import msgspec
 
 from faultlab.contract.member import ReadMode
 from faultlab.course.experiments.experiment import ExperimentError, decode
-from faultlab.course.experiments.mechanisms.raft import ROLE_TONES, raft_state, role_of
-from faultlab.course.experiments.mechanisms.values import shown
+from faultlab.course.experiments.mechanisms.raft import ROLE_TONES, build_raft_panels, role_of
+from faultlab.course.experiments.mechanisms.values import format_values
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member
 from faultlab.runtime.resp.handler import Slot
@@ -19,7 +19,7 @@ from faultlab.systems.raft.simulation.options import Options
 from faultlab.systems.raft.simulation.world import RaftSimulation
 
 from .script import Experiment
-from .store import NETWORK, Content, Store, caption
+from .store import NETWORK, MessageContent, Store, format_caption
 
 
 class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -32,7 +32,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Raft(Store):
     """One replicated log."""
 
-    world: RaftSimulation
+    simulation: RaftSimulation
 
     def __init__(self, experiment: Experiment, seed: int, trace: Trace) -> None:
         settings = decode(experiment.settings, Settings, "simulated.settings")
@@ -45,44 +45,46 @@ class Raft(Store):
             drift=0.0,
             network=NETWORK,
         )
-        self.world = RaftSimulation(Streams(seed), options, trace=trace)
+        self.simulation = RaftSimulation(Streams(seed), options, trace=trace)
         self.names = options.names
         self._watched = experiment.watch
         self._leader = self.names[0]
 
     def start(self) -> None:
         super().start()
-        self.world.processes()[0].node.core.campaign_early()
-        self.run_until(self.world.leader, "a leader")
+        self.simulation.processes()[0].node.core.campaign_early()
+        self.run_until(self.simulation.leader, "a leader")
 
     def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
         spec = COMMANDS.get(args[0].decode())
         command = "" if spec is None else prepare(spec, args)
         if spec is None or isinstance(command, str):
             raise ExperimentError(f"the Raft store does not accept {b' '.join(args).decode()}")
-        self.world.submit(member, spec.kind, command, slot)
+        self.simulation.submit(member, spec.kind, command, slot)
 
-    def picture(self, member: str) -> Member:
-        process = self.world.machines[member].process
+    def describe_member(self, member: str) -> Member:
+        process = self.simulation.machines[member].process
         if process is None:
             return Member(name=member)
-        values = {key: shown([process.node.store.value(key.encode())]) for key in self._watched}
+        values = {key: format_values([process.node.store.value(key.encode())]) for key in self._watched}
         role = role_of(process.node)
-        return Member(name=member, role=role, caption=caption(values), tone=ROLE_TONES.get(role, "plain"))
+        return Member(
+            name=member, role=role, caption=format_caption(values), tone=ROLE_TONES.get(role, "plain")
+        )
 
-    def state(self) -> tuple[Panel, ...]:
-        return raft_state(self.world)
+    def build_panels(self) -> tuple[Panel, ...]:
+        return build_raft_panels(self.simulation)
 
-    def content(self, frame: TraceEvent) -> Content | None:
+    def describe_frame(self, frame: TraceEvent) -> MessageContent | None:
         if frame.text != str(RAFT_CHANNEL):
             return None
         for message in messages.decode(frame.data):
             if isinstance(message, messages.Append) and any(entry.data for entry in message.entries):
-                return Content("AppendEntries", "the write (AppendEntries)")
+                return MessageContent("AppendEntries", "the write (AppendEntries)")
         return None
 
-    def news(self) -> str:
-        leader = self.world.leader()
+    def describe_changes(self) -> str:
+        leader = self.simulation.leader()
         if leader is None or leader.machine.name == self._leader:
             return ""
         self._leader = leader.machine.name

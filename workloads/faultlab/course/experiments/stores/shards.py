@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from faultlab.contract.facts.sharding import LoadSample
 from faultlab.contract.sharding import Mitigation, MitigatorMode, Partitioning, PartitioningType
 from faultlab.course.experiments.experiment import ExperimentError, decode
-from faultlab.course.experiments.mechanisms.shards import nodes_by_slot, shard_state
+from faultlab.course.experiments.mechanisms.shards import build_shard_panels, nodes_by_slot
 from faultlab.course.facts.stores import load_facts, movement_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Value
@@ -27,9 +27,9 @@ from faultlab.systems.sharding.simulation.run import describe_unfinished_work
 from faultlab.systems.sharding.simulation.world import ShardsSimulation
 
 from .script import Experiment
-from .store import NETWORK, Store, counted
+from .store import NETWORK, Store, format_count
 
-_NEVER_BYTES = 1 << 24
+_UNREACHED_BYTES = 1 << 24
 """No run of a lesson writes this much, so none spends its time on snapshots."""
 
 
@@ -48,7 +48,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What a node's caption shows: its number of keys, or its share of the requests."""
 
 
-class _World(ShardsSimulation):
+class _HotKeySimulation(ShardsSimulation):
     """Serves hot keys as a real process does."""
 
     def start(self, name: str) -> bool:
@@ -68,7 +68,7 @@ class _Options(Options, frozen=True, kw_only=True):
 class Shards(Store):
     """A store in shards, with one spare machine for a node that joins."""
 
-    world: _World
+    simulation: _HotKeySimulation
 
     def __init__(self, experiment: Experiment, seed: int, trace: Trace) -> None:
         self._settings = settings = decode(experiment.settings, Settings, "simulated.settings")
@@ -80,29 +80,29 @@ class Shards(Store):
             heartbeat_ms=150,
             election_ms=450,
             drift=0.0,
-            segment_bytes=_NEVER_BYTES,
-            node_snapshot_bytes=_NEVER_BYTES,
-            group_snapshot_bytes=_NEVER_BYTES,
+            segment_bytes=_UNREACHED_BYTES,
+            node_snapshot_bytes=_UNREACHED_BYTES,
+            group_snapshot_bytes=_UNREACHED_BYTES,
             part_keys=100,
             network=NETWORK,
         )
-        self.world = _World(Streams(seed), options, None, trace)
-        self._nodes = self.world.config.settings.nodes
+        self.simulation = _HotKeySimulation(Streams(seed), options, None, trace)
+        self._nodes = self.simulation.config.settings.nodes
         self._size = experiment.members
         self.names = options.names[: self._size]
         points = settings.split_points if settings.partitioning == "range" else ()
-        config = replace(self.world.config, partitioning=Partitioning(settings.partitioning, points, 8))
+        config = replace(self.simulation.config, partitioning=Partitioning(settings.partitioning, points, 8))
         store_settings = replace(
             config.settings, nodes=self._nodes[:-1], mitigator=Mitigation(settings.mitigator)
         )
-        self.world.config = replace(config, settings=store_settings)
+        self.simulation.config = replace(config, settings=store_settings)
         try:
-            self._first = make_initial_map(
+            self._initial_map = make_initial_map(
                 config.partitioning, config.shards, config.replicas, store_settings.nodes
             )
         except PlacementError as error:
             raise ExperimentError(f"simulated.settings: {error}") from error
-        self._reported = self._first
+        self._reported = self._initial_map
         self._director = self.names[0]
         self._elections = 0
         self._keys: set[bytes] = set()
@@ -112,17 +112,17 @@ class Shards(Store):
 
     @property
     def _map(self) -> ShardMap:
-        return self.world.observer.map or self._first
+        return self.simulation.observer.map or self._initial_map
 
     def start(self) -> None:
         super().start()
-        self.world.processes()[0].node.groups[DIRECTORY].node.core.campaign_early()
-        self.run_until(lambda: describe_unfinished_work(self.world) is None, "a leader for every shard")
+        self.simulation.processes()[0].node.groups[DIRECTORY].node.core.campaign_early()
+        self.run_until(lambda: describe_unfinished_work(self.simulation) is None, "a leader for every shard")
 
     def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
         if args[0] in (b"GET", b"SET"):
             self._requests[args[1]] += 1
-        process, spec = self.world.machines[member].process, COMMANDS[args[0].decode()]
+        process, spec = self.simulation.machines[member].process, COMMANDS[args[0].decode()]
         command = prepare(spec, args)
         if isinstance(command, str):
             raise ExperimentError(f"the sharded store does not accept {b' '.join(args).decode()}")
@@ -133,8 +133,8 @@ class Shards(Store):
             endpoint = ClientEndpoint(ScatterGather(member, node.router, node.maps, process), dict)
             process.enter(endpoint.submit, spec.kind, command, slot)
 
-    def picture(self, member: str) -> Member:
-        process = self.world.machines[member].process
+    def describe_member(self, member: str) -> Member:
+        process = self.simulation.machines[member].process
         if process is None:
             return Member(name=member)
         led, keys = 0, 0
@@ -142,28 +142,30 @@ class Shards(Store):
             group = process.node.groups.get(shard.group)
             if group is not None and group.is_leader:
                 led, keys = led + 1, keys + len(group.store)
-        text = counted(keys, "key")
+        text = format_count(keys, "key")
         if self._settings.shows == "load":
             loads = self._load.nodes if self._load else {}
             text = f"{loads.get(member, 0) / (sum(loads.values()) or 1):.0%} of the load"
         if process.node.leads_directory and self._settings.partitioning == "directory":
             return Member(name=member, role="directory", caption=text, tone="main")
-        return Member(name=member, role=counted(led, "shard"), caption=text)
+        return Member(name=member, role=format_count(led, "shard"), caption=text)
 
-    def state(self) -> tuple[Panel, ...]:
+    def build_panels(self) -> tuple[Panel, ...]:
         load = None
         if self._settings.shows == "load":
             load = self._load.nodes if self._load else {}
-        return shard_state(self.world, self._first, self._map, requests=self._requests, load=load)
+        return build_shard_panels(
+            self.simulation, self._initial_map, self._map, requests=self._requests, load=load
+        )
 
     def before_traffic(self) -> None:
         self._requests.clear()
 
     def after_traffic(self) -> None:
-        if director := self.world.leader():
+        if director := self.simulation.leader():
             self._load = director.node.loads.to_heat_map_column(director.node.now_s())
 
-    def news(self) -> str:
+    def describe_changes(self) -> str:
         before, now = self._reported, self._map
         self._reported = now
         sentences: list[str] = []
@@ -173,7 +175,7 @@ class Shards(Store):
                 sentences.append(f"Shard {number} has moved from {old.nodes[0]} to {shard.nodes[0]}.")
         cached = [rule.key for rule in now.rules if isinstance(rule, Cached) and rule not in before.rules]
         sentences += [f"Every node now caches the key {key.decode()}." for key in cached]
-        director = self.world.leader()
+        director = self.simulation.leader()
         if director is not None and director.machine.name != self._director:
             self._director = director.machine.name
             self._elections += 1
@@ -181,24 +183,24 @@ class Shards(Store):
         return " ".join(sentences)
 
     def resize(self, by: int) -> str:
-        director = self.world.leader()
+        director = self.simulation.leader()
         if director is None or not self._settings.directory <= self._size + by <= len(self._nodes):
             raise ExperimentError("a store can gain only one node, and cannot lose one of its directory")
         changed = self._nodes[self._size if by > 0 else self._size - 1].address.name
         self._size += by
-        store_settings = replace(self.world.config.settings, nodes=self._nodes[: self._size])
-        self.world.config = replace(self.world.config, settings=store_settings)
+        store_settings = replace(self.simulation.config.settings, nodes=self._nodes[: self._size])
+        self.simulation.config = replace(self.simulation.config, settings=store_settings)
         if by > 0:
-            self.names = self.world.options.names[: self._size]
-            self.world.start(changed)
+            self.names = self.simulation.options.names[: self._size]
+            self.simulation.start(changed)
         self.run_until(lambda: director.node.controller.is_idle, "a directory that takes changes")
         director.enter(
             director.node.controller.change, changes.apply_settings(self._map, store_settings), lambda _: None
         )
         return f"{changed} joins the store." if by > 0 else f"{changed} is told to leave the store."
 
-    def facts(self) -> dict[str, Value]:
-        first, last = self._first, self._map
+    def compute_facts(self) -> dict[str, Value]:
+        first, last = self._initial_map, self._map
         facts: dict[str, Value] = {"directory_elections": self._elections}
         if self._load is not None:
             facts |= load_facts([self._load])

@@ -14,10 +14,10 @@ from faultlab.sim.world import World
 
 NETWORK = NetworkOptions(delay_ns=MS // 2, asymmetry=1.0)
 """One data centre. Scripts add the distance."""
-_MOST_WAIT_NS = 10_000 * MS
+_MAX_WAIT_NS = 10_000 * MS
 
 
-class Content(NamedTuple):
+class MessageContent(NamedTuple):
     """What a message between two members carries."""
 
     label: str
@@ -34,7 +34,7 @@ class Content(NamedTuple):
 class Store:
     """The members of one store in a simulation."""
 
-    world: World[Any]
+    simulation: World[Any]
     names: Sequence[str]
     """The members so far."""
     has_siblings = False
@@ -43,26 +43,26 @@ class Store:
     def start(self) -> None:
         """Starts the members, and returns when they serve."""
         for name in self.names:
-            self.world.start(name)
+            self.simulation.start(name)
 
     def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
         """Hands a command to a running member."""
         raise NotImplementedError
 
-    def picture(self, member: str) -> Member:
+    def describe_member(self, member: str) -> Member:
         """Returns the role and the data of a member."""
         raise NotImplementedError
 
-    def state(self) -> tuple[Panel, ...]:
+    def build_panels(self) -> tuple[Panel, ...]:
         """Returns the panels that show the state behind the clients' results."""
         return ()
 
-    def content(self, frame: TraceEvent) -> Content | None:
+    def describe_frame(self, frame: TraceEvent) -> MessageContent | None:
         """Describes a frame that was sent; None for routine, such as heartbeats."""
         del frame
         return None
 
-    def news(self) -> str:
+    def describe_changes(self) -> str:
         """Returns a sentence on what the members have done by themselves since the last call, if anything."""
         return ""
 
@@ -76,32 +76,32 @@ class Store:
         """Adds or drains a member, and returns a sentence about that."""
         raise ExperimentError(f"this store cannot change its size by {by}; only a sharded store can")
 
-    def facts(self) -> dict[str, Value]:
+    def compute_facts(self) -> dict[str, Value]:
         """Returns the facts that the clients' history does not show."""
         return {}
 
-    def run_until(self, reached: Callable[[], object], what: str) -> None:
+    def run_until(self, reached: Callable[[], object], goal: str) -> None:
         """Lets time pass until `reached()`. Raises ExperimentError if that takes too long."""
-        loop = self.world.loop
-        deadline_ns = loop.now + _MOST_WAIT_NS
+        loop = self.simulation.loop
+        deadline_ns = loop.now + _MAX_WAIT_NS
         while not reached():
             if loop.now >= deadline_ns or loop.stopped:
-                raise ExperimentError(f"the simulated store never had {what}")
+                raise ExperimentError(f"the simulated store never had {goal}")
             loop.run(loop.now + 10 * MS)
 
 
-def caption(values: dict[str, str]) -> str:
+def format_caption(values: dict[str, str]) -> str:
     """Returns `x = 1` for one key, and the shorter `x=1 y=2` for several."""
     equals = " = " if len(values) == 1 else "="
     return " ".join(f"{key}{equals}{value}" for key, value in values.items())
 
 
-def counted(number: int, noun: str) -> str:
+def format_count(number: int, noun: str) -> str:
     """Returns `1 key` or `2 keys`."""
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def listed(names: Iterable[str]) -> str:
+def format_sorted_list(names: Iterable[str]) -> str:
     """Returns `a, b and c`, sorted and without repeats."""
     *others, last = sorted(set(names))
     return f"{', '.join(others)} and {last}" if others else last

@@ -17,10 +17,10 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.byzantine.messages import Says
 from faultlab.systems.byzantine.simulation import SIMULATED
 
-from ..clients import Call, Meaning
+from ..clients import Call, HistoryOperation
 from ..hosted import HostedStage
-from ..mechanisms.byzantine import byzantine_state
-from ..storyboard import exchange, listed
+from ..mechanisms.byzantine import build_byzantine_panels
+from ..storyboard import describe_exchange, format_list
 
 
 class ByzantineStage(HostedStage):
@@ -29,17 +29,21 @@ class ByzantineStage(HostedStage):
     simulated = SIMULATED
 
     def start(self) -> None:
-        self._liars = self.world.settings.liars_among(self.names)
+        self._liars = self.simulation.settings.liars_among(self.names)
         self._events: list[MemberEvent] = []
         super().start()
 
-    def meaning(self, words: list[str]) -> Meaning:
-        return Meaning("propose", "decision", words[1]) if len(words) > 1 else Meaning("read", "decision")
+    def to_history_operation(self, words: list[str]) -> HistoryOperation:
+        return (
+            HistoryOperation("propose", "decision", words[1])
+            if len(words) > 1
+            else HistoryOperation("read", "decision")
+        )
 
-    def believes(self, call: Call, result: Result) -> bool:
+    def accepts_result(self, call: Call, result: Result) -> bool:
         return is_convincing(result, call.results.values(), len(self.names))
 
-    def member(self, name: str) -> Member:
+    def describe_member(self, name: str) -> Member:
         protocol = self.protocols[name]
         durable = protocol.durable
         role = "primary" if protocol.primary(durable.view) == name else "replica"
@@ -51,11 +55,11 @@ class ByzantineStage(HostedStage):
         votes = [statement.value.decode() for statement in durable.sent if statement.kind == "PREPARE"]
         return Member(name=name, role=role, caption=f"for {votes[0]}" if votes else "")
 
-    def state(self) -> tuple[Panel, ...]:
-        return byzantine_state(self.world)
+    def build_panels(self) -> tuple[Panel, ...]:
+        return build_byzantine_panels(self.simulation)
 
-    def opening(self) -> str:
-        return f"Nothing is decided yet. {listed(self._liars) if self._liars else 'Nobody'} will lie."
+    def describe_opening(self) -> str:
+        return f"Nothing is decided yet. {format_list(self._liars) if self._liars else 'Nobody'} will lie."
 
     def on_message(self, message: Any, arrow: Message) -> None:
         if isinstance(message, Says):
@@ -63,7 +67,7 @@ class ByzantineStage(HostedStage):
             label = f"{statement.kind} {statement.value.decode()}".strip()
             # Liars get steps of their own, because they say different things to different members.
             round_ = (label, statement.view, message.sender in self._liars)
-            self.story.add_to_round(round_, msgspec.structs.replace(arrow, label=label), exchange)
+            self.story.add_to_round(round_, msgspec.structs.replace(arrow, label=label), describe_exchange)
 
     def on_event(self, event: MemberEvent) -> None:
         self._events.append(event)
@@ -71,7 +75,7 @@ class ByzantineStage(HostedStage):
             return
         if decision := facts_of(event, Decision):
             self.story.add(f"{event.member} decides {decision.value}.")
-        elif (lie := facts_of(event, ProvenLie)) and self.story.first(lie.liar):
+        elif (lie := facts_of(event, ProvenLie)) and self.story.count_occurrence(lie.liar):
             self.story.add(f"{event.member} holds two contradicting statements that {lie.liar} has signed.")
 
     def show_answer(self, call: Call) -> None:
@@ -80,9 +84,9 @@ class ByzantineStage(HostedStage):
         else:
             super().show_answer(call)
 
-    def facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+    def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         agreement = agreement_facts((event.member, event) for event in self._events)
-        return super().facts(operations) | decision_facts(operations) | agreement
+        return super().compute_facts(operations) | decision_facts(operations) | agreement
 
 
 run = ByzantineStage.run

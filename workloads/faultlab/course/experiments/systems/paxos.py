@@ -24,12 +24,12 @@ from faultlab.sim.hosted.world import HostedWorld
 from faultlab.systems.paxos.protocol import Accept, Accepted, Ballot, Prepare, Promise, Proposer, Refused
 from faultlab.systems.paxos.simulation import SIMULATED
 
-from ..clients import Meaning
-from ..experiment import Table, decode, nanoseconds
-from ..faults import Aim, Injected
+from ..clients import HistoryOperation
+from ..experiment import Table, decode, ms_to_ns
+from ..faults import ActiveFault, FaultTarget
 from ..hosted import HostedStage
-from ..mechanisms.paxos import ballot_text, paxos_state
-from ..storyboard import exchange
+from ..mechanisms.paxos import build_paxos_panels, format_ballot
+from ..storyboard import describe_exchange
 
 _BALLOTS_SHOWN = 4
 _Pause = Annotated[int, msgspec.Meta(ge=10, le=10_000)]
@@ -55,21 +55,21 @@ class _Scheduler(Transport):
     """The adversary of the FLP theorem. It only delays messages, and never loses or changes one."""
 
     def __init__(self, stage: "PaxosStage") -> None:
-        super().__init__(stage.world)
+        super().__init__(stage.simulation)
         self._stage = stage
         self._held: list[tuple[Ballot, SimLink, int, bytes]] = []
-        self.aim: Aim | None = None
+        self.target: FaultTarget | None = None
 
     def send(self, link: SimLink, channel: int, payload: bytes) -> None:
         accepts = [message for message in self._stage.decode_frame(payload) if isinstance(message, Accept)]
-        if self.aim is None or not accepts or link.target not in self.aim.members:
+        if self.target is None or not accepts or link.target not in self.target.members:
             super().send(link, channel, payload)
             return
         held = (accepts[0].ballot, link, channel, payload)
         self._held.append(held)
         self._stage.on_held(accepts[0])
-        if self.aim.fault.amount:
-            self.world.loop.after(nanoseconds(self.aim.fault.amount), self._release, held)
+        if self.target.fault.amount:
+            self.simulation.loop.after(ms_to_ns(self.target.fault.amount), self._release, held)
         self.release_outbid()
 
     def release_outbid(self) -> None:
@@ -82,7 +82,7 @@ class _Scheduler(Transport):
 
     def stop(self) -> None:
         """Sends all held messages, and holds back no further ones."""
-        self.aim = None
+        self.target = None
         for held in list(self._held):
             self._release(held)
 
@@ -107,67 +107,75 @@ class PaxosStage(HostedStage):
         self._ballots: list[Ballot] = []
         self._decided_ns: int | None = None
         self._lost = 0
-        self.world.transport = self._scheduler = _Scheduler(self)
+        self.simulation.transport = self._scheduler = _Scheduler(self)
         super().start()
 
     def create(self, role: str, context: MemberContext, durable: Any) -> Protocol:
         if role != "proposer" or self._settings.pause_ms is None:
             return super().create(role, context, durable)
         proposer = PacedProposer(context, durable)
-        proposer.pause_ticks = sorted(nanoseconds(pause) // TICK_NS for pause in self._settings.pause_ms)
+        proposer.pause_ticks = sorted(ms_to_ns(pause) // TICK_NS for pause in self._settings.pause_ms)
         return proposer
 
-    def meaning(self, words: list[str]) -> Meaning:
-        return Meaning("propose", "decision", words[1]) if len(words) > 1 else Meaning("read", "decision")
+    def to_history_operation(self, words: list[str]) -> HistoryOperation:
+        return (
+            HistoryOperation("propose", "decision", words[1])
+            if len(words) > 1
+            else HistoryOperation("read", "decision")
+        )
 
-    def member(self, name: str) -> Member:
-        return paxos_member(self.world, name)
+    def describe_member(self, name: str) -> Member:
+        return describe_paxos_member(self.simulation, name)
 
-    def state(self) -> tuple[Panel, ...]:
-        return paxos_state(self.world)
+    def build_panels(self) -> tuple[Panel, ...]:
+        return build_paxos_panels(self.simulation)
 
-    def opening(self) -> str:
+    def describe_opening(self) -> str:
         return "Nobody has proposed a value yet."
 
-    def closing(self) -> str:
+    def describe_closing(self) -> str:
         return f"The run ends after {len(self._ballots)} ballot{'s' * (len(self._ballots) != 1)}."
 
-    def inject(self, aim: Aim) -> Injected:
-        if aim.fault.kind != "scheduler":
-            return super().inject(aim)
-        self._scheduler.aim = aim
-        bound = f"for {aim.fault.amount:g} ms at most" if aim.fault.amount else "for as long as it likes"
+    def inject(self, target: FaultTarget) -> ActiveFault:
+        if target.fault.kind != "scheduler":
+            return super().inject(target)
+        self._scheduler.target = target
+        bound = (
+            f"for {target.fault.amount:g} ms at most" if target.fault.amount else "for as long as it likes"
+        )
         text = f"A scheduler takes over the network. It may hold a message back {bound}."
-        return Injected(text, self._scheduler.stop, "The scheduler leaves the network alone.")
+        return ActiveFault(text, self._scheduler.stop, "The scheduler leaves the network alone.")
 
     def on_held(self, accept: Accept) -> None:
         """Shows that the scheduler delays an Accept."""
-        if self._is_shown(accept.ballot) and self.story.first(("held", accept.ballot)):
-            self.story.add(f"The scheduler holds back {accept.sender}'s {label_of(accept)}.", essential=False)
+        if self._is_shown(accept.ballot) and self.story.count_occurrence(("held", accept.ballot)):
+            self.story.add(
+                f"The scheduler holds back {accept.sender}'s {format_label(accept)}.", essential=False
+            )
 
     def on_message(self, message: Any, arrow: Message) -> None:
         self._lost += arrow.lost
         if isinstance(message, Prepare):
-            self.world.loop.after(0, self._scheduler.release_outbid)
+            self.simulation.loop.after(0, self._scheduler.release_outbid)
             if message.ballot not in self._ballots:
                 self._ballots.append(message.ballot)
-        label = label_of(message)
+        label = format_label(message)
         if label and self._is_shown(message.ballot):
-            sentence = partial(exchange, what=_in_words(message))
+            sentence = partial(describe_exchange, phrase=_describe_message(message))
             self.story.add_to_round(label, msgspec.structs.replace(arrow, label=label), sentence)
 
     def on_event(self, event: MemberEvent) -> None:
         if event.type == "ValueChosen":
-            self._decided_ns = self._decided_ns or self.world.loop.now
+            self._decided_ns = self._decided_ns or self.simulation.loop.now
             chosen = self.protocols[event.member].chosen.decode()
             self.story.add(f"{event.member} learns that {chosen} is chosen.")
 
-    def facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
-        facts = super().facts(operations) | decision_facts(operations)
+    def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+        facts = super().compute_facts(operations) | decision_facts(operations)
         facts["ballots"] = len(self._ballots)
         facts["messages_lost"] = self._lost
         began_ns = min((operation.start for operation in operations), default=0)
-        waited_ns = (self._decided_ns or self.world.loop.now) - began_ns
+        waited_ns = (self._decided_ns or self.simulation.loop.now) - began_ns
         facts["undecided_s"] = round(waited_ns / 1e9, 2)
         return facts
 
@@ -175,36 +183,36 @@ class PaxosStage(HostedStage):
         return "messages" in self.experiment.show and ballot in self._ballots[:_BALLOTS_SHOWN]
 
 
-def paxos_member(world: HostedWorld, name: str) -> Member:
+def describe_paxos_member(simulation: HostedWorld, name: str) -> Member:
     """Returns the role, caption and tone of a running member."""
-    protocol, role = world.protocols[name], world.roles[name]
+    protocol, role = simulation.protocols[name], simulation.roles[name]
     durable = protocol.durable
     if role == "acceptor" and durable.value is not None:
         return Member(name=name, role=role, caption=f"accepted {durable.value.decode()}", tone="main")
     if role != "acceptor" and protocol.chosen is not None:
         return Member(name=name, role=role, caption=f"chosen: {protocol.chosen.decode()}", tone="good")
     verb = "promised" if role == "acceptor" else "ballot"
-    caption = f"{verb} {ballot_text(durable.ballot)}" if durable.ballot[0] else ""
+    caption = f"{verb} {format_ballot(durable.ballot)}" if durable.ballot[0] else ""
     return Member(name=name, role=role, caption=caption)
 
 
-def label_of(message: Any) -> str:
+def format_label(message: Any) -> str:
     """Returns the label of a message's arrow, or "" for a message that only repeats a question."""
     match message:
         case Prepare(ballot=ballot) | Promise(ballot=ballot, value=None):
-            return f"{type(message).__name__} {ballot_text(ballot)}"
+            return f"{type(message).__name__} {format_ballot(ballot)}"
         case Promise(ballot=ballot, value=bytes() as value):
-            return f"Promise {ballot_text(ballot)} (has {value.decode()})"
+            return f"Promise {format_ballot(ballot)} (has {value.decode()})"
         case Accept(ballot=ballot, value=value) | Accepted(ballot=ballot, value=value):
-            return f"{type(message).__name__} {ballot_text(ballot)} ({value.decode()})"
+            return f"{type(message).__name__} {format_ballot(ballot)} ({value.decode()})"
         case Refused(ballot=ballot):
-            return f"No (promised {ballot_text(ballot)})"
+            return f"No (promised {format_ballot(ballot)})"
     return ""
 
 
-def _in_words(message: Any) -> str:
+def _describe_message(message: Any) -> str:
     """Describes a message in plain words, followed by its name in the protocol."""
-    number = ballot_text(message.ballot)
+    number = format_ballot(message.ballot)
     match message:
         case Prepare():
             return f"a request for a promise (Prepare {number})"

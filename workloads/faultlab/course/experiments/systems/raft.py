@@ -40,16 +40,16 @@ from faultlab.systems.raft.rules import parse_rule
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.world import RaftSimulation
 
-from ..clients import Call, Meaning, plain
-from ..experiment import ExperimentError, Table, decode, nanoseconds
-from ..faults import Aim, Injected
-from ..mechanisms.raft import ROLE_TONES, raft_state, role_of
+from ..clients import Call, HistoryOperation, decode_reply
+from ..experiment import ExperimentError, Table, decode, ms_to_ns
+from ..faults import ActiveFault, FaultTarget
+from ..mechanisms.raft import ROLE_TONES, build_raft_panels, role_of
 from ..stage import Stage
-from ..storyboard import exchange, listed
+from ..storyboard import describe_exchange, format_list
 
 _ARITY = {"GET": 2, "SET": 3, "INCR": 2}
 _ELECTION_TICKS = 10
-_NEVER_BYTES = 1 << 30
+_UNREACHED_BYTES = 1 << 30
 
 
 class _Settings(Table, frozen=True, kw_only=True):
@@ -66,7 +66,7 @@ class _Settings(Table, frozen=True, kw_only=True):
     """Clients whose requests count for no fact, because the system's owner does not know of them."""
 
 
-class _Unrandom(Random):
+class _FixedRandom(Random):
     """A random generator whose `randrange` always returns the same share of the range."""
 
     share = 0.0
@@ -75,7 +75,7 @@ class _Unrandom(Random):
         return int(start * self.share)
 
 
-class _Streams(Streams):
+class _FixedTimeoutStreams(Streams):
     """Random streams in which some members' election timeouts are fixed."""
 
     def __init__(self, seed: int, fixed: dict[str, float]) -> None:
@@ -86,7 +86,7 @@ class _Streams(Streams):
         share = self._fixed.get(name.rpartition("/")[0])
         if share is None:
             return super().stream(name)
-        rng = _Unrandom(f"{self.seed}/{name}")
+        rng = _FixedRandom(f"{self.seed}/{name}")
         rng.share = share
         return rng
 
@@ -107,7 +107,7 @@ class RaftStage(Stage):
 
     topics = ("elections", "votes", "heartbeats", "appends", "outcomes", "logs", "values")
     own_faults = ("timeout",)
-    world: RaftSimulation
+    simulation: RaftSimulation
 
     def build(self, streams: Streams, network: NetworkOptions, trace: Trace) -> RaftSimulation:
         experiment = self.experiment
@@ -127,11 +127,11 @@ class RaftStage(Stage):
             reads=settings.reads,
             forward=False,
             drift=0.0,
-            snapshot_log_bytes=_NEVER_BYTES,
+            snapshot_log_bytes=_UNREACHED_BYTES,
             network=network,
-            disk=DiskOptions(latency_ns=nanoseconds(experiment.disk_ms), segment_bytes=1 << 20),
+            disk=DiskOptions(latency_ns=ms_to_ns(experiment.disk_ms), segment_bytes=1 << 20),
         )
-        streams = _Streams(streams.seed, settings.fixed_timeouts)
+        streams = _FixedTimeoutStreams(streams.seed, settings.fixed_timeouts)
         return RaftSimulation(streams, options, parse_rule(experiment.rule or None), trace, keep_events=True)
 
     def start(self) -> None:
@@ -143,23 +143,27 @@ class RaftStage(Stage):
         self._lag = self._peer_bytes = 0
         self._succeeds: dict[str, bool] = {}
         super().start()
-        self.world.new_cluster = False
+        self.simulation.new_cluster = False
         # With leases nobody votes for one election timeout after a start.
-        wait_ns = self.world.options.election_ns if self._settings.reads == "lease" else 0
-        self.world.loop.after(wait_ns + MS, self._time_out, self.names[0])
+        wait_ns = self.simulation.options.election_ns if self._settings.reads == "lease" else 0
+        self.simulation.loop.after(wait_ns + MS, self._time_out, self.names[0])
 
     # Clients.
 
-    def serving(self, words: list[str]) -> Sequence[str]:
-        if _ARITY.get(words[0]) != len(_unnumbered(words)):
+    def get_serving_members(self, words: list[str]) -> Sequence[str]:
+        if _ARITY.get(words[0]) != len(_strip_request_number(words)):
             raise ExperimentError(f"{' '.join(words)!r} is none of GET KEY, SET KEY VALUE and INCR KEY")
         return self.names
 
-    def meaning(self, words: list[str]) -> Meaning:
-        return Meaning("incr", words[1]) if words[0] == "INCR" else super().meaning(_unnumbered(words))
+    def to_history_operation(self, words: list[str]) -> HistoryOperation:
+        return (
+            HistoryOperation("incr", words[1])
+            if words[0] == "INCR"
+            else super().to_history_operation(_strip_request_number(words))
+        )
 
     def submit(self, member: str, words: list[str], slot: Slot) -> None:
-        args = [word.encode() for word in _unnumbered(words)]
+        args = [word.encode() for word in _strip_request_number(words)]
         if words[0] == "SET":
             args[2] = args[2].ljust(self._settings.value_bytes)
         if len(args) < len(words):
@@ -170,16 +174,16 @@ class RaftStage(Stage):
         spec = COMMANDS[args[0].decode()]
         command = prepare(spec, args)
         if isinstance(command, bytes):
-            self.world.submit(member, spec.kind, command, slot)
+            self.simulation.submit(member, spec.kind, command, slot)
         else:
             slot.resolve(command, None, None)
 
     def on_answer(self, call: Call) -> None:
         super().on_answer(call)
-        commit = max((process.node.core.commit for process in self.world.processes()), default=0)
-        for process in self.world.processes():
+        commit = max((process.node.core.commit for process in self.simulation.processes()), default=0)
+        for process in self.simulation.processes():
             self._lag = max(self._lag, commit - process.node.core.last_index)
-        has_begun = self.world.loop.now >= nanoseconds(self.experiment.show_from_ms)
+        has_begun = self.simulation.loop.now >= ms_to_ns(self.experiment.show_from_ms)
         if has_begun and not call.scripted and self._shows("outcomes"):
             self._show_outcome(call)
 
@@ -189,11 +193,11 @@ class RaftStage(Stage):
         """
         succeeds, kind = call.outcome == "ok", "read" if call.words[0] == "GET" else "write"
         fault_changes = len([at_ns for at_ns in self.changes_ns if at_ns <= call.start_ns])
-        is_first_success = succeeds and self.story.first((call.client, fault_changes))
+        is_first_success = succeeds and self.story.count_occurrence((call.client, fault_changes))
         if self._succeeds.get(call.client) == succeeds and not is_first_success:
             return
         self._succeeds[call.client] = succeeds
-        member, took_ms = call.targets[0], (self.world.loop.now - call.start_ns) / MS
+        member, took_ms = call.targets[0], (self.simulation.loop.now - call.start_ns) / MS
         arrows = [Message(source=call.client, target=member, label=kind)]
         if call.member:
             arrows.append(Message(source=member, target=call.client, label="OK" if succeeds else "error"))
@@ -208,7 +212,7 @@ class RaftStage(Stage):
 
     # Members.
 
-    def member(self, name: str) -> Member:
+    def describe_member(self, name: str) -> Member:
         node = self._node(name)
         core = node.core
         role = role_of(node)
@@ -217,37 +221,41 @@ class RaftStage(Stage):
             caption = f"log {core.last_index}, commit {core.commit}"
             caption = caption if core.last_index < 10 else f"log {core.last_index}"
         elif self._shows("values"):
-            value = plain(node.store.value(b"x"))
+            value = decode_reply(node.store.value(b"x"))
             caption = "no x" if value is None else f"x = {value}"
         return Member(name=name, role=role, caption=caption, tone=ROLE_TONES.get(role, "plain"))
 
-    def state(self) -> tuple[Panel, ...]:
-        return raft_state(self.world, labels=self.clients.labels)
+    def build_panels(self) -> tuple[Panel, ...]:
+        return build_raft_panels(self.simulation, labels=self.clients.labels)
 
-    def opening(self) -> str:
-        if self.world.leader() is None or len(self.names) == 1:
-            return super().opening()
+    def describe_opening(self) -> str:
+        if self.simulation.leader() is None or len(self.names) == 1:
+            return super().describe_opening()
         return f"{self.resolve('leader')} is the leader. The others are followers."
 
-    def closing(self) -> str:
+    def describe_closing(self) -> str:
         leaders = [
-            process.machine.name for process in self.world.processes() if process.node.core.role == "leader"
+            process.machine.name
+            for process in self.simulation.processes()
+            if process.node.core.role == "leader"
         ]
         if len(leaders) > 1:
-            return f"The run ends while {listed(leaders)} each believe that they lead."
+            return f"The run ends while {format_list(leaders)} each believe that they lead."
         return (
-            f"The run ends with {listed(leaders)} as leader." if leaders else "The run ends without a leader."
+            f"The run ends with {format_list(leaders)} as leader."
+            if leaders
+            else "The run ends without a leader."
         )
 
-    def inject(self, aim: Aim) -> Injected:
-        if aim.fault.kind != "timeout":
-            return super().inject(aim)
-        for member in aim.members:
-            self.world.loop.after(1, self._time_out, member)
-        return Injected(f"The election timer of {listed(aim.members)} runs out.")
+    def inject(self, target: FaultTarget) -> ActiveFault:
+        if target.fault.kind != "timeout":
+            return super().inject(target)
+        for member in target.members:
+            self.simulation.loop.after(1, self._time_out, member)
+        return ActiveFault(f"The election timer of {format_list(target.members)} runs out.")
 
     def _time_out(self, name: str) -> None:
-        process = self.world.machines[name].process
+        process = self.simulation.machines[name].process
         for _ in range(2 * _ELECTION_TICKS):
             if process is not None and process.node.core.role == "follower":
                 process.enter(process.node.ticks, 1)
@@ -258,37 +266,37 @@ class RaftStage(Stage):
         if self.fault_ns is not None:
             self._since_fault.append(event)
         if campaign is not None and campaign.kind == "preVote":
-            if self.story.first(("pre-vote", member)):
+            if self.story.count_occurrence(("pre-vote", member)):
                 text = (
                     f"{member} hears no leader, and becomes a pre-candidate: it asks the others whether"
                     " they would vote for it (PreVote)."
                 )
         elif campaign is not None:
-            if self.story.first(("campaign", member), 2):
+            if self.story.count_occurrence(("campaign", member), 2):
                 text = f"{member} becomes a candidate in term {term}, and asks for votes (RequestVote)."
         elif event.type == "LeaderElected":
             self._leading[member] = term
             self._latest_won = term
             text = f"{member} has a majority of the votes, and is the leader of term {term}."
-            if not self._session.id and self._numbers_requests():
-                self.world.loop.after(MS, self._submit, member, [b"SESSION", b"OPEN"], self._session)
+            if not self._session.id and self._has_numbered_requests():
+                self.simulation.loop.after(MS, self._submit, member, [b"SESSION", b"OPEN"], self._session)
         elif event.type == "RoleChanged" and event.role == "follower" and member in self._leading:
-            text = f"{member} stops leading, because {self._why_deposed(member, term)}."
+            text = f"{member} stops leading, because {self._explain_step_down(member, term)}."
             del self._leading[member]
         elif event.type == "Started":
             self._leading.pop(member, None)
         if text and self._shows("elections"):
             self.story.add(text)
 
-    def _why_deposed(self, member: str, term: int) -> str:
+    def _explain_step_down(self, member: str, term: int) -> str:
         if term > self._leading[member]:
             return f"it has learnt of the later term {term}"
-        process = self.world.latest_process(member)
+        process = self.simulation.latest_process(member)
         if process is not None and not process.node.core.configuration.has_vote(process.id):
             return "it has been removed from the cluster"
         return "it no longer hears from a majority"
 
-    def unpack(self, frame: TraceEvent) -> Sequence[Any]:
+    def decode_messages(self, frame: TraceEvent) -> Sequence[Any]:
         self._peer_bytes += len(frame.data)
         return decode_messages(frame.data) if frame.text == str(RAFT_CHANNEL) else ()
 
@@ -302,21 +310,23 @@ class RaftStage(Stage):
             case Heartbeat() if self._is_first_of_its_kind(message, arrow):
                 phrase = "a heartbeat (an empty AppendEntries)"
                 self._show_round("heartbeats", arrow, (message.term, message.round), "heartbeat", phrase)
-            case Append(entries=[*_, last]) if not arrow.lost or self.story.first((arrow, last.index)):
+            case Append(entries=[*_, last]) if not arrow.lost or self.story.count_occurrence(
+                (arrow, last.index)
+            ):
                 phrase = f"entry {last.index} (AppendEntries)"
                 self._show_round("appends", arrow, message.term, f"AppendEntries {last.index}", phrase)
             case AppendResponse(rejected=False):
                 phrase = f"“stored {message.index}” (the reply to AppendEntries)"
                 self._show_round("appends", arrow, message.term, f"stored {message.index}", phrase)
 
-    def _show_round(self, topic: str, arrow: Message, round_: object, label: str, what: str) -> None:
+    def _show_round(self, topic: str, arrow: Message, round_: object, label: str, phrase: str) -> None:
         """Adds an arrow to its round if the topic is shown.
 
         `label` is for the arrow, `phrase` for the sentence.
         """
         if self._shows(topic):
             labelled = msgspec.structs.replace(arrow, label=label)
-            describe = partial(exchange, what=what)
+            describe = partial(describe_exchange, phrase=phrase)
             self.story.add_to_round((label, round_), labelled, describe, routine=topic == "heartbeats")
 
     def _show_vote(self, vote: VoteResponse, arrow: Message) -> None:
@@ -339,16 +349,16 @@ class RaftStage(Stage):
         return term <= self._latest_won + 2
 
     def _is_first_of_its_kind(self, heartbeat: Heartbeat, arrow: Message) -> bool:
-        return self.story.first((arrow, len(self.changes_ns), heartbeat.term))
+        return self.story.count_occurrence((arrow, len(self.changes_ns), heartbeat.term))
 
     # Facts.
 
-    def facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+    def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         known = [operation for operation in operations if operation.session not in self._settings.strangers]
-        facts = super().facts(known) | counter_facts(known) | foreign_facts(known)
-        facts["lost_writes"] = client_facts([*known, *self._final_reads(known)], None)["lost_writes"]
+        facts = super().compute_facts(known) | counter_facts(known) | foreign_facts(known)
+        facts["lost_writes"] = client_facts([*known, *self._make_final_reads(known)], None)["lost_writes"]
         facts |= election_facts(self._since_fault)
-        facts["last_leader"] = "nobody" if self.world.leader() is None else self.resolve("leader")
+        facts["last_leader"] = "nobody" if self.simulation.leader() is None else self.resolve("leader")
         facts["follower_lag"] = self._lag
         if facts["writes_ok"]:
             facts["peer_bytes_per_write"] = self._peer_bytes // int(facts["writes_ok"])
@@ -357,19 +367,19 @@ class RaftStage(Stage):
             facts["last_read"] = (reads[-1].result or "nothing") if reads[-1].outcome == "ok" else "no answer"
         return facts
 
-    def series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
+    def compute_series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
         repeats = any(client.repeat for client in self.experiment.clients.values())
         return (write_rate(operations),) if repeats and self._shows("outcomes") else ()
 
-    def _final_reads(self, operations: Sequence[Operation]) -> list[Operation]:
+    def _make_final_reads(self, operations: Sequence[Operation]) -> list[Operation]:
         """Reads every written key from the most advanced member, so that a lost write would show."""
-        nodes = [process.node for process in self.world.processes()]
+        nodes = [process.node for process in self.simulation.processes()]
         if not nodes:
             return []
         store = max(nodes, key=lambda node: (node.store.applied_term, node.store.applied_index)).store
-        events, now = [], self.world.loop.now + 1
+        events, now = [], self.simulation.loop.now + 1
         for key in dict.fromkeys(operation.key for operation in operations if operation.f == "write"):
-            value = plain(store.value(str(key).encode()))
+            value = decode_reply(store.value(str(key).encode()))
             events.append(Event("audit", "invoke", "read", key, None, now))
             events.append(Event("audit", "ok", "read", key, value and value.rstrip(), now))
         return pair_events(events)
@@ -378,16 +388,16 @@ class RaftStage(Stage):
         return topic in self.experiment.show
 
     def _node(self, name: str) -> RaftNode:
-        process = self.world.machines[name].process
+        process = self.simulation.machines[name].process
         assert process is not None
         return process.node
 
-    def _numbers_requests(self) -> bool:
+    def _has_numbered_requests(self) -> bool:
         scripts = (client.script for client in self.experiment.clients.values())
         return any("#" in request.send for request in chain.from_iterable(scripts))
 
 
-def _unnumbered(words: list[str]) -> list[str]:
+def _strip_request_number(words: list[str]) -> list[str]:
     return words[:-1] if words[-1].startswith("#") else words
 
 

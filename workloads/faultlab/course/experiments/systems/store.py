@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab.course.experiments.experiment import decode
-from faultlab.course.experiments.stores.play import MakeStore, Play
+from faultlab.course.experiments.stores.play import MakeStore, ScriptRunner
 from faultlab.course.experiments.stores.script import Experiment
 from faultlab.course.run import Run
 
@@ -12,10 +12,10 @@ from faultlab.course.run import Run
 def run(table: Mapping[str, Any], seed: int) -> Run:
     """Runs a lesson's `[simulated]` table. Raises ExperimentError."""
     experiment = decode(table, Experiment)
-    return Play(experiment, seed, _store_named(experiment.store)).run()
+    return ScriptRunner(experiment, seed, _import_store(experiment.store)).run()
 
 
-def _store_named(name: str) -> MakeStore:
+def _import_store(name: str) -> MakeStore:
     """Imports only the store that is needed, because imports take seconds in a browser."""
     if name == "raft":
         from faultlab.course.experiments.stores.raft import Raft

@@ -22,7 +22,7 @@ from faultlab.sim.hardware.files import Inode
 Root = TypeVar("Root")
 Content = TypeVar("Content", bound=Hashable)
 
-_NEVER_CHANGE = (
+_IMMUTABLE_TYPES = (
     type,
     CodeType,
     ModuleType,
@@ -66,7 +66,7 @@ class _Pickler(pickle.Pickler):
         self.shared.append(value)
         return _shared, (len(self.shared) - 1,)
 
-    def function(self, function: FunctionType) -> Any:
+    def reduce_function(self, function: FunctionType) -> Any:
         if function is _shared:
             return NotImplemented
         if function.__closure__ is None:
@@ -74,28 +74,28 @@ class _Pickler(pickle.Pickler):
         scope = _Reference(function.__globals__)
         return FunctionType, (function.__code__, scope, None, function.__defaults__, function.__closure__)
 
-    def reference(self, reference: "_Reference") -> Any:
+    def reduce_reference(self, reference: "_Reference") -> Any:
         return self.share(reference.value)
 
-    def cell(self, cell: CellType) -> Any:
+    def reduce_cell(self, cell: CellType) -> Any:
         # Filled afterwards, because the content often refers back to the closure.
         return CellType, (), (cell.cell_contents,), None, None, _fill_cell
 
-    def method(self, method: MethodType) -> Any:
+    def reduce_method(self, method: MethodType) -> Any:
         return MethodType, (method.__func__, method.__self__)
 
-    def proxy(self, proxy: object) -> Any:
+    def reduce_proxy(self, proxy: object) -> Any:
         # Pickle would look for `__setstate__` on the empty object, whose `__getattr__` then never returns.
-        return _empty, (type(proxy),), vars(proxy), None, None, _fill_object
+        return _new_empty, (type(proxy),), vars(proxy), None, None, _fill_object
 
-    def digest(self, digest: "hashlib.blake2b") -> Any:
+    def reduce_digest(self, digest: "hashlib.blake2b") -> Any:
         return _copy_digest, (_Reference(digest.copy()),)
 
-    def file(self, file: Inode) -> Any:
+    def reduce_file(self, file: Inode) -> Any:
         # The disks are most of a simulation's size, and most files are the same in consecutive checkpoints.
-        data = _interned(bytes(file.data))
-        durable = data if file.durable == file.data else _interned(bytes(file.durable))
-        content = _Reference((data, durable, _interned(tuple(file.synced_writes))))
+        data = _intern(bytes(file.data))
+        durable = data if file.durable == file.data else _intern(bytes(file.durable))
+        content = _Reference((data, durable, _intern(tuple(file.synced_writes))))
         return _new_file, (content, file.pending)
 
 
@@ -107,26 +107,26 @@ class _Reference:
 
 
 @lru_cache(maxsize=1024)
-def _interned(content: Content) -> Content:
+def _intern(content: Content) -> Content:
     """Returns a recent equal value if there is one, so that equal contents share their memory."""
     return content
 
 
 @cache
 def _reducer_for(kind: type) -> Callable[[_Pickler, Any], Any] | None:
-    if issubclass(kind, _NEVER_CHANGE) or (
+    if issubclass(kind, _IMMUTABLE_TYPES) or (
         issubclass(kind, msgspec.Struct) and kind.__struct_config__.frozen
     ):
         return _Pickler.share
     if hasattr(kind, "__getattr__"):
-        return _Pickler.proxy
+        return _Pickler.reduce_proxy
     special: dict[type, Callable[[_Pickler, Any], Any]] = {
-        FunctionType: _Pickler.function,
-        CellType: _Pickler.cell,
-        MethodType: _Pickler.method,
-        _Reference: _Pickler.reference,
-        hashlib.blake2b: _Pickler.digest,
-        Inode: _Pickler.file,
+        FunctionType: _Pickler.reduce_function,
+        CellType: _Pickler.reduce_cell,
+        MethodType: _Pickler.reduce_method,
+        _Reference: _Pickler.reduce_reference,
+        hashlib.blake2b: _Pickler.reduce_digest,
+        Inode: _Pickler.reduce_file,
     }
     return special.get(kind)
 
@@ -151,7 +151,7 @@ def _fill_cell(cell: CellType, content: tuple[object]) -> None:
     (cell.cell_contents,) = content
 
 
-def _empty(kind: type) -> object:
+def _new_empty(kind: type) -> object:
     return object.__new__(kind)
 
 

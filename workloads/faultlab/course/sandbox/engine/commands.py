@@ -12,13 +12,13 @@ from msgspec.structs import replace
 from faultlab.course.errors import CourseError
 from faultlab.course.sandbox.documents import View
 from faultlab.course.sandbox.links import link as link_to
-from faultlab.course.sandbox.links import parse_link, setup_of
-from faultlab.course.sandbox.systems import spell
+from faultlab.course.sandbox.links import parse_link, resolve_setup
+from faultlab.course.sandbox.systems import format_setting_value
 
 from .session import Session
-from .view import view
+from .view import build_view
 
-_MOST_TICKS: Final = 50
+_MAX_TICKS: Final = 50
 
 _latest: dict[str, Session] = {}
 """At most one session, under the link of its latest view."""
@@ -46,12 +46,12 @@ def back(link: str) -> View:
 
 def play(link: str, ticks: int) -> View:
     """Lets `ticks` times 10 ms pass."""
-    return _run(link, lambda session: session.play(max(1, min(ticks, _MOST_TICKS))))
+    return _run(link, lambda session: session.play(max(1, min(ticks, _MAX_TICKS))))
 
 
 def go(link: str, position: int) -> View:
     """Goes to any position."""
-    return _run(link, lambda session: session.go(position))
+    return _run(link, lambda session: session.seek(position))
 
 
 def forget(link: str) -> View:
@@ -62,10 +62,12 @@ def forget(link: str) -> View:
 def configure(link: str, name: str, value: str) -> View:
     """Runs the same actions with another setting. With other members, it starts without actions."""
     start = parse_link(link)
-    before = setup_of(start)
-    after = setup_of(replace(start, settings=start.settings | {name: value}))
+    before = resolve_setup(start)
+    after = resolve_setup(replace(start, settings=start.settings | {name: value}))
     defaults = after.system.resolve({})
-    settings = {name: spell(value) for name, value in after.settings.items() if value != defaults[name]}
+    settings = {
+        name: format_setting_value(value) for name, value in after.settings.items() if value != defaults[name]
+    }
     changed = replace(start, settings=settings)
     if after.system.machines(after.settings) != before.system.machines(before.settings):
         changed = replace(changed, actions=(), at=None)
@@ -86,6 +88,6 @@ def _run(link: str, command: Callable[[Session], None]) -> View:
     except CourseError:
         _latest[link] = session
         raise
-    next_view = view(session)
+    next_view = build_view(session)
     _latest[next_view.link] = session
     return next_view

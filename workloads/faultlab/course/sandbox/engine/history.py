@@ -13,7 +13,7 @@ from faultlab.sim.loop import MS, Loop
 KEY: Final = "x"
 _CHECK_LIMIT_MB: Final = 2
 """Enough unless many writes overlap. Unlike a limit on time, it gives every machine the same verdict."""
-_LATEST_SHOWN: Final = 20
+_MAX_REQUESTS_SHOWN: Final = 20
 _TONES: Final[dict[EventType, Tone]] = {"invoke": "plain", "ok": "good", "fail": "warn", "info": "warn"}
 
 
@@ -34,7 +34,7 @@ class Call:
     end_ns: int | None = None
     outcome: EventType = "invoke"
     answer: str = "waiting"
-    remembered: Any = None
+    observer_context: Any = None
     """What the system's observer wants back with the answer."""
 
     @property
@@ -52,10 +52,10 @@ class History:
         self.result: Verdict = "valid"
         self._events: list[tuple[Any, ...]] = []
         """The fields of each Event. Tuples make a checkpoint quicker."""
-        self._seen: set[str] = set()
+        self._values_read: set[str] = set()
         """The values that answers have shown."""
         self._blamed: set[int] = set()
-        self._has_news = False
+        self._has_new_results = False
 
     @property
     def writes(self) -> list[Call]:
@@ -72,9 +72,9 @@ class History:
         """Records how a request has ended. `answer` is for the student, and `value` for the checker."""
         call.outcome, call.answer, call.end_ns = outcome, answer, self._loop.now
         if outcome == "ok" and call.f in ("read", "propose") and value is not None:
-            self._seen.update(value if isinstance(value, list) else [value])
+            self._values_read.update(value if isinstance(value, list) else [value])
         self._record(call, value)
-        self._has_news = True
+        self._has_new_results = True
 
     def judge(self) -> None:
         """Updates `result`. Later requests cannot repair a history, so only a valid one is checked again.
@@ -82,17 +82,19 @@ class History:
         A write without an acknowledgement is left out until an answer has shown its value. It explains
         nothing before that, and each such write would double the orders that the checker has to try.
         """
-        if self._has_news and self.result == "valid":
+        if self._has_new_results and self.result == "valid":
             relevant = {
-                call.number for call in self.calls if call.outcome == "ok" or call.written in self._seen
+                call.number
+                for call in self.calls
+                if call.outcome == "ok" or call.written in self._values_read
             }
             events = [Event(*fields) for fields in self._events if fields[0] in relevant]
             checked = check(events, self._model, memory_limit_mb=_CHECK_LIMIT_MB)
             self.result = checked.result
             self._blamed = {int(operation.process) for operation in checked.window}
-        self._has_news = False
+        self._has_new_results = False
 
-    def summary(self) -> str:
+    def summarize(self) -> str:
         """Returns the result in a sentence."""
         if self.result == "unknown":
             return "The checker gave up, because too many requests overlap."
@@ -116,7 +118,7 @@ class History:
                 blamed=call.number in self._blamed,
             )
             for call in self.calls
-            if call.number >= len(self.calls) - _LATEST_SHOWN or call.number in self._blamed
+            if call.number >= len(self.calls) - _MAX_REQUESTS_SHOWN or call.number in self._blamed
         )
 
     def _record(self, call: Call, value: Any) -> None:

@@ -18,16 +18,16 @@ from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
 
 from .history import Call
-from .network import NO_LATENCY, Content
+from .network import NO_LATENCY, FrameContent
 from .playground import Playground
 
 
 class HostedPlayground(Playground):
     """A subclass's `build` calls `host`. Each member has one client, which sends all requests there."""
 
-    world: HostedWorld
+    simulation: HostedWorld
 
-    def content(self, message: Message) -> Content:
+    def describe_message(self, message: Message) -> FrameContent:
         """Returns the label and text of one message."""
         raise NotImplementedError
 
@@ -51,31 +51,39 @@ class HostedPlayground(Playground):
             system, simulated.observer, simulated.marks, streams, options, broken_rule, trace, {}
         )
 
-    def describe(self, channel: int, payload: bytes) -> Content:
+    def describe_frame(self, channel: int, payload: bytes) -> FrameContent:
         del channel
-        contents = [self.content(message) for message in self._decode(payload)]
+        contents = [self.describe_message(message) for message in self._decode(payload)]
         return next((content for content in contents if not content.routine), contents[0])
 
     def submit(self, call: Call, slot: Slot) -> None:
-        process = self.world.machines[call.member].process
+        process = self.simulation.machines[call.member].process
         assert process is not None
-        request = _request(call)
-        call.remembered = self.world.observer.requested(self._client(call), request)
+        request = _encode_words(call)
+        call.observer_context = self.simulation.observer.requested(self._get_client_number(call), request)
         process.enter(process.node.submit, Kind.WRITE, encode_request(request), slot)
 
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
-        observer, request = self.world.observer, _request(call)
+        observer, request = self.simulation.observer, _encode_words(call)
         answer, version = result if isinstance(result, Versioned) else (result, None)
         if not isinstance(answer, str):
-            observer.answered(call.member, request, answer, call.remembered)
+            observer.answered(call.member, request, answer, call.observer_context)
         observer.replied(
-            Reply(self._client(call), call.member, request, answer, call.remembered, False, version)
+            Reply(
+                self._get_client_number(call),
+                call.member,
+                request,
+                answer,
+                call.observer_context,
+                False,
+                version,
+            )
         )
         return super().on_success(call, answer, term)
 
-    def _client(self, call: Call) -> int:
+    def _get_client_number(self, call: Call) -> int:
         return self.names().index(call.member)
 
 
-def _request(call: Call) -> list[bytes]:
+def _encode_words(call: Call) -> list[bytes]:
     return [word.encode() for word in call.words]

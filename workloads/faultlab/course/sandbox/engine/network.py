@@ -8,7 +8,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 from faultlab.course.mechanism import Tone
 from faultlab.course.sandbox.documents import Flight
-from faultlab.runtime.logical_clocks import Carried
+from faultlab.runtime.logical_clocks import CarriedClocks
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.hardware.transport import SimLink, Transport
 from faultlab.sim.loop import MS
@@ -16,7 +16,7 @@ from faultlab.sim.world import World
 
 HOP_MS: Final = 20
 DELAY_MS: Final = 200
-MOST_FLIGHTS: Final = 80
+MAX_FLIGHTS: Final = 80
 """The limit on the messages in flight that a view shows."""
 NO_LATENCY: Final = NetworkOptions(delay_ns=0)
 """The options for a simulation whose transport is `HeldTransport`, which adds the latency itself."""
@@ -24,7 +24,7 @@ NO_LATENCY: Final = NetworkOptions(delay_ns=0)
 Fate = Literal["received", "queued", "ignored", "lost"]
 
 
-class Content(NamedTuple):
+class FrameContent(NamedTuple):
     """The description of a frame, as the fields of `Flight` with the same names."""
 
     label: str
@@ -42,7 +42,7 @@ class Frame:
     target: str
     channel: int
     payload: bytes
-    content: Content
+    content: FrameContent
     sent_ns: int
     due_ns: int
 
@@ -52,17 +52,17 @@ class HeldTransport(Transport):
 
     def __init__(
         self,
-        world: World[Any],
-        describe: Callable[[int, bytes], Content],
+        simulation: World[Any],
+        describe: Callable[[int, bytes], FrameContent],
         on_arrival: Callable[[Frame, bool], None],
     ) -> None:
         """`describe(channel, payload)` names a frame. `on_arrival(frame, lost)` follows its delivery."""
-        super().__init__(world)
+        super().__init__(simulation)
         self._describe, self._on_arrival = describe, on_arrival
         self._held: dict[int, Frame] = {}
         self._last_dropped = 0
 
-    def on_link(self, source: str, target: str) -> list[Frame]:
+    def get_frames_on_link(self, source: str, target: str) -> list[Frame]:
         """Returns the frames from one member to another, oldest first."""
         return [frame for frame in self._held.values() if (frame.source, frame.target) == (source, target)]
 
@@ -94,12 +94,12 @@ class HeldTransport(Transport):
                     **frame.content._asdict(),
                 )
             )
-        if len(flights) > MOST_FLIGHTS:
+        if len(flights) > MAX_FLIGHTS:
             flights.sort(key=lambda flight: flight.routine)
-        return tuple(flights[:MOST_FLIGHTS])
+        return tuple(flights[:MAX_FLIGHTS])
 
     def _arrive(
-        self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: Carried
+        self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: CarriedClocks
     ) -> None:
         source, target, now_ns = link.process.machine.name, link.machine.name, self._loop.now
         content = self._describe(channel, payload)
@@ -107,7 +107,7 @@ class HeldTransport(Transport):
         self._held[number] = frame
         self._loop.at(frame.due_ns, self._deliver, frame, link, life, carried)
 
-    def _deliver(self, frame: Frame, link: SimLink, life: int, carried: Carried) -> None:
+    def _deliver(self, frame: Frame, link: SimLink, life: int, carried: CarriedClocks) -> None:
         if frame.number not in self._held:
             return
         if frame.due_ns > self._loop.now:
@@ -125,9 +125,9 @@ class HeldTransport(Transport):
 class Links:
     """Cuts and mends links, always in both directions."""
 
-    def __init__(self, world: World[Any]) -> None:
-        self._network = world.network
-        self._names = tuple(world.machines)
+    def __init__(self, simulation: World[Any]) -> None:
+        self._network = simulation.network
+        self._names = tuple(simulation.machines)
         self._isolated: set[str] = set()
 
     def is_cut(self, first: str, second: str) -> bool:

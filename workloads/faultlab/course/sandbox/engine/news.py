@@ -3,7 +3,7 @@
 from collections import defaultdict
 from typing import Final, NamedTuple
 
-from faultlab.course.experiments.storyboard import listed
+from faultlab.course.experiments.storyboard import format_list
 from faultlab.course.mechanism import Tone
 from faultlab.course.sandbox.documents import Note
 
@@ -29,7 +29,7 @@ class _Arrival(NamedTuple):
     frame: Frame
 
 
-class News:
+class NoteCollector:
     """Collects what has happened since `take` was last called."""
 
     def __init__(self) -> None:
@@ -60,14 +60,14 @@ class News:
             at_ms, text, _ = self._action
             notes.append(Note(position=position, at_ms=at_ms, text=text, by_student=True))
         for (text, fate), arrivals in self._arrivals.items():
-            sentences += _sentences(text, fate, arrivals)
+            sentences += _describe_arrivals(text, fate, arrivals)
         for at_ms, text, tone in sorted([*sentences, *self._events], key=lambda sentence: sentence.at_ms):
             notes.append(Note(position=position, at_ms=at_ms, text=text, tone=tone))
         self._action, self._arrivals, self._events = None, {}, []
         return notes
 
 
-def _sentences(text: str, fate: Fate, arrivals: list[_Arrival]) -> list[_Sentence]:
+def _describe_arrivals(text: str, fate: Fate, arrivals: list[_Arrival]) -> list[_Sentence]:
     """Describes the arrivals of one kind of message.
 
     Senders that reached the same receivers share a sentence.
@@ -81,7 +81,7 @@ def _sentences(text: str, fate: Fate, arrivals: list[_Arrival]) -> list[_Sentenc
     return [
         _Sentence(
             arrivals[0].at_ms,
-            f"{listed(reached)} {_VERBS[fate][len(reached) > 1]} {text} from {listed(sources)}.",
+            f"{format_list(reached)} {_VERBS[fate][len(reached) > 1]} {text} from {format_list(sources)}.",
             "warn" if fate == "lost" else "plain",
         )
         for reached, sources in senders.items()

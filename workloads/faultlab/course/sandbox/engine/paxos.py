@@ -3,8 +3,8 @@
 from string import ascii_uppercase
 from typing import Any, ClassVar, Final
 
-from faultlab.course.experiments.mechanisms.paxos import paxos_state
-from faultlab.course.experiments.systems.paxos import PacedProposer, label_of, paxos_member
+from faultlab.course.experiments.mechanisms.paxos import build_paxos_panels
+from faultlab.course.experiments.systems.paxos import PacedProposer, describe_paxos_member, format_label
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import Action
@@ -18,7 +18,7 @@ from faultlab.systems.paxos.simulation import SIMULATED
 
 from .history import Call
 from .hosted import HostedPlayground
-from .network import Content
+from .network import FrameContent
 
 _ONE_VALUE: Final = "one value"
 
@@ -45,66 +45,68 @@ class PaxosPlayground(HostedPlayground):
         roles = {"proposer": PROPOSERS, "acceptor": int(self.settings["acceptors"]), "learner": 0}
         return self.host(SIMULATED, system, roles, {}, streams, trace)
 
-    def obstacle(self, action: Action) -> str:
+    def find_obstacle(self, action: Action) -> str:
         match action:
-            case Action("write" | "read" | "timeout", (name,)) if self.world.roles[name] != "proposer":
+            case Action("write" | "read" | "timeout", (name,)) if self.simulation.roles[name] != "proposer":
                 return f"{name} is not a proposer"
-            case Action("timeout", (name,)) if not self.world.protocols[name].clients:
+            case Action("timeout", (name,)) if not self.simulation.protocols[name].clients:
                 return f"{name} has no ballot under way"
-        return super().obstacle(action)
+        return super().find_obstacle(action)
 
     def perform(self, action: Action) -> str:
         if action.verb != "timeout":
             return super().perform(action)
         (name,) = action.members
-        process = self.world.machines[name].process
+        process = self.simulation.machines[name].process
         assert process is not None
-        process.enter(process.node.ticks, self.world.protocols[name].ticks_left)
+        process.enter(process.node.ticks, self.simulation.protocols[name].ticks_left)
         return f"You let the timer of {name} run out, so it tries a higher ballot."
 
-    def write_call(self, name: str) -> Call:
+    def make_write_call(self, name: str) -> Call:
         rounds, letter = divmod(len(self.history.writes), len(ascii_uppercase))
         value = ascii_uppercase[letter] * (rounds + 1)
         return Call(name, f"propose {value}", ["PROPOSE", value], "propose", value)
 
-    def read_call(self, name: str) -> Call:
+    def make_read_call(self, name: str) -> Call:
         return Call(name, "read the chosen value", ["CHOSEN"], "read")
 
     def left_column(self) -> tuple[str, ...]:
-        return self.world.options.group["proposer"]
+        return self.simulation.options.group["proposer"]
 
-    def member(self, name: str) -> Member:
-        return paxos_member(self.world, name)
+    def describe_member(self, name: str) -> Member:
+        return describe_paxos_member(self.simulation, name)
 
-    def state(self) -> tuple[Panel, ...]:
-        return paxos_state(self.world)
+    def build_panels(self) -> tuple[Panel, ...]:
+        return build_paxos_panels(self.simulation)
 
-    def content(self, message: Message) -> Content:
-        text = label_of(message)
+    def describe_message(self, message: Message) -> FrameContent:
+        text = format_label(message)
         match message:
             case Prepare():
-                return Content("Prepare", text, "warn")
+                return FrameContent("Prepare", text, "warn")
             case Promise():
-                return Content("Promise", text, "good")
+                return FrameContent("Promise", text, "good")
             case Accept(value=value):
-                return Content(f"Accept {value.decode()}", text, "main")
+                return FrameContent(f"Accept {value.decode()}", text, "main")
             case Accepted(to=to, value=value):
-                return Content(f"has {value.decode()}", text, "good", routine=self._is_repeated(to, message))
+                return FrameContent(
+                    f"has {value.decode()}", text, "good", routine=self._is_repeated(to, message)
+                )
             case Refused():
-                return Content("no", text, "bad")
-        return Content("", "a question for the accepted value", routine=True)
+                return FrameContent("no", text, "bad")
+        return FrameContent("", "a question for the accepted value", routine=True)
 
     def on_event(self, event: TraceEvent) -> None:
         if event.kind == "crashed":
             self._known.pop(event.member, None)
         elif event.kind == "told":
-            chosen: Any = getattr(self.world.protocols[event.member], "chosen", None)
+            chosen: Any = getattr(self.simulation.protocols[event.member], "chosen", None)
             if chosen is not None and chosen != self._known.get(event.member):
                 self._known[event.member] = chosen
-                self.tell(f"{event.member} learns that {chosen.decode()} is chosen.", "main")
+                self.add_note(f"{event.member} learns that {chosen.decode()} is chosen.", "main")
 
-    def notice(self) -> None:
-        super().notice()
+    def update_outcomes(self) -> None:
+        super().update_outcomes()
         if self._known:
             self.outcomes.add("value chosen")
         if _ONE_VALUE in self.broken:
@@ -115,4 +117,4 @@ class PaxosPlayground(HostedPlayground):
 
         It keeps asking while it knows no chosen value.
         """
-        return bool(self.world.protocols[proposer].accepted.get(accepted.sender) == accepted.ballot)
+        return bool(self.simulation.protocols[proposer].accepted.get(accepted.sender) == accepted.ballot)

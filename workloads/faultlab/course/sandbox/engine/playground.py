@@ -6,10 +6,10 @@ A system subclasses `Playground`. The members are the lab's real ones, watched b
 from collections.abc import Mapping
 from typing import Any, ClassVar, Final, NamedTuple
 
-from faultlab.course.experiments.clients import plain
+from faultlab.course.experiments.clients import decode_reply
 from faultlab.course.mechanism import Panel, Tone
 from faultlab.course.run import Member
-from faultlab.course.sandbox.actions import MOST_TIME_MS, Action
+from faultlab.course.sandbox.actions import MAX_TIME_MS, Action
 from faultlab.course.sandbox.documents import Check, Verdict
 from faultlab.course.sandbox.systems import Settings
 from faultlab.runtime.resp.encoder import Result
@@ -21,17 +21,17 @@ from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.sim.world import World
 
 from .history import Call, History
-from .network import DELAY_MS, Content, Fate, Frame, HeldTransport, Links
-from .news import News
+from .network import DELAY_MS, Fate, Frame, FrameContent, HeldTransport, Links
+from .news import NoteCollector
 
-LONGEST_STEP_MS: Final = 500
+MAX_STEP_MS: Final = 500
 _SEED: Final = 1
 _SETTLE_NS: Final = 10_000
 """Lets the disk finish what an action has begun, so that the messages that follow are seen to leave."""
 _WAVE_NS: Final = MS // 2
 """A step goes on for this long after its event, and so includes the rest of a broadcast."""
 _ANSWERED_WITH_OK: Final = ("write", "update")
-_NOTHING_HAPPENED: Final = ("-NOTLEADER", "-BUSY", "-ERR", "-UNAVAILABLE")
+_DEFINITE_ERRORS: Final = ("-NOTLEADER", "-BUSY", "-ERR", "-UNAVAILABLE")
 _REASONS: Final = {"-NOTLEADER": "no leader", "-UNAVAILABLE": "no quorum"}
 
 
@@ -43,19 +43,21 @@ class Playground:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        self.news = News()
+        self.note_collector = NoteCollector()
         self.outcomes: set[str] = set()
         """What has happened so far, of all that a challenge can ask for."""
         self.broken: dict[str, str] = {}
         """The first violation of each invariant."""
         self.origin_ns = 0
-        self.world = self.build(Streams(_SEED), self._traced)
-        self.world.transport = self.transport = HeldTransport(self.world, self.describe, self._arrived)
-        self.links = Links(self.world)
-        self.history = History(self.world.loop, self.model)
+        self.simulation = self.build(Streams(_SEED), self._on_trace_event)
+        self.simulation.transport = self.transport = HeldTransport(
+            self.simulation, self.describe_frame, self._on_arrival
+        )
+        self.links = Links(self.simulation)
+        self.history = History(self.simulation.loop, self.model)
         self.start()
-        self.origin_ns = self.world.loop.now
-        self.news = News()
+        self.origin_ns = self.simulation.loop.now
+        self.note_collector = NoteCollector()
 
     # What a system must provide.
 
@@ -68,23 +70,23 @@ class Playground:
         """Returns the simulation, with no member started."""
         raise NotImplementedError
 
-    def member(self, name: str) -> Member:
+    def describe_member(self, name: str) -> Member:
         """Returns the role, caption and tone of a running member."""
         raise NotImplementedError
 
-    def state(self) -> tuple[Panel, ...]:
+    def build_panels(self) -> tuple[Panel, ...]:
         """Returns the state as a lesson shows it."""
         raise NotImplementedError
 
-    def describe(self, channel: int, payload: bytes) -> Content:
+    def describe_frame(self, channel: int, payload: bytes) -> FrameContent:
         """Returns the label and text of a frame."""
         raise NotImplementedError
 
-    def write_call(self, name: str) -> Call:
+    def make_write_call(self, name: str) -> Call:
         """Returns a write of a value that has not been written before."""
         raise NotImplementedError
 
-    def read_call(self, name: str) -> Call:
+    def make_read_call(self, name: str) -> Call:
         """Returns a read."""
         raise NotImplementedError
 
@@ -96,12 +98,12 @@ class Playground:
 
     def start(self) -> None:
         """Starts the members, and returns once they serve."""
-        for name in self.world.machines:
-            self.world.start(name)
+        for name in self.simulation.machines:
+            self.simulation.start(name)
 
     def names(self) -> list[str]:
         """Returns the members to show."""
-        return list(self.world.machines)
+        return list(self.simulation.machines)
 
     def left_column(self) -> tuple[str, ...]:
         """Returns one of two sides, if messages only go from one side to the other."""
@@ -120,14 +122,14 @@ class Playground:
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
         """Called when a request has succeeded. Returns its value for the history."""
         del term
-        return call.value if call.f in _ANSWERED_WITH_OK else plain(result)
+        return call.value if call.f in _ANSWERED_WITH_OK else decode_reply(result)
 
-    def ignored(self, frame: Frame) -> bool:
+    def was_ignored(self, frame: Frame) -> bool:
         """Returns whether the member that has just received a frame has chosen not to answer it."""
         del frame
         return False
 
-    def notice(self) -> None:
+    def update_outcomes(self) -> None:
         """Adds to `outcomes`. Called after each action in which something has happened."""
         if any(call.outcome == "ok" for call in self.history.writes):
             self.outcomes.add("write acknowledged")
@@ -139,28 +141,28 @@ class Playground:
     def apply(self, action: Action) -> None:
         """Carries out an action. One that cannot have an effect now only adds a sentence about that."""
         if action.verb == "wait":
-            self._pass((action.number or 0) * MS)
+            self._advance((action.number or 0) * MS)
         elif action.verb == "step":
             self._step()
-        elif obstacle := self.obstacle(action):
-            self.news.add_action(self.now_ms, f"“{action}” does nothing: {obstacle}.")
+        elif obstacle := self.find_obstacle(action):
+            self.note_collector.add_action(self.now_ms, f"“{action}” does nothing: {obstacle}.")
         else:
-            self.news.add_action(self.now_ms, self.perform(action))
-            self.run_until(self.world.loop.now + _SETTLE_NS)
-        if self.news:
+            self.note_collector.add_action(self.now_ms, self.perform(action))
+            self.run_until(self.simulation.loop.now + _SETTLE_NS)
+        if self.note_collector:
             self._judge()
-            self.notice()
+            self.update_outcomes()
         # The recorder would otherwise keep all frames since its last digest, and checkpoints would copy them.
-        self.world.recorder.digest()
+        self.simulation.recorder.digest()
 
-    def obstacle(self, action: Action) -> str:
+    def find_obstacle(self, action: Action) -> str:
         """Returns why an action can have no effect now, or an empty string if it can."""
         for name in action.members:
             if name not in self.names():
                 return f"{name} is not a member"
         match action:
             case Action("drop" | "delay", (source, target), position):
-                if len(self.transport.on_link(source, target)) < (position or 1):
+                if len(self.transport.get_frames_on_link(source, target)) < (position or 1):
                     return "no such message is in flight"
             case Action("cut", (one, other)) if self.links.is_cut(one, other):
                 return "the link is cut already"
@@ -175,22 +177,26 @@ class Playground:
             case Action(
                 "write" | "read" | "crash" | "restart" | "pause" | "resume" | "timeout" as verb, (name,)
             ):
-                return self._process_obstacle(verb, name)
+                return self._find_process_obstacle(verb, name)
         return ""
 
     def perform(self, action: Action) -> str:
         """Carries out an action that has no obstacle, and returns a sentence about it."""
         match action:
             case Action("write" | "read" as verb, (name,)):
-                return self._send(self.write_call(name) if verb == "write" else self.read_call(name))
+                return self._send(
+                    self.make_write_call(name) if verb == "write" else self.make_read_call(name)
+                )
             case Action("crash" | "restart" | "pause" | "resume" as verb, (name,)):
-                return self._on_process(verb, name)
+                return self._act_on_process(verb, name)
             case Action("drop" | "delay" as verb, (source, target), position):
-                return self._on_frame(verb, self.transport.on_link(source, target)[(position or 1) - 1])
-        return self._on_links(action)
+                return self._act_on_frame(
+                    verb, self.transport.get_frames_on_link(source, target)[(position or 1) - 1]
+                )
+        return self._act_on_links(action)
 
-    def _process_obstacle(self, verb: str, name: str) -> str:
-        machine = self.world.machines[name]
+    def _find_process_obstacle(self, verb: str, name: str) -> str:
+        machine = self.simulation.machines[name]
         if verb == "restart":
             return "" if machine.held else f"{name} has not crashed"
         if machine.process is None:
@@ -201,17 +207,17 @@ class Playground:
             return f"{name} is paused"
         return ""
 
-    def _on_process(self, verb: str, name: str) -> str:
-        machine = self.world.machines[name]
+    def _act_on_process(self, verb: str, name: str) -> str:
+        machine = self.simulation.machines[name]
         if verb == "crash":
             machine.held["until the student restarts it"] = None
             # Without power, its peers are not told that the connections have closed. They must time out.
-            self.world.end(name, power=True, reason="crash")
+            self.simulation.end(name, power=True, reason="crash")
             return f"You crash {name}. Only what is on its disk survives."
         if verb == "restart":
             machine.held.clear()
-            self.world.start(name)
-            self.world.forget_earlier_lives()
+            self.simulation.start(name)
+            self.simulation.forget_earlier_lives()
             return f"You restart {name}."
         if verb == "pause":
             machine.pause()
@@ -219,7 +225,7 @@ class Playground:
         machine.resume()
         return f"You resume {name}."
 
-    def _on_frame(self, verb: str, frame: Frame) -> str:
+    def _act_on_frame(self, verb: str, frame: Frame) -> str:
         message = f"{frame.content.text} from {frame.source} to {frame.target}"
         if verb == "drop":
             self.transport.drop(frame)
@@ -227,7 +233,7 @@ class Playground:
         self.transport.delay(frame)
         return f"You delay {message} by {DELAY_MS} ms."
 
-    def _on_links(self, action: Action) -> str:
+    def _act_on_links(self, action: Action) -> str:
         match action:
             case Action("cut", (one, other)):
                 self.links.cut(one, other)
@@ -251,48 +257,48 @@ class Playground:
     @property
     def now_ms(self) -> int:
         """The time since the student began."""
-        return (self.world.loop.now - self.origin_ns) // MS
+        return (self.simulation.loop.now - self.origin_ns) // MS
 
     @property
     def is_over(self) -> bool:
         """Whether all the time that a sandbox has is used up."""
-        return self.now_ms >= MOST_TIME_MS
+        return self.now_ms >= MAX_TIME_MS
 
     def run_until(self, end_ns: int) -> None:
         """Lets time pass, also after a violation, at which the simulator would stop."""
-        loop = self.world.loop
+        loop = self.simulation.loop
         loop.run(end_ns)
         while loop.stopped:
             loop.stopped = False
             loop.run(end_ns)
 
-    def _pass(self, duration_ns: int) -> None:
-        self.run_until(min(self.world.loop.now + duration_ns, self.origin_ns + MOST_TIME_MS * MS))
+    def _advance(self, duration_ns: int) -> None:
+        self.run_until(min(self.simulation.loop.now + duration_ns, self.origin_ns + MAX_TIME_MS * MS))
 
     def _step(self) -> None:
         """Advances time to the next thing worth a note, or by `MAX_STEP_MS` at most."""
-        loop = self.world.loop
-        deadline_ns = loop.now + LONGEST_STEP_MS * MS
-        while not self.news and loop.now < deadline_ns and not self.is_over:
-            self._pass(loop.next_ns(deadline_ns) - loop.now)
-        if self.news:
-            self._pass(_WAVE_NS)
+        loop = self.simulation.loop
+        deadline_ns = loop.now + MAX_STEP_MS * MS
+        while not self.note_collector and loop.now < deadline_ns and not self.is_over:
+            self._advance(loop.next_ns(deadline_ns) - loop.now)
+        if self.note_collector:
+            self._advance(_WAVE_NS)
         elif not self.is_over:
-            self.tell(f"{LONGEST_STEP_MS} ms pass with only routine messages.")
+            self.add_note(f"{MAX_STEP_MS} ms pass with only routine messages.")
 
     # What happens.
 
-    def tell(self, text: str, tone: Tone = "plain") -> None:
+    def add_note(self, text: str, tone: Tone = "plain") -> None:
         """Reports something that a student should see. A step stops there."""
-        self.news.add_event(self.now_ms, text, tone)
+        self.note_collector.add_event(self.now_ms, text, tone)
 
-    def report_broken(self, invariant: str, how: str) -> None:
+    def report_broken(self, invariant: str, description: str) -> None:
         """Records a violation. Only the first of each invariant is reported, because they repeat."""
         if invariant not in self.broken:
-            self.broken[invariant] = how
-            self.tell(f"This breaks “{invariant}”: {how}.", "bad")
+            self.broken[invariant] = description
+            self.add_note(f"This breaks “{invariant}”: {description}.", "bad")
 
-    def _traced(self, event: TraceEvent) -> None:
+    def _on_trace_event(self, event: TraceEvent) -> None:
         if event.kind == "sent":
             self.on_send(event.member)
         if event.kind in ("sent", "received", "dropped"):
@@ -302,25 +308,25 @@ class Playground:
             self.report_broken(invariant, event.text.removeprefix(f"{invariant}: "))
             return
         if event.kind == "crashed":
-            self._ended(event.member)
+            self._fail_open_calls(event.member)
         self.on_event(event)
 
-    def _ended(self, name: str) -> None:
+    def _fail_open_calls(self, name: str) -> None:
         for call in self.history.calls:
             if call.member == name and call.outcome == "invoke":
                 self._fail(call, "connection lost", certain=False)
 
-    def _arrived(self, frame: Frame, lost: bool) -> None:
+    def _on_arrival(self, frame: Frame, lost: bool) -> None:
         if frame.content.routine:
             return
         fate: Fate = "received"
         if lost:
             fate = "lost"
-        elif self.world.machines[frame.target].paused:
+        elif self.simulation.machines[frame.target].paused:
             fate = "queued"
-        elif self.ignored(frame):
+        elif self.was_ignored(frame):
             fate = "ignored"
-        self.news.add_arrival(self.now_ms, frame, fate)
+        self.note_collector.add_arrival(self.now_ms, frame, fate)
 
     # Clients.
 
@@ -329,31 +335,31 @@ class Playground:
         self.submit(call, _Slot(self, call))
         return f"You ask {call.member} to {call.text}."
 
-    def answered(self, call: Call, result: Result, term: int | None) -> None:
+    def on_answer(self, call: Call, result: Result, term: int | None) -> None:
         """Records a member's answer in the history, and adds a note about it."""
         if call.outcome != "invoke":
             return
         if isinstance(result, str) and result.startswith("-"):
             code = result.partition(" ")[0]
-            certain = code in _NOTHING_HAPPENED
+            certain = code in _DEFINITE_ERRORS
             self._fail(call, _REASONS.get(code, "refused" if certain else "no quorum"), certain=certain)
             return
         value = self.on_success(call, result, term)
         if call.f in _ANSWERED_WITH_OK:
             self.history.end(call, "ok", "OK", value)
-            self.tell(f"{call.member} acknowledges the {call.text}.", "good")
+            self.add_note(f"{call.member} acknowledges the {call.text}.", "good")
         else:
             answer = (" and ".join(value) if isinstance(value, list) else value) or "nothing"
             self.history.end(call, "ok", answer, value)
-            self.tell(f"{call.member} answers “{call.text}” with {answer}.", "good")
+            self.add_note(f"{call.member} answers “{call.text}” with {answer}.", "good")
 
     def _fail(self, call: Call, reason: str, *, certain: bool) -> None:
         if certain or call.f == "read":
             self.history.end(call, "fail", f"failed: {reason}", call.value)
-            self.tell(f"“{call.text}” fails at {call.member}: {reason}.", "warn")
+            self.add_note(f"“{call.text}” fails at {call.member}: {reason}.", "warn")
         else:
             self.history.end(call, "info", f"unknown: {reason}", call.value)
-            self.tell(f"“{call.text}” ends at {call.member}: {reason}. It may still take effect.", "warn")
+            self.add_note(f"“{call.text}” ends at {call.member}: {reason}. It may still take effect.", "warn")
 
     # What a student sees.
 
@@ -361,7 +367,7 @@ class Playground:
         before = self.history.result
         self.history.judge()
         if self.history.result == "invalid" != before:
-            self.tell("The history is no longer linearizable.", "bad")
+            self.add_note("The history is no longer linearizable.", "bad")
 
     def verdict(self) -> Verdict:
         """Returns what the checkers say of the run so far."""
@@ -370,17 +376,17 @@ class Playground:
             Check(name=name, rule=self.invariants.get(name, ""), broken=self.broken.get(name, ""))
             for name in names
         )
-        return Verdict(result=self.history.result, text=self.history.summary(), checks=checks)
+        return Verdict(result=self.history.result, text=self.history.summarize(), checks=checks)
 
     def members(self) -> tuple[Member, ...]:
         """Returns the members as the diagram shows them."""
         members: list[Member] = []
         for name in self.names():
-            machine = self.world.machines[name]
+            machine = self.simulation.machines[name]
             if machine.process is None:
                 members.append(Member(name=name, state="down"))
             else:
-                described = self.member(name)
+                described = self.describe_member(name)
                 state: Any = "paused" if machine.paused else "up"
                 members.append(
                     Member(
@@ -400,4 +406,4 @@ class _Slot(NamedTuple):
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         del member
-        self.playground.answered(self.call, result, term)
+        self.playground.on_answer(self.call, result, term)

@@ -2,8 +2,8 @@
 
 from typing import Any, ClassVar, Final
 
-from faultlab.course.experiments.mechanisms.quorums import QuorumWatch, merged, records_of
-from faultlab.course.experiments.mechanisms.values import shown
+from faultlab.course.experiments.mechanisms.quorums import QuorumTracker, get_records, merge_records
+from faultlab.course.experiments.mechanisms.values import format_values
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import Action
@@ -19,7 +19,7 @@ from faultlab.systems.leaderless.simulation import LeaderlessCase
 
 from .history import KEY, Call
 from .hosted import HostedPlayground
-from .network import Content
+from .network import FrameContent
 
 _ANTI_ENTROPY_MS: Final = 1000
 _DISCARDED: Final = "write lost to a clock"
@@ -56,7 +56,7 @@ class QuorumPlayground(HostedPlayground):
 
     def build(self, streams: Streams, trace: Trace) -> HostedWorld:
         chosen = self.settings
-        self._watch = QuorumWatch()
+        self._tracker = QuorumTracker()
         self._last_read: dict[str, tuple[str, list[str]]] = {}
         """The context and the values that the client at each member read last."""
         settings = {
@@ -70,16 +70,16 @@ class QuorumPlayground(HostedPlayground):
             "antiEntropyMs": _ANTI_ENTROPY_MS if chosen["anti_entropy"] else 0,
         }
         roles = {"node": int(chosen["members"])}
-        return self.host(LeaderlessCase.simulated, self._watch.system, roles, settings, streams, trace)
+        return self.host(LeaderlessCase.simulated, self._tracker.system, roles, settings, streams, trace)
 
     def perform(self, action: Action) -> str:
         if action.verb != "clock":
             return super().perform(action)
         (name,), by_ms = action.members, action.number or 0
-        self.world.machines[name].clock.jump(by_ms * MS)
+        self.simulation.machines[name].clock.jump(by_ms * MS)
         return f"You set the clock of {name} {abs(by_ms)} ms {'back' if by_ms < 0 else 'ahead'}."
 
-    def write_call(self, name: str) -> Call:
+    def make_write_call(self, name: str) -> Call:
         value = str(len(self.history.writes) + 1)
         text = f"write {KEY} = {value}"
         if not self._has_vectors:
@@ -91,7 +91,7 @@ class QuorumPlayground(HostedPlayground):
             name, text, ["MVSET", KEY, context, value], "update", {"value": value, "replaces": replaced}
         )
 
-    def read_call(self, name: str) -> Call:
+    def make_read_call(self, name: str) -> Call:
         return Call(name, f"read {KEY}", ["MVGET" if self._has_vectors else "GET", KEY], "read")
 
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
@@ -102,41 +102,45 @@ class QuorumPlayground(HostedPlayground):
         self._last_read[call.member] = (context, values)
         return values
 
-    def member(self, name: str) -> Member:
-        records = records_of(self.world, name, KEY)
+    def describe_member(self, name: str) -> Member:
+        records = get_records(self.simulation, name, KEY)
         if not records:
             return Member(name=name, role="no copy")
-        caption = f"{KEY} = {shown(merged(records.values()).values)}"
+        caption = f"{KEY} = {format_values(merge_records(records.values()).values)}"
         return Member(name=name, role="replica" if name in records else "keeps a hint", caption=caption)
 
-    def state(self) -> tuple[Panel, ...]:
-        return self._watch.state(self.world, [KEY], clocks=not self._has_vectors)
+    def build_panels(self) -> tuple[Panel, ...]:
+        return self._tracker.state(self.simulation, [KEY], clocks=not self._has_vectors)
 
-    def content(self, message: Message) -> Content:
+    def describe_message(self, message: Message) -> FrameContent:
         match message:
             case messages.Put(record=record):
-                return Content(f"{KEY}={shown(record.values)}", f"{KEY} = {shown(record.values)}", "main")
+                return FrameContent(
+                    f"{KEY}={format_values(record.values)}", f"{KEY} = {format_values(record.values)}", "main"
+                )
             case messages.Stored():
-                return Content("stored", "a confirmation", "good")
+                return FrameContent("stored", "a confirmation", "good")
             case messages.Get():
-                return Content(f"{KEY}?", f"a request for {KEY}", "warn")
+                return FrameContent(f"{KEY}?", f"a request for {KEY}", "warn")
             case messages.Got(record=record) if record.values:
-                return Content(f"has {shown(record.values)}", f"the reply {shown(record.values)}", "good")
+                return FrameContent(
+                    f"has {format_values(record.values)}", f"the reply {format_values(record.values)}", "good"
+                )
             case messages.Got():
-                return Content("empty", "an empty reply", "good")
+                return FrameContent("empty", "an empty reply", "good")
             case messages.Update() | messages.Updated():
-                return Content("version", "a write that gets its version vector at a replica", "main")
+                return FrameContent("version", "a write that gets its version vector at a replica", "main")
             case messages.Handoff():
-                return Content("hint", "a missed write (hinted handoff)", "main")
+                return FrameContent("hint", "a missed write (hinted handoff)", "main")
             case messages.HandedOff():
-                return Content("stored", "a confirmation of the hint", "good")
+                return FrameContent("stored", "a confirmation of the hint", "good")
             case messages.Repair():
-                return Content("repair", "the values that differ (anti-entropy)", "main")
+                return FrameContent("repair", "the values that differ (anti-entropy)", "main")
             case messages.Hashes(nodes=nodes) if ROOT in nodes:
-                return Content("", "the root of a Merkle tree", routine=True)
+                return FrameContent("", "the root of a Merkle tree", routine=True)
             case messages.Hashes() | messages.Leaves():
-                return Content("hashes", "hashes of a Merkle tree", "warn")
-        return Content("", "a ping", routine=True)
+                return FrameContent("hashes", "hashes of a Merkle tree", "warn")
+        return FrameContent("", "a ping", routine=True)
 
     def on_event(self, event: TraceEvent) -> None:
         if event.kind == "mark" and event.text in _BROKEN_BY_MARK:

@@ -7,8 +7,8 @@ from typing import Any, ClassVar, Final, cast
 from msgspec.structs import replace
 
 from faultlab.contract.member import ReadMode
-from faultlab.course.experiments.mechanisms.raft import ROLE_TONES, raft_state, role_of
-from faultlab.course.experiments.storyboard import listed
+from faultlab.course.experiments.mechanisms.raft import ROLE_TONES, build_raft_panels, role_of
+from faultlab.course.experiments.storyboard import format_list
 from faultlab.course.mechanism import Entry, Logs, Panel
 from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import Action
@@ -31,7 +31,7 @@ from faultlab.systems.raft.simulation.supervisor import Supervisor
 from faultlab.systems.raft.simulation.world import RaftSimulation
 
 from .history import KEY, Call
-from .network import NO_LATENCY, Content, Frame
+from .network import NO_LATENCY, Frame, FrameContent
 from .playground import Playground
 
 _TICK_MS: Final = 20
@@ -39,7 +39,7 @@ _HEARTBEAT_TICKS: Final = 5
 _FIRST_ELECTION_MS: Final = 330
 """The time until node-0 is elected and its followers know that its first entry is committed."""
 _LATEST_COLUMNS: Final = 5
-_NEVER_BYTES: Final = 1 << 30
+_UNREACHED_BYTES: Final = 1 << 30
 
 
 class RaftPlayground(Playground):
@@ -53,7 +53,7 @@ class RaftPlayground(Playground):
         "no committed entry is lost": "No member gives up an entry that is committed.",
         "state machine safety": "All members apply the same entry at each index.",
     }
-    world: RaftSimulation
+    simulation: RaftSimulation
 
     def build(self, streams: Streams, trace: Trace) -> RaftSimulation:
         settings = self.settings
@@ -69,7 +69,7 @@ class RaftPlayground(Playground):
             check_quorum=bool(settings["check_quorum"]),
             reads=cast("ReadMode", settings["reads"]),
             drift=0.0,
-            snapshot_log_bytes=_NEVER_BYTES,
+            snapshot_log_bytes=_UNREACHED_BYTES,
             # One entry in each message, as in the paper's figures. Figure 8 needs two to arrive separately.
             max_entries_bytes_per_message=1,
             max_inflight_messages=256,
@@ -84,21 +84,21 @@ class RaftPlayground(Playground):
         self._roles: dict[str, str] = {}
         self._campaigns: dict[str, int] = {}
         """The term of each member's latest election."""
-        self._voters = self.world.options.names
+        self._voters = self.simulation.options.names
         self._acknowledged: list[tuple[bytes, int]] = []
         """Each acknowledged write's command, and the term in which it was acknowledged."""
-        self._in_touch: dict[str, set[str]] = {}
+        self._always_connected: dict[str, set[str]] = {}
         """Maps each leader to the members whose link to it has worked ever since its election."""
-        self._supervisor = Supervisor(self.world, period_ns=_HEARTBEAT_TICKS * _TICK_MS * MS)
+        self._supervisor = Supervisor(self.simulation, period_ns=_HEARTBEAT_TICKS * _TICK_MS * MS)
         self._supervisor.start()
-        self._time_out(self.world.options.names[0])
+        self._time_out(self.simulation.options.names[0])
         self.run_until(_FIRST_ELECTION_MS * MS)
         # A leader that commits alone has done so with its no-op. By now every member has that entry.
         self.broken.clear()
 
     # Actions.
 
-    def obstacle(self, action: Action) -> str:
+    def find_obstacle(self, action: Action) -> str:
         desired_members = self._supervisor.desired_voters
         match action:
             case Action("add", (name,)):
@@ -107,12 +107,12 @@ class RaftPlayground(Playground):
                 return f"{name} is not a member, or is being removed already"
             case Action("remove", (name,)) if len(desired_members) == 1:
                 return f"{name} is the last member"
-            case Action("timeout", (name,)) if not super().obstacle(action):
+            case Action("timeout", (name,)) if not super().find_obstacle(action):
                 if self._core(name).role == "leader":
                     return "a leader has no election timer"
                 if name not in map(name_of, self._core(name).configuration.voters):
                     return f"{name} has no vote"
-        return super().obstacle(action)
+        return super().find_obstacle(action)
 
     def perform(self, action: Action) -> str:
         desired_members = self._supervisor.desired_voters
@@ -121,7 +121,7 @@ class RaftPlayground(Playground):
                 self._time_out(name)
                 return f"You let the election timer of {name} run out."
             case Action("add", (name,)):
-                self.world.machines[name].held.clear()
+                self.simulation.machines[name].held.clear()
                 self._supervisor.set_desired_voters(sorted([*desired_members, name]))
                 return f"You ask the leader to add {name}. It gets a vote once it has caught up."
             case Action("remove", (name,)):
@@ -130,27 +130,27 @@ class RaftPlayground(Playground):
         return super().perform(action)
 
     def _time_out(self, name: str) -> None:
-        process = self.world.machines[name].process
+        process = self.simulation.machines[name].process
         assert process is not None
         elapsed, timeout = process.node.core.election_timer
         process.enter(process.node.ticks, max(1, timeout - elapsed))
 
     # Clients.
 
-    def write_call(self, name: str) -> Call:
+    def make_write_call(self, name: str) -> Call:
         value = str(len(self.history.writes) + 1)
         return Call(name, f"write {KEY} = {value}", ["SET", KEY, value], "write", value)
 
-    def read_call(self, name: str) -> Call:
+    def make_read_call(self, name: str) -> Call:
         return Call(name, f"read {KEY}", ["GET", KEY], "read")
 
     def submit(self, call: Call, slot: Slot) -> None:
-        self.world.submit(call.member, COMMANDS[call.words[0]].kind, _command(call), slot)
+        self.simulation.submit(call.member, COMMANDS[call.words[0]].kind, _prepare_command(call), slot)
 
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
         if call.f == "write":
             current_term = self._core(call.member).term
-            self._acknowledged.append((_command(call), current_term))
+            self._acknowledged.append((_prepare_command(call), current_term))
             if term is not None and term < current_term:
                 self.outcomes.add("old write acknowledged")
         return super().on_success(call, result, term)
@@ -158,18 +158,23 @@ class RaftPlayground(Playground):
     # What a student sees.
 
     def names(self) -> list[str]:
-        in_use = {*self._supervisor.desired_voters, *map(name_of, self.world.observer.configuration.members)}
-        return [name for name, machine in self.world.machines.items() if machine.process or name in in_use]
+        in_use = {
+            *self._supervisor.desired_voters,
+            *map(name_of, self.simulation.observer.configuration.members),
+        }
+        return [
+            name for name, machine in self.simulation.machines.items() if machine.process or name in in_use
+        ]
 
     def members(self) -> tuple[Member, ...]:
         members: list[Member] = []
         for member in super().members():
-            is_waiting = member.state == "down" and not self.world.machines[member.name].held
+            is_waiting = member.state == "down" and not self.simulation.machines[member.name].held
             members.append(Member(name=member.name, role="to be added") if is_waiting else member)
         return tuple(members)
 
-    def member(self, name: str) -> Member:
-        process = self.world.machines[name].process
+    def describe_member(self, name: str) -> Member:
+        process = self.simulation.machines[name].process
         assert process is not None
         core, role = process.node.core, role_of(process.node)
         if role == "follower" and not core.configuration.has_vote(process.id):
@@ -180,28 +185,28 @@ class RaftPlayground(Playground):
 
     def timers(self) -> dict[str, float]:
         timers: dict[str, float] = {}
-        for process in self.world.processes():
+        for process in self.simulation.processes():
             if process.node.core.role != "leader":
                 elapsed, timeout = process.node.core.election_timer
                 timers[process.machine.name] = round(max(0, 1 - elapsed / timeout), 2)
         return timers
 
-    def state(self) -> tuple[Panel, ...]:
+    def build_panels(self) -> tuple[Panel, ...]:
         # The diagram beside the panels has the terms and timers too, so the logs come first.
-        panels = raft_state(self.world, self.names())
-        logs = [_latest_part(panel) for panel in panels if isinstance(panel, Logs)]
+        panels = build_raft_panels(self.simulation, self.names())
+        logs = [_fold_earlier_columns(panel) for panel in panels if isinstance(panel, Logs)]
         return (*logs, *(panel for panel in panels if not isinstance(panel, Logs)))
 
-    def describe(self, channel: int, payload: bytes) -> Content:
+    def describe_frame(self, channel: int, payload: bytes) -> FrameContent:
         if channel == REQUEST_CHANNEL:
-            return Content("request", "a client's request")
+            return FrameContent("request", "a client's request")
         if channel != RAFT_CHANNEL:
-            return Content("answer", "the answer for a client")
-        contents = [_content(message) for message in messages.decode(payload)]
+            return FrameContent("answer", "the answer for a client")
+        contents = [_describe_message(message) for message in messages.decode(payload)]
         return next((content for content in contents if not content.routine), contents[0])
 
-    def ignored(self, frame: Frame) -> bool:
-        process = self.world.machines[frame.target].process
+    def was_ignored(self, frame: Frame) -> bool:
+        process = self.simulation.machines[frame.target].process
         if process is None or frame.channel != RAFT_CHANNEL:
             return False
         request = messages.decode(frame.payload)[0]
@@ -213,63 +218,65 @@ class RaftPlayground(Playground):
     def on_event(self, event: TraceEvent) -> None:
         name = event.member
         if event.kind == "role":
-            self._role_changed(name, event.text, event.term)
+            self._on_role_changed(name, event.text, event.term)
         elif event.kind == "commit" and self._roles.get(name) == "leader":
-            self.tell(f"{name} commits its log up to entry {event.index}.")
+            self.add_note(f"{name} commits its log up to entry {event.index}.")
         elif event.kind == "configuration" and self._roles.get(name) == "leader":
-            self.tell(_configuration_sentence(name, event.index, self._core(name)))
+            self.add_note(_describe_configuration(name, event.index, self._core(name)))
         elif event.kind == "crashed":
             self._roles.pop(name, None)
             self._campaigns.pop(name, None)
-            self._in_touch.pop(name, None)
-            if name not in self._supervisor.desired_voters and not self.world.machines[name].held:
-                self.tell(f"{name} is no longer a member, and is shut down.")
+            self._always_connected.pop(name, None)
+            if name not in self._supervisor.desired_voters and not self.simulation.machines[name].held:
+                self.add_note(f"{name} is no longer a member, and is shut down.")
 
     def on_send(self, name: str) -> None:
         # A candidate that tries again keeps its role, so no event reports its new term.
         if self._roles.get(name) == "candidate" and self._core(name).role == "candidate":
-            self._campaigned(name, self._core(name).term)
+            self._on_campaign(name, self._core(name).term)
 
-    def _campaigned(self, name: str, term: int) -> None:
+    def _on_campaign(self, name: str, term: int) -> None:
         if self._campaigns.get(name) != term:
             self._campaigns[name] = term
-            self.tell(f"{name} starts an election for term {term}, and sends RequestVote.")
+            self.add_note(f"{name} starts an election for term {term}, and sends RequestVote.")
 
-    def _role_changed(self, name: str, role: str, term: int) -> None:
+    def _on_role_changed(self, name: str, role: str, term: int) -> None:
         before, self._roles[name] = self._roles.get(name), role
         if role == "leader":
-            self._in_touch[name] = {other for other in self.names() if not self.links.is_cut(name, other)}
-            self.tell(f"{name} has a majority of the votes, and is the leader of term {term}.", "main")
+            self._always_connected[name] = {
+                other for other in self.names() if not self.links.is_cut(name, other)
+            }
+            self.add_note(f"{name} has a majority of the votes, and is the leader of term {term}.", "main")
         elif role == "candidate":
-            self._campaigned(name, term)
+            self._on_campaign(name, term)
         elif role == "preCandidate":
-            self.tell(f"{name} sends PreVote, to ask whether it could win term {term + 1}.")
+            self.add_note(f"{name} sends PreVote, to ask whether it could win term {term + 1}.")
         elif before == "leader":
-            if len(self._in_touch.pop(name)) >= majority(len(self.names())):
+            if len(self._always_connected.pop(name)) >= majority(len(self.names())):
                 self.outcomes.add("healthy leader deposed")
-            self.tell(f"{name} steps down, and is a follower in term {term}.", "warn")
+            self.add_note(f"{name} steps down, and is a follower in term {term}.", "warn")
         else:
-            self.tell(f"{name} gives up its election, and is a follower in term {term}.")
+            self.add_note(f"{name} gives up its election, and is a follower in term {term}.")
 
     # Outcomes.
 
-    def notice(self) -> None:
-        super().notice()
-        for name, connected in self._in_touch.items():
+    def update_outcomes(self) -> None:
+        super().update_outcomes()
+        for name, connected in self._always_connected.items():
             connected -= {other for other in connected if self.links.is_cut(name, other)}
-        latest = map(self.world.latest_process, self.world.machines)
+        latest = map(self.simulation.latest_process, self.simulation.machines)
         logs = [process.node.core.entries for process in latest if process is not None]
-        if any(_differ(*pair) for pair in combinations(logs, 2)):
+        if any(_logs_differ(*pair) for pair in combinations(logs, 2)):
             self.outcomes.add("rival entries")
         stored = {entry.data for entry in chain.from_iterable(logs)}
         if any(command not in stored for command, _ in self._acknowledged):
             self.outcomes.add("write erased")
-        leader = self.world.leader()
+        leader = self.simulation.leader()
         if leader is not None:
-            self._notice_leader(leader.node.core)
+            self._update_leader_outcomes(leader.node.core)
 
-    def _notice_leader(self, leader: Raft) -> None:
-        cores = [process.node.core for process in self.world.processes()]
+    def _update_leader_outcomes(self, leader: Raft) -> None:
+        cores = [process.node.core for process in self.simulation.processes()]
         if sum(core.role == "leader" for core in cores) > 1:
             self.outcomes.add("two leaders")
         if any(core.term > leader.term for core in cores):
@@ -279,18 +286,18 @@ class RaftPlayground(Playground):
             self.outcomes.add("leader lacks a write")
 
     def _core(self, name: str) -> Raft:
-        process = self.world.latest_process(name)
+        process = self.simulation.latest_process(name)
         assert process is not None
         return process.node.core
 
 
-def _command(call: Call) -> bytes:
+def _prepare_command(call: Call) -> bytes:
     command = prepare(COMMANDS[call.words[0]], [word.encode() for word in call.words])
     assert isinstance(command, bytes)
     return command
 
 
-def _latest_part(panel: Logs) -> Logs:
+def _fold_earlier_columns(panel: Logs) -> Logs:
     """Folds all but the latest columns into one. A lesson's logs have few terms, but these can have many."""
     entries_of_all = chain.from_iterable(log.entries for log in panel.logs)
     columns = sorted({entry.first for entry in entries_of_all})
@@ -308,47 +315,49 @@ def _latest_part(panel: Logs) -> Logs:
     return replace(panel, logs=tuple(logs))
 
 
-def _differ(log: Sequence[messages.Entry], other: Sequence[messages.Entry]) -> bool:
+def _logs_differ(log: Sequence[messages.Entry], other: Sequence[messages.Entry]) -> bool:
     """Returns whether two logs conflict. By log matching, comparing at the shorter one's end is enough."""
     length = min(len(log), len(other))
     return length > 0 and log[length - 1].term != other[length - 1].term
 
 
-def _configuration_sentence(leader: str, index: int, core: Raft) -> str:
+def _describe_configuration(leader: str, index: int, core: Raft) -> str:
     configuration = core.configuration
-    voters = listed(sorted(map(name_of, configuration.voters)))
+    voters = format_list(sorted(map(name_of, configuration.voters)))
     if configuration.outgoing:
-        old = listed(sorted(map(name_of, configuration.outgoing)))
+        old = format_list(sorted(map(name_of, configuration.outgoing)))
         change = f"joint consensus, which needs a majority of {old} and also one of {voters}"
     elif configuration.learners:
-        change = f"{listed(sorted(map(name_of, configuration.learners)))} will get the log, but no vote yet"
+        change = (
+            f"{format_list(sorted(map(name_of, configuration.learners)))} will get the log, but no vote yet"
+        )
     else:
         change = f"from now on, {voters} vote"
     return f"{leader} appends a configuration as entry {index}: {change}."
 
 
-def _content(message: messages.Message) -> Content:
+def _describe_message(message: messages.Message) -> FrameContent:
     match message:
         case messages.VoteRequest(pre_vote=True):
-            return Content("pre-vote?", f"PreVote for term {message.term}", "warn")
+            return FrameContent("pre-vote?", f"PreVote for term {message.term}", "warn")
         case messages.VoteRequest():
-            return Content("vote?", f"RequestVote for term {message.term}", "warn")
+            return FrameContent("vote?", f"RequestVote for term {message.term}", "warn")
         case messages.VoteResponse(granted=True, pre_vote=pre_vote):
-            return Content("yes", "a yes to PreVote" if pre_vote else "a vote", "good")
+            return FrameContent("yes", "a yes to PreVote" if pre_vote else "a vote", "good")
         case messages.VoteResponse(pre_vote=pre_vote):
-            return Content("no", f"a no to {'PreVote' if pre_vote else 'RequestVote'}", "bad")
+            return FrameContent("no", f"a no to {'PreVote' if pre_vote else 'RequestVote'}", "bad")
         case messages.Append(entries=[entry]):
-            return Content(f"entry {entry.index}", f"AppendEntries with entry {entry.index}", "main")
+            return FrameContent(f"entry {entry.index}", f"AppendEntries with entry {entry.index}", "main")
         case messages.Append():
-            return Content("probe", f"an empty AppendEntries after entry {message.prev_index}", "main")
+            return FrameContent("probe", f"an empty AppendEntries after entry {message.prev_index}", "main")
         case messages.AppendResponse(rejected=False):
-            return Content(f"has {message.index}", f"a confirmation of entry {message.index}", "good")
+            return FrameContent(f"has {message.index}", f"a confirmation of entry {message.index}", "good")
         case messages.AppendResponse():
-            return Content("gap", f"a rejection (no match at entry {message.index})", "bad")
+            return FrameContent("gap", f"a rejection (no match at entry {message.index})", "bad")
         case messages.Heartbeat():
-            return Content("", f"a heartbeat of term {message.term}", "main", routine=True)
+            return FrameContent("", f"a heartbeat of term {message.term}", "main", routine=True)
         case messages.HeartbeatResponse():
-            return Content("", "a reply to a heartbeat", routine=True)
+            return FrameContent("", "a reply to a heartbeat", routine=True)
         case messages.TimeoutNow():
-            return Content("take over", "TimeoutNow", "warn")
-    return Content(type(message).__name__, type(message).__name__)
+            return FrameContent("take over", "TimeoutNow", "warn")
+    return FrameContent(type(message).__name__, type(message).__name__)

@@ -7,12 +7,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from faultlab.course.errors import CourseError
-from faultlab.course.sandbox.actions import MOST_TIME_MS, TICK_MS, Action, parse_action
+from faultlab.course.sandbox.actions import MAX_TIME_MS, TICK_MS, Action, parse_action
 from faultlab.course.sandbox.documents import Note
-from faultlab.course.sandbox.links import Setup, Start, check_limits, setup_of
+from faultlab.course.sandbox.links import Setup, Start, check_limits, resolve_setup
 
 from .checkpoint import Checkpoint
-from .playground import LONGEST_STEP_MS, Playground
+from .playground import MAX_STEP_MS, Playground
 from .tape import TICK, Tape
 
 _WORK_BETWEEN_CHECKPOINTS: Final = 150
@@ -33,7 +33,7 @@ class Session:
     def __init__(self, start: Start) -> None:
         """Runs all actions of a valid `start`, and then goes to its position."""
         self._start = start
-        self.setup = setup_of(start)
+        self.setup = resolve_setup(start)
         self.tape = Tape(self.setup.parse(*start.actions))
         self.position = 0
         self.playground = _new_playground(self.setup)
@@ -43,11 +43,11 @@ class Session:
         self._prepare()
         self._checkpoints = {0: Checkpoint(self.playground)}
         """The checkpoints by position, in ascending order."""
-        self.go(self.tape.end)
+        self.seek(self.tape.end)
         if start.at is not None:
-            self.go(start.at)
+            self.seek(start.at)
 
-    def start(self) -> Start:
+    def to_start(self) -> Start:
         """Returns the `Start` that reproduces this session."""
         at = None if self.position == self.tape.end else self.position
         return replace(self._start, actions=tuple(self.tape.texts), at=at)
@@ -61,10 +61,10 @@ class Session:
         """Performs an action at the current position, and forgets what had followed. Raises CourseError."""
         if action.verb in ("wait", "step") and self.playground.is_over:
             raise CourseError(
-                f"the {MOST_TIME_MS // 1000} s of this sandbox are over; go back, or start again"
+                f"the {MAX_TIME_MS // 1000} s of this sandbox are over; go back, or start again"
             )
         if action.verb == "wait":
-            ticks_left = -((self.playground.now_ms - MOST_TIME_MS) // TICK_MS)
+            ticks_left = -((self.playground.now_ms - MAX_TIME_MS) // TICK_MS)
             action = Action("wait", number=min(action.number or 0, ticks_left * TICK_MS))
         tape = self.tape.until(self.position)
         tape.append(action)
@@ -74,7 +74,7 @@ class Session:
             raise CourseError(f"{error}; go back, or start again") from error
         self.forget_future()
         self.tape = tape
-        self.go(tape.end)
+        self.seek(tape.end)
 
     def forget_future(self) -> None:
         """Ends the tape at the current position. From then on, the actions are the student's own."""
@@ -91,12 +91,12 @@ class Session:
             return
         following = bisect_right(self._notes, self.position, key=_POSITION)
         goal = self._notes[following].position if following < len(self._notes) else self.tape.end
-        self.go(min(goal, self.position + LONGEST_STEP_MS // TICK_MS))
+        self.seek(min(goal, self.position + MAX_STEP_MS // TICK_MS))
 
     def back(self) -> None:
         """Goes to the previous position at which something happened."""
         earlier = bisect_left(self._notes, self.position, key=_POSITION)
-        self.go(self._notes[earlier - 1].position if earlier else 0)
+        self.seek(self._notes[earlier - 1].position if earlier else 0)
 
     def play(self, ticks: int) -> None:
         """Lets up to `ticks` ticks pass.
@@ -107,11 +107,11 @@ class Session:
             self.act(Action("wait", number=ticks * TICK_MS))
             return
         goal, limit = self.position, min(self.tape.end, self.position + ticks)
-        while goal < limit and self.tape.after(goal) is TICK:
+        while goal < limit and self.tape.action_after(goal) is TICK:
             goal += 1
-        self.go(max(goal, self.position + 1))
+        self.seek(max(goal, self.position + 1))
 
-    def go(self, position: int) -> None:
+    def seek(self, position: int) -> None:
         """Goes to a position, or to the nearest end of the tape."""
         position = max(0, min(position, self.tape.end))
         saved = next(at for at in reversed(self._checkpoints) if at <= position)
@@ -124,15 +124,15 @@ class Session:
 
     def close(self) -> None:
         """Lets the garbage collector free the playground."""
-        self.playground.world.close()
+        self.playground.simulation.close()
 
     def _advance(self) -> None:
-        action, loop = self.tape.after(self.position), self.playground.world.loop
+        action, loop = self.tape.action_after(self.position), self.playground.simulation.loop
         steps_before = loop.steps
         self.playground.apply(action)
         self.position += 1
         self._work += loop.steps - steps_before + _WORK_BY_VERB.get(action.verb, _WORK_OF_AN_ACTION)
-        notes = self.playground.news.take(self.position)
+        notes = self.playground.note_collector.take(self.position)
         if self.position > self._reached:
             self._reached = self.position
             self._notes += notes
@@ -146,7 +146,7 @@ class Session:
         system, settings, challenge = self.setup
         for text in challenge.setup if challenge else ():
             self.playground.apply(parse_action(text, system.verbs, system.machines(settings)))
-            self.playground.news.take(0)
+            self.playground.note_collector.take(0)
         self.playground.outcomes.clear()
 
 

@@ -36,7 +36,7 @@ class Tape:
         self.texts.append(str(action))
         self._ends.append(end)
 
-    def after(self, position: int) -> Action:
+    def action_after(self, position: int) -> Action:
         """Returns the action that leads from a position before the end to the next one."""
         action = self.actions[bisect_right(self._ends, position)]
         return TICK if action.verb == "wait" else action

@@ -8,39 +8,40 @@ from msgspec.structs import replace
 from faultlab.course.sandbox.actions import MEMBER_VERBS, Action
 from faultlab.course.sandbox.challenges import Challenge
 from faultlab.course.sandbox.documents import Control, Option, Progress, Task, View, Wire
-from faultlab.course.sandbox.links import Setup, Start, spell_link
-from faultlab.course.sandbox.systems import spell
+from faultlab.course.sandbox.links import Setup, Start, format_link
+from faultlab.course.sandbox.systems import format_setting_value
 
 from .playground import Playground
 from .session import Session
 from .tape import TICK, Tape
 
-_MOST_NOTES: Final = 40
+_MAX_NOTES: Final = 40
 
 
-def view(session: Session) -> View:
+def build_view(session: Session) -> View:
     """Returns the session at its current position."""
-    setup, playground, start = session.setup, session.playground, session.start()
+    setup, playground, start = session.setup, session.playground, session.to_start()
     verbs = [verb for verb in setup.verbs if verb in MEMBER_VERBS]
     return View(
-        link=spell_link(start),
-        start_link=spell_link(replace(start, actions=(), at=None, safe=False, replay=False)),
+        link=format_link(start),
+        start_link=format_link(replace(start, actions=(), at=None, safe=False, replay=False)),
         system=setup.system.name,
-        controls=_controls(setup),
-        task=None if setup.challenge is None else _task(setup.challenge, session, start),
+        controls=_build_controls(setup),
+        task=None if setup.challenge is None else _build_task(setup.challenge, session, start),
         position=session.position,
         end=session.tape.end,
-        waits_next=session.position == session.tape.end or session.tape.after(session.position) is TICK,
+        waits_next=session.position == session.tape.end
+        or session.tape.action_after(session.position) is TICK,
         now_ms=playground.now_ms,
         members=playground.members(),
-        offers={name: _possible_verbs(playground, name, verbs) for name in playground.world.machines},
+        offers={name: _possible_verbs(playground, name, verbs) for name in playground.simulation.machines},
         verbs=setup.verbs,
         left_column=playground.left_column(),
         timers=playground.timers(),
-        wires=_wires(playground),
+        wires=_build_wires(playground),
         flights=playground.transport.flights(),
-        state=playground.state(),
-        notes=session.notes(_MOST_NOTES),
+        state=playground.build_panels(),
+        notes=session.notes(_MAX_NOTES),
         requests=playground.history.requests(playground.origin_ns),
         verdict=playground.verdict(),
     )
@@ -48,10 +49,10 @@ def view(session: Session) -> View:
 
 def _possible_verbs(playground: Playground, name: str, verbs: list[str]) -> tuple[str, ...]:
     """Returns the verbs that would have an effect on a machine now."""
-    return tuple(verb for verb in verbs if not playground.obstacle(Action(verb, (name,))))
+    return tuple(verb for verb in verbs if not playground.find_obstacle(Action(verb, (name,))))
 
 
-def _wires(playground: Playground) -> tuple[Wire, ...]:
+def _build_wires(playground: Playground) -> tuple[Wire, ...]:
     left = playground.left_column()
     return tuple(
         Wire(one=first, other=second, cut=playground.links.is_cut(first, second))
@@ -60,16 +61,19 @@ def _wires(playground: Playground) -> tuple[Wire, ...]:
     )
 
 
-def _controls(setup: Setup) -> tuple[Control, ...]:
+def _build_controls(setup: Setup) -> tuple[Control, ...]:
     controls: list[Control] = []
     for setting in setup.system.settings:
-        options = tuple(Option(spelled=spell(value), title=title) for value, title in setting.choices.items())
-        chosen = spell(setup.settings[setting.name])
+        options = tuple(
+            Option(spelled=format_setting_value(value), title=title)
+            for value, title in setting.choices.items()
+        )
+        chosen = format_setting_value(setup.settings[setting.name])
         controls.append(Control(name=setting.name, title=setting.title, chosen=chosen, options=options))
     return tuple(controls)
 
 
-def _task(challenge: Challenge, session: Session, start: Start) -> Task:
+def _build_task(challenge: Challenge, session: Session, start: Start) -> Task:
     outcomes = session.playground.outcomes
     goals = tuple(Progress(text=goal.text, reached=goal.outcome in outcomes) for goal in challenge.goals)
     solution = replace(start, safe=False, replay=True, actions=challenge.solution_actions, at=0)
@@ -83,13 +87,13 @@ def _task(challenge: Challenge, session: Session, start: Start) -> Task:
         solved=all(goal.reached for goal in goals),
         safe=start.safe,
         safe_title=challenge.safe_title,
-        compared_link=spell_link(replace(start, safe=not start.safe)),
-        solution_link=spell_link(solution),
-        guide=_guide(challenge, session) if replace(start, at=0) == solution else "",
+        compared_link=format_link(replace(start, safe=not start.safe)),
+        solution_link=format_link(solution),
+        guide=_find_guide_note(challenge, session) if replace(start, at=0) == solution else "",
     )
 
 
-def _guide(challenge: Challenge, session: Session) -> str:
+def _find_guide_note(challenge: Challenge, session: Session) -> str:
     """Returns the note of the move that the latest action belongs to."""
     played = Tape()
     for move in challenge.solution:

@@ -21,7 +21,7 @@ from faultlab.locks.servers import Servers
 from faultlab.systems.locks.clients.record import Recorder
 from faultlab.systems.locks.clients.time_slots import TimeSlots
 
-MARK: Final = getattr(signal, "SIGWINCH", None)
+MARKER_SIGNAL: Final = getattr(signal, "SIGWINCH", None)
 """A signal that every process ignores by default."""
 WAIT_S: Final = 1.0
 """The time limit of one acquisition attempt, after which the client checks for shutdown."""
@@ -29,7 +29,7 @@ POLL_S: Final = 0.05
 """How often a working client checks for shutdown."""
 GUARD_TIMEOUT_S: Final = 30.0
 """Generous, because late writes are exactly what the comparison is meant to observe."""
-NOTICE: Final = 0.05
+NOTICE_SHARE: Final = 0.05
 """The share of the lease that is left when a client is notified of a failed renewal, so it can leave."""
 PAUSE_S: Final = 0.05
 """The pause after an unanswered attempt."""
@@ -43,8 +43,8 @@ class Client:
         self,
         number: int,
         config: LockersConfig,
-        make: Callable[[], Locker],
-        guard: Callable[[float], Servers],
+        make_locker: Callable[[], Locker],
+        connect_guard: Callable[[float], Servers],
         recorder: Recorder,
         stopping: threading.Event,
     ) -> None:
@@ -61,15 +61,15 @@ class Client:
         self._lease_s = config.lease_ms / 1000
         # A timeout loses the queue position, so wait twice as long as a round of all clients takes.
         self._wait_s = min(8 * WAIT_S, max(WAIT_S, 2 * config.clients * (config.work_ms + 10) / 1000))
-        self._turns = TimeSlots(config.steps, config.step_ms / 1000, config.turn, config.locks)
-        self._make = make
-        self._guard = guard(GUARD_TIMEOUT_S)
-        self._news = guard(self._lease_s / 10)
+        self._time_slots = TimeSlots(config.steps, config.step_ms / 1000, config.turn, config.locks)
+        self._make_locker = make_locker
+        self._guard = connect_guard(GUARD_TIMEOUT_S)
+        self._renewal_guard = connect_guard(self._lease_s / 10)
         self._ahead_s: float | None = None
         """A lower bound on how far the guard's clock is ahead of ours."""
         self._recorder = recorder
         self._stopping = stopping
-        self._holds = 0
+        self._tenure_count = 0
 
     @property
     def backend(self) -> str:
@@ -82,34 +82,34 @@ class Client:
     def open(self) -> None:
         """Waits until the client is due, and connects."""
         self._stopping.wait(self._config.after_ms / 1000)
-        self._locker = self._make()
-        if self._turns.steps:
+        self._locker = self._make_locker()
+        if self._time_slots.steps:
             self._warm_up(self._locker)
 
     def contend(self) -> None:
         """Makes one attempt to hold the lock and rests, or waits for the client's turn."""
         assert self._locker is not None, "the client is open"
-        contenders, left_s = self._turns.at(time.time(), self.number)
-        if self._turns.steps and self.number >= contenders:
+        contenders, left_s = self._time_slots.at(time.time(), self.number)
+        if self._time_slots.steps and self.number >= contenders:
             self._stopping.wait(left_s)
             return
         tenure = self._acquire(self._locker, contenders or None, min(self._wait_s, left_s))
         if tenure is not None:
             self._work(self._locker, tenure)
             self._stopping.wait(self._config.rest_ms / 1000)
-        elif self._turns.steps:  # a step is probably ending, so do not retry at once
+        elif self._time_slots.steps:  # a step is probably ending, so do not retry at once
             self._stopping.wait(PAUSE_S)
 
     def close(self) -> None:
         """Closes the connections. The last client of the process first reads what the lock protects."""
         if self._locker is not None:
             self._locker.close()
-        if self._recorder.ends() == self._config.clients:
-            self._read()
+        if self._recorder.mark_finished() == self._config.clients:
+            self._read_contents()
         self._guard.close()
-        self._news.close()
+        self._renewal_guard.close()
 
-    def _read(self) -> None:
+    def _read_contents(self) -> None:
         """Reads the final result of all writes."""
         attempt = self._recorder.begin(self.number, CONTENTS)
         (answer,) = self._guard.send("CONTENTS", self._config.backend)
@@ -122,14 +122,14 @@ class Client:
         """Takes an uncontended lock, so that the first step does not measure connection setup."""
         with suppress(LockError):
             locker.release(locker.acquire(f"{self._config.name}/{self.number}", self._lease_s, WAIT_S))
-        self._recorder.is_ready()
+        self._recorder.mark_ready()
 
-    def _acquire(self, locker: Locker, crowd: int | None, wait_s: float) -> Hold | None:
+    def _acquire(self, locker: Locker, contenders: int | None, wait_s: float) -> Hold | None:
         """Makes one attempt to acquire the lock. `contenders` is their current number, if that varies."""
-        attempt = self._recorder.begin(self.number, "acquire", crowd)
+        attempt = self._recorder.begin(self.number, "acquire", contenders)
         began = time.monotonic()
         try:
-            tenure = self._await(locker, wait_s)
+            tenure = self._wait_for_lock(locker, wait_s)
         except Busy as error:
             attempt.end("fail", error=str(error))
             self._report("acquire", began, "fail", str(error))
@@ -139,16 +139,16 @@ class Client:
             self._report("acquire", began, "info", str(error))
             self._stopping.wait(PAUSE_S)
             return None
-        self._holds += 1
+        self._tenure_count += 1
         # A delayed reply may arrive after the lease has expired.
-        attempt.end("ok", [self._name, tenure.token], at=min(time.monotonic(), tenure.valid_until))
+        attempt.end("ok", [self._tenure_name, tenure.token], at=min(time.monotonic(), tenure.valid_until))
         self._report("acquire", began)
         return tenure
 
     def _report(self, name: CallName, began: float, outcome: CallOutcome = "ok", error: str = "") -> None:
         self.on_call(name, time.monotonic() - began, outcome, error)
 
-    def _await(self, locker: Locker, wait_s: float) -> Hold:
+    def _wait_for_lock(self, locker: Locker, wait_s: float) -> Hold:
         """Waits for the lock, like `Locker.acquire`. Wake-ups are recorded as a separate operation that spans
         the wait, because they cost the servers work whatever the outcome."""
         began, attempts_before = time.monotonic(), locker.looks
@@ -160,18 +160,18 @@ class Client:
                 self._recorder.begin(self.number, WAIT, at=began).end("ok", wakes)
 
     @property
-    def _name(self) -> str:
+    def _tenure_name(self) -> str:
         """The name of the current tenure, unique within the comparison."""
-        return f"{self._config.name}/{self.number}-{self._holds}"
+        return f"{self._config.name}/{self.number}-{self._tenure_count}"
 
     def _work(self, locker: Locker, tenure: Hold) -> None:
         """Runs the critical section."""
         self.tenure = tenure
         lost = threading.Event()
         token = "" if tenure.token is None else str(tenure.token)
-        self._notify_guard("enter", "ENTER", token, self._until_ms(tenure))
+        self._notify_guard("enter", "ENTER", token, self._get_lease_end_ms(tenure))
         if self._config.extend:
-            name = self._name
+            name = self._tenure_name
 
             def on_lost(_why: str) -> None:
                 lost.set()
@@ -182,9 +182,9 @@ class Client:
                 tenure,
                 self._lease_s,
                 on_lost,
-                notice_s=self._lease_s * NOTICE,
+                notice_s=self._lease_s * NOTICE_SHARE,
                 at_most_s=self._config.work_ms / 1000 + self._lease_s,
-                on_extended=self._extended,
+                on_extended=self._on_extended,
             ) as kept:
                 self._write(lambda: kept.hold.valid_until, lost)
                 self._stay(lost)
@@ -193,25 +193,25 @@ class Client:
             self._write(lambda: tenure.valid_until, lost)
             self._stay(lost)
         left_at = time.monotonic()
-        self._guard.send("LEAVE", self._config.backend, self._name)
+        self._guard.send("LEAVE", self._config.backend, self._tenure_name)
         self._release(locker, tenure, left_at)
         self.tenure = None
 
-    def _stay(self, over: threading.Event) -> None:
+    def _stay(self, lost: threading.Event) -> None:
         """Stays in the critical section until the work is done or has to stop."""
         until = time.monotonic() + self._config.work_ms / 1000
         while not self._stopping.is_set() and (left_s := until - time.monotonic()) > 0:
-            if over.wait(min(left_s, POLL_S)):
+            if lost.wait(min(left_s, POLL_S)):
                 return
 
-    def _write(self, valid_until: Callable[[], float], over: threading.Event) -> None:
+    def _write(self, valid_until: Callable[[], float], lost: threading.Event) -> None:
         """Writes to what the lock protects, unless it is known to be lost."""
-        if over.is_set() or time.monotonic() >= valid_until():
+        if lost.is_set() or time.monotonic() >= valid_until():
             return
-        if MARK is not None:
-            signal.pthread_kill(threading.get_ident(), MARK)
+        if MARKER_SIGNAL is not None:
+            signal.pthread_kill(threading.get_ident(), MARKER_SIGNAL)
         began = time.monotonic()
-        answer = self._notify_guard("guarded", "WRITE", self._name)
+        answer = self._notify_guard("guarded", "WRITE", self._tenure_name)
         if isinstance(answer, Exception):
             self._report("write", began, "info", str(answer) or type(answer).__name__)
         elif WriteResults(*answer).fenced:
@@ -224,16 +224,16 @@ class Client:
 
         Returns the reply or the error.
         """
-        attempt = self._recorder.begin(self.number, f, self._name)
-        (answer,) = self._guard.send(command, self._config.backend, self._name, *args)
+        attempt = self._recorder.begin(self.number, f, self._tenure_name)
+        (answer,) = self._guard.send(command, self._config.backend, self._tenure_name, *args)
         if isinstance(answer, Exception):
             attempt.end("info", error=str(answer) or type(answer).__name__)
         else:
             verdicts = WriteResults(*map(bool, answer)) if isinstance(answer, list) else ()
-            attempt.end("ok", [self._name, *verdicts])
+            attempt.end("ok", [self._tenure_name, *verdicts])
         return answer
 
-    def _until_ms(self, tenure: Hold) -> int:
+    def _get_lease_end_ms(self, tenure: Hold) -> int:
         """Returns a lower bound of the lease's end on the guard's clock, or 0 if that clock cannot be read.
 
         With a lower bound, the guard never counts an expired lease as valid.
@@ -245,14 +245,16 @@ class Client:
             self._ahead_s = now_ms / 1000 - time.monotonic()
         return int((tenure.valid_until + self._ahead_s) * 1000)
 
-    def _extended(self, tenure: Hold) -> None:
+    def _on_extended(self, tenure: Hold) -> None:
         """Reports a renewal; runs in the renewing thread, and so uses its own connection."""
         if self._ahead_s is not None:
-            self._news.send("EXTEND", self._config.backend, self._name, self._until_ms(tenure))
+            self._renewal_guard.send(
+                "EXTEND", self._config.backend, self._tenure_name, self._get_lease_end_ms(tenure)
+            )
 
     def _release(self, locker: Locker, tenure: Hold, left_at: float) -> None:
         """Releases the lock. The tenure ends at `left_at`, or when its lease expired."""
-        value = [self._name, tenure.token]
+        value = [self._tenure_name, tenure.token]
         expired = time.monotonic() >= tenure.valid_until
         began = min(left_at, tenure.valid_until)
         release = self._recorder.begin(self.number, "release", value, at=began)

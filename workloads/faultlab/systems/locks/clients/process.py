@@ -38,10 +38,10 @@ if TYPE_CHECKING:
 log = logging.getLogger("faultlab.lock_clients")
 
 MAX_CLIENTS: Final = 500
-STOPS_WITHIN_S: Final = 10.0
+STOP_TIMEOUT_S: Final = 10.0
 
 
-class Lockers:
+class LockClientsProcess:
     """Runs the clients of one lock, and serves their status on the admin port."""
 
     def __init__(
@@ -57,7 +57,7 @@ class Lockers:
         if not 1 <= config.clients <= MAX_CLIENTS:
             raise ConfigError(f"clients: {config.clients}; there must be 1 to {MAX_CLIENTS}")
         try:
-            self._make().close()
+            self._make_locker().close()
         except LockError as error:
             raise ConfigError(f"url: {error}") from error
         self.incarnation = secrets.token_hex(8)
@@ -70,7 +70,7 @@ class Lockers:
             Client(
                 number,
                 config,
-                self._make,
+                self._make_locker,
                 functools.partial(Servers, [self._guard]),
                 self._recorder,
                 self._stopping,
@@ -83,7 +83,7 @@ class Lockers:
         self._admin: AdminServer[MemberEvent] | None = None
         self._runner: web.AppRunner | None = None
 
-    def _make(self) -> Any:
+    def _make_locker(self) -> Any:
         return locker(self._config.url, self._config.lease_ms / 1000)
 
     async def start(self) -> None:
@@ -133,7 +133,7 @@ class Lockers:
     async def hand_over(self) -> None:
         """Makes the clients release their locks."""
         self._stopping.set()
-        await asyncio.to_thread(self._join)
+        await asyncio.to_thread(self._join_threads)
 
     async def stop(self) -> None:
         """Closes the ports."""
@@ -239,8 +239,8 @@ class Lockers:
             running_since_monotonic_ns=recorder.first_completion_ns,
         )
 
-    def _join(self) -> None:
-        deadline = time.monotonic() + STOPS_WITHIN_S
+    def _join_threads(self) -> None:
+        deadline = time.monotonic() + STOP_TIMEOUT_S
         for thread in self._threads:
             thread.join(max(0.0, deadline - time.monotonic()))
 

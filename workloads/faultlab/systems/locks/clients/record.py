@@ -9,14 +9,14 @@ from typing import Any, Final
 from faultlab.contract.load import LoadWindow, percentile
 from faultlab.contract.locks import LOST
 from faultlab.history.events import Event, EventType, encode_event
-from faultlab.runtime.durations import Durations
+from faultlab.runtime.durations import DurationHistogram
 
 MAX_EVENTS: Final = 1_000_000
 """Further events are counted as missed; a comparison has a few thousand."""
-OF_LOCKS: Final = ("acquire", "release")
-RECENT: Final = 5000
+LOCK_OPERATIONS: Final = ("acquire", "release")
+MAX_RECENT_OPERATIONS: Final = 5000
 """The maximum number of operations in the last second's statistics."""
-ACQUISITIONS: Final = 1000
+MAX_RECENT_ACQUISITIONS: Final = 1000
 """The number of recent acquisitions kept for percentiles."""
 
 
@@ -29,10 +29,10 @@ class Recorder:
         self.totals: dict[EventType, int] = {"ok": 0, "fail": 0, "info": 0}
         self.holds = self.refused = self.unsure = self.lost = self.missed = 0
         self.first_completion_ns: int | None = None
-        self.recent: deque[tuple[int, EventType]] = deque(maxlen=RECENT)
+        self.recent: deque[tuple[int, EventType]] = deque(maxlen=MAX_RECENT_OPERATIONS)
         """The end time and outcome of recent operations."""
-        self.acquired_ms: deque[float] = deque(maxlen=ACQUISITIONS)
-        self.acquisitions = Durations()
+        self.acquired_ms: deque[float] = deque(maxlen=MAX_RECENT_ACQUISITIONS)
+        self.acquisitions = DurationHistogram()
         """The durations of all acquisitions."""
         self._backend = backend
         self._member = member
@@ -46,11 +46,11 @@ class Recorder:
     def begin(self, client: int, f: str, value: Any = None, at: float | None = None) -> "Attempt":
         """Records an invocation, now or at the earlier `time.monotonic()` value `at`."""
         with self._lock:
-            process = self._processes.get((client, _place(f)))
+            process = self._processes.get((client, _get_lane(f)))
             if process is None:
-                process = self._processes[client, _place(f)] = self._next_process
+                process = self._processes[client, _get_lane(f)] = self._next_process
                 self._next_process += 1
-            attempt = Attempt(self, client, process, f, value, _ns(at))
+            attempt = Attempt(self, client, process, f, value, _to_monotonic_ns(at))
             self._add(process, "invoke", f, value, attempt.began_ns, None)
         return attempt
 
@@ -66,20 +66,20 @@ class Recorder:
                 self.unsure += outcome == "info"
                 if outcome == "ok":
                     self.acquired_ms.append((at_ns - attempt.began_ns) / 1e6)
-                    self.acquisitions.took((at_ns - attempt.began_ns) / 1e9)
+                    self.acquisitions.observe((at_ns - attempt.began_ns) / 1e9)
             self.holds += attempt.f == "release"
             recorded_value = value if outcome == "ok" else attempt.value
             self._add(attempt.process, outcome, attempt.f, recorded_value, at_ns, error)
             if outcome == "info":
                 # The operation may still be pending, so the client continues as a new process.
-                del self._processes[attempt.client, _place(attempt.f)]
+                del self._processes[attempt.client, _get_lane(attempt.f)]
 
-    def is_ready(self) -> None:
+    def mark_ready(self) -> None:
         """Marks a client as ready, so that a run need not wait for its turn and first operation."""
         with self._lock:
             self.first_completion_ns = self.first_completion_ns or time.monotonic_ns()
 
-    def ends(self) -> int:
+    def mark_finished(self) -> int:
         """Marks a client as finished; returns how many are."""
         with self._lock:
             self._ended += 1
@@ -122,9 +122,9 @@ class Recorder:
         )
 
 
-def _place(f: str) -> str:
+def _get_lane(f: str) -> str:
     """Returns the lane of an operation; concurrent lanes of a client are recorded as separate processes."""
-    if f in OF_LOCKS:
+    if f in LOCK_OPERATIONS:
         return "lock"
     return f if f == LOST else "guard"
 
@@ -142,8 +142,8 @@ class Attempt:
         self, outcome: EventType, value: Any = None, at: float | None = None, error: str | None = None
     ) -> None:
         """Records the outcome, now or at an earlier time."""
-        self._recorder.end(self, outcome, value, _ns(at), error)
+        self._recorder.end(self, outcome, value, _to_monotonic_ns(at), error)
 
 
-def _ns(at: float | None) -> int:
+def _to_monotonic_ns(at: float | None) -> int:
     return time.monotonic_ns() if at is None else int(at * 1e9)

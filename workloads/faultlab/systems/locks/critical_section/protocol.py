@@ -34,7 +34,7 @@ from faultlab.contract.locks import (
 from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, ProtocolRole, Request
 
 MAX_LOCKS: Final = 64
-MAX_INSIDE: Final = 10_000
+MAX_TENURES: Final = 10_000
 """The tenures of one lock that the guard remembers.
 
 The oldest are forgotten, and their writes count as stale.
@@ -44,11 +44,11 @@ MAX_LEDGER: Final = 500
 """The writes that a register's ledger names. The oldest are forgotten, and only counted."""
 
 
-class Nothing(msgspec.Struct, frozen=True):
+class NoState(msgspec.Struct, frozen=True):
     """The guard's durable state, which is empty, because no fault in a run targets the guard."""
 
 
-class Hold(msgspec.Struct):
+class Tenure(msgspec.Struct):
     """One stay of a client in the critical section."""
 
     name: str
@@ -67,12 +67,12 @@ class Register:
         self._writes = 0
         self._ledger: deque[str] = deque(maxlen=MAX_LEDGER)
 
-    def write(self, hold: str, value: str) -> None:
+    def write(self, writer: str, value: str) -> None:
         self.value = value
         self._writes += 1
-        self._ledger.append(hold)
+        self._ledger.append(writer)
 
-    def kept(self) -> GuardedRegister:
+    def snapshot(self) -> GuardedRegister:
         return GuardedRegister(self.value, self._writes, tuple(self._ledger))
 
 
@@ -80,8 +80,8 @@ class Section:
     """The state that one lock protects."""
 
     def __init__(self) -> None:
-        self.holds: dict[str, Hold] = {}
-        self.inside: dict[str, Hold] = {}
+        self.tenures: dict[str, Tenure] = {}
+        self.inside: dict[str, Tenure] = {}
         """The tenures that have not left."""
         self.overlaps: dict[str, list[str]] = {}
         """The ongoing overlaps: for each tenure that entered second, the tenures that it met."""
@@ -91,17 +91,17 @@ class Section:
         self.fenced = Register()
         self.counts = LockCounts()
         self._first_ms: int | None = None
-        self._turned_ms = 0
+        self._last_entered_ms = 0
         """When somebody last entered."""
-        self._without_ms = 0
+        self._unavailable_ms = 0
         """How long the lock had been unavailable by then."""
 
-    def given(self, now_ms: int) -> None:
+    def record_entry(self, now_ms: int) -> None:
         """Records that a client has got the lock, for the measure of availability."""
         if self._first_ms is None:
-            self._first_ms = self._turned_ms = now_ms
-        self._without_ms += _unusual(now_ms - self._turned_ms)
-        self._turned_ms = now_ms
+            self._first_ms = self._last_entered_ms = now_ms
+        self._unavailable_ms += _count_as_unavailable(now_ms - self._last_entered_ms)
+        self._last_entered_ms = now_ms
 
     def holders(self, now_ms: int) -> dict[str, int | None]:
         """Returns the tokens of the tenures that are inside with a valid lease, by name."""
@@ -111,25 +111,25 @@ class Section:
         """Returns the time left on the lease of each current holder."""
         return {name: self.inside[name].until_ms - now_ms for name in self.holders(now_ms)}
 
-    def seen(self, now_ms: int) -> LockCounts:
+    def get_counts(self, now_ms: int) -> LockCounts:
         """Returns the counts, with the availability up to `now_ms`."""
         if self._first_ms is None or now_ms <= self._first_ms:
             return self.counts
-        unavailable_ms = self._without_ms + _unusual(now_ms - self._turned_ms)
+        unavailable_ms = self._unavailable_ms + _count_as_unavailable(now_ms - self._last_entered_ms)
         share = 1 - unavailable_ms / (now_ms - self._first_ms)
         return msgspec.structs.replace(self.counts, available_percent=round(100 * share, 1))
 
 
-def _unusual(time_ms: int) -> int:
+def _count_as_unavailable(time_ms: int) -> int:
     """Returns how much of a gap between two tenures counts as unavailable: all of it or none."""
     return time_ms if time_ms > UNAVAILABLE_AFTER_S * 1000 else 0
 
 
-class Guard(ProtocolRole[Nothing]):
+class Guard(ProtocolRole[NoState]):
     """Keeps the critical sections and detects violations. It is the only member of its group."""
 
     def __init__(
-        self, context: MemberContext, durable: Nothing, now: Callable[[], float] = time.monotonic
+        self, context: MemberContext, durable: NoState, now: Callable[[], float] = time.monotonic
     ) -> None:
         super().__init__(context, durable)
         self._now = now
@@ -140,7 +140,7 @@ class Guard(ProtocolRole[Nothing]):
         if not isinstance(message, Request):
             return
         try:
-            answer = self._answer(message.command, [arg.decode() for arg in message.args])
+            answer = self._run_command(message.command, [arg.decode() for arg in message.args])
         except (ValueError, KeyError) as error:
             answer = f"-ERR {message.command}: {error or type(error).__name__}"
         self.send(message.sender, Answer, answer)
@@ -150,7 +150,7 @@ class Guard(ProtocolRole[Nothing]):
         now_ms = self._now_ms
         self.status_fields = {
             lock: {
-                **msgspec.to_builtins(section.seen(now_ms)),
+                **msgspec.to_builtins(section.get_counts(now_ms)),
                 HOLDERS: section.holders(now_ms),
                 LEASES: section.leases_left_ms(now_ms),
             }
@@ -183,16 +183,16 @@ class Guard(ProtocolRole[Nothing]):
 
     def _counts(self) -> dict[str, LockCounts]:
         now_ms = self._now_ms
-        return {lock: section.seen(now_ms) for lock, section in self._sections.items()}
+        return {lock: section.get_counts(now_ms) for lock, section in self._sections.items()}
 
-    def _answer(self, command: str, args: list[str]) -> object:
+    def _run_command(self, command: str, args: list[str]) -> object:
         if command == "CLOCK":
             return self._now_ms
         if command == "COUNTS":
             return msgspec.json.encode(self._counts())
         if command == "CONTENTS":
             section = self._sections.get(args[0]) or Section()
-            return msgspec.json.encode(Contents(section.open.kept(), section.fenced.kept()))
+            return msgspec.json.encode(Contents(section.open.snapshot(), section.fenced.snapshot()))
         lock, name, *rest = args
         if lock not in self._sections and len(self._sections) >= MAX_LOCKS:
             raise ValueError(f"a guard has {MAX_LOCKS} locks at most")
@@ -219,16 +219,16 @@ class Guard(ProtocolRole[Nothing]):
                 del section.overlaps[name]
                 sentence = f"sees that {name} and {met[-1]} no longer both hold {lock}"
                 ended = TwoHolders(lock, name, met[-1])
-                self.emit(OVERLAP_ENDED, sentence, detail=_as_detail(ended), weight="detail", facts=ended)
+                self.emit(OVERLAP_ENDED, sentence, detail=_format_detail(ended), weight="detail", facts=ended)
 
     def _report(
-        self, event: str, message: str, what: TwoHolders | LateWrite, evidence: GuardEvidence
+        self, event: str, message: str, violation: TwoHolders | LateWrite, evidence: GuardEvidence
     ) -> None:
         """Emits a violation, and its evidence as a separate event, where readers of earlier releases expect
         it.
         """
-        about = _as_detail(what)
-        self.emit(event, message, detail=about, facts=what)
+        about = _format_detail(violation)
+        self.emit(event, message, detail=about, facts=violation)
         earlier = Evidence(
             about, evidence.lease_left_ms, evidence.before, evidence.after, evidence.highest_token
         )
@@ -245,13 +245,13 @@ class Guard(ProtocolRole[Nothing]):
         now_ms = self._now_ms
         # A client that enters after its own lease has expired knows that, so this is not an overlap.
         inside = [tenure for tenure in section.inside.values() if min(tenure.until_ms, until_ms) > now_ms]
-        section.given(now_ms)
+        section.record_entry(now_ms)
         section.entered += 1
         section.highest_token = max(section.highest_token, token or 0)
-        section.holds[name] = section.inside[name] = Hold(name, token, section.entered, until_ms)
-        while len(section.holds) > MAX_INSIDE:
-            oldest = next(iter(section.holds))
-            del section.holds[oldest]
+        section.tenures[name] = section.inside[name] = Tenure(name, token, section.entered, until_ms)
+        while len(section.tenures) > MAX_TENURES:
+            oldest = next(iter(section.tenures))
+            del section.tenures[oldest]
             section.inside.pop(oldest, None)
         counts = section.counts
         section.counts = msgspec.structs.replace(counts, holds=counts.holds + 1)
@@ -271,7 +271,7 @@ class Guard(ProtocolRole[Nothing]):
 
     def _write(self, lock: str, section: Section, name: str, value: str) -> list[int]:
         """Writes to both registers, and returns 1 or 0 for whether the open and the fenced one accepted."""
-        tenure = section.holds.get(name)
+        tenure = section.tenures.get(name)
         stale = tenure is None or tenure.number < section.entered
         token = None if tenure is None else tenure.token
         before = section.fenced.value
@@ -280,19 +280,21 @@ class Guard(ProtocolRole[Nothing]):
         if taken:
             section.fenced.write(name, value)
         if stale:
-            self._say_stale(lock, section, name, before, taken=taken)
+            self._report_stale_write(lock, section, name, before, taken=taken)
         return [1, int(taken)]
 
-    def _say_stale(self, lock: str, section: Section, name: str, before: str | None, *, taken: bool) -> None:
+    def _report_stale_write(
+        self, lock: str, section: Section, name: str, before: str | None, *, taken: bool
+    ) -> None:
         counts = section.counts
         section.counts = msgspec.structs.replace(
             counts,
             stale_accepted=counts.stale_accepted + 1,
             stale_refused=counts.stale_refused + (not taken),
         )
-        latest_first = reversed(section.holds.values())
+        latest_first = reversed(section.tenures.values())
         later = next((other.name for other in latest_first if other.name != name), "another")
-        tenure, after = section.holds.get(name), section.fenced.value
+        tenure, after = section.tenures.get(name), section.fenced.value
         was = "empty" if before is None else f'"{before}"'
         outcome = (
             f'accepted, the value changes from {was} to "{after}"'
@@ -315,8 +317,8 @@ class Guard(ProtocolRole[Nothing]):
         )
 
 
-def _as_detail(what: TwoHolders | LateWrite) -> str:
+def _format_detail(violation: TwoHolders | LateWrite) -> str:
     """Formats an event's `detail`, with the words in the order that readers of earlier releases expect."""
-    if isinstance(what, TwoHolders):
-        return f"{what.lock} {what.entered} {what.inside}"
-    return f"{what.lock} {what.writer} {what.latest} {'accepted' if what.accepted else 'refused'}"
+    if isinstance(violation, TwoHolders):
+        return f"{violation.lock} {violation.entered} {violation.inside}"
+    return f"{violation.lock} {violation.writer} {violation.latest} {'accepted' if violation.accepted else 'refused'}"

@@ -3,14 +3,14 @@
 from faultlab.runtime.hosted.protocol import Answer
 from faultlab.runtime.hosted.system import Command, HostedSystem
 from faultlab.runtime.resp.handler import CommandSpec, Kind
-from faultlab.systems.locks.critical_section.protocol import Guard, Nothing
+from faultlab.systems.locks.critical_section.protocol import Guard, NoState
 
 GUARD = ("guard",)
 
 SYSTEM = HostedSystem(
     name="guard",
     roles={"guard": Guard},
-    first=Nothing(),
+    first=NoState(),
     messages=Answer,
     commands={
         "ENTER": Command(

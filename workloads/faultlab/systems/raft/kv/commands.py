@@ -105,7 +105,7 @@ def unwrap(spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[byte
     if inner is None:
         name = args[3][:64].decode("utf-8", "replace")
         return error_line(f"ERR REQ takes a write, which '{name}' is not; send anything else by itself")
-    if not inner.admits(len(args) - 3):
+    if not inner.accepts_arg_count(len(args) - 3):
         return error_line(f"ERR wrong number of arguments for '{inner.name.lower()}' command")
     return inner, args[3:]
 

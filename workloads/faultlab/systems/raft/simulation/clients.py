@@ -371,7 +371,7 @@ class ClientPool:
 class ClientListener(Protocol):
     """Receives the clients' observations."""
 
-    def report_violation(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, violation: str) -> None:
         """Reports a violated invariant."""
         ...
 

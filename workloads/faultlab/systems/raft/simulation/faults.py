@@ -18,7 +18,7 @@ from .world import DATA_DIR, RaftSimulation
 class RaftFaults(Faults):
     """Injects a plan's faults into a Raft cluster."""
 
-    _world: RaftSimulation
+    _simulation: RaftSimulation
 
     def __init__(
         self, sim: RaftSimulation, supervisor: Supervisor, pool: ClientPool, plan: Iterable[Action]
@@ -29,41 +29,45 @@ class RaftFaults(Faults):
 
     def pause(self, _action: Action, name: str) -> Undo | None:
         """Pauses a process, and tracks the effect on its lease."""
-        machine = self._world.machines[name]
+        machine = self._simulation.machines[name]
         process = machine.process
         if process is None or machine.paused:
             return None
         leads = process.node.core.role == "leader"
         machine.pause()
-        self._world.recorder.record("paused", name)
+        self._simulation.recorder.record("paused", name)
 
         def resume() -> None:
             if process.ended:
                 return
-            self._world.recorder.record("resumed", name)
-            if leads and self._world.options.reads == "lease" and not process.node.core.has_valid_lease():
-                self._world.marks.reach("lease expired by a pause")
+            self._simulation.recorder.record("resumed", name)
+            if (
+                leads
+                and self._simulation.options.reads == "lease"
+                and not process.node.core.has_valid_lease()
+            ):
+                self._simulation.marks.reach("lease expired by a pause")
             machine.resume()
 
         return resume
 
     def damage(self, action: Action, name: str) -> Undo | None:
         """Removes or corrupts synced data. The member notices at its next start."""
-        machine = self._world.machines[name]
+        machine = self._simulation.machines[name]
         process = machine.process
         if process is None or not self._supervisor.can_lose_data([name]):
             return None
         member_id = process.id
         undo = self.stop(action, name, power=False)
         if damage_disk(
-            machine.files, DATA_DIR / member_id, action.detail, action.amount, self._world.streams.disk
+            machine.files, DATA_DIR / member_id, action.detail, action.amount, self._simulation.streams.disk
         ):
             self._supervisor.mark_damaged(member_id)
         return undo
 
     def wipe(self, action: Action, name: str) -> Undo | None:
         """Restarts a machine with an empty disk, unless the cluster cannot afford to lose its data."""
-        machine = self._world.machines[name]
+        machine = self._simulation.machines[name]
         process = machine.process
         if process is None or not self._supervisor.can_lose_data([name]):
             return None
@@ -75,7 +79,7 @@ class RaftFaults(Faults):
 
     def transfer(self, action: Action, name: str) -> Undo | None:
         """Asks the member, if it leads, to transfer its leadership."""
-        process = self._world.machines[name].process
+        process = self._simulation.machines[name].process
         if process is None:
             return None
         process.enter(_transfer_leadership, process, action.voters)
@@ -92,7 +96,7 @@ class RaftFaults(Faults):
 
     def _propose_overlapping_changes(self, action: Action, name: str) -> Undo | None:
         """Proposes three membership changes in quick succession, directly to the leader's core."""
-        process = self._world.machines[name].process
+        process = self._simulation.machines[name].process
         if process is None or not self._supervisor.reached:
             return None
 
@@ -100,7 +104,7 @@ class RaftFaults(Faults):
             if not self.over:
                 process.enter(_shrink, process, others)
 
-        loop, step_ns = self._world.loop, self._world.options.election_ns // 8
+        loop, step_ns = self._simulation.loop, self._simulation.options.election_ns // 8
         for position, others in enumerate((int(action.amount), int(action.amount) - 1, int(action.amount))):
             loop.after(position * step_ns, propose, others)
         return nothing

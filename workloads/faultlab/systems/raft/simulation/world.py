@@ -219,9 +219,9 @@ class RaftSimulation(World[RaftNode]):
         """Records a coverage mark that a client reached."""
         self.marks.reach(what)
 
-    def report_violation(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, violation: str) -> None:
         """Records an invariant violation and stops the run."""
-        self.observer.report_violation(member, what)
+        self.observer.report_violation(member, violation)
         self.loop.stopped = True
 
     # Callbacks for machines and their connections.

@@ -29,7 +29,7 @@ _SLOW_DELAY_TIMEOUTS = 2.0
 class ShardsFaults(Faults):
     """Injects a plan's faults into a sharded store."""
 
-    _world: ShardsSimulation
+    _simulation: ShardsSimulation
 
     def __init__(self, sim: ShardsSimulation, plan: Iterable[Action], keys: tuple[str, ...]) -> None:
         """`keys` are the keys that clients use, at which shards may be split."""
@@ -50,7 +50,7 @@ class ShardsFaults(Faults):
 
     def wipe(self, action: Action, name: str) -> Undo | None:
         """Wipes a node's disk, provided that every group keeps a majority."""
-        sim = self._world
+        sim = self._simulation
         if sim.options.replicas < 3 or sim.config.directory == (name,) or sim.observer.map is None:
             return None
         for other in self._wiped - {name}:
@@ -65,7 +65,7 @@ class ShardsFaults(Faults):
 
     def _submit_change(self, change_map: Callable[[ShardMap], ShardMap], retries: int) -> Undo | None:
         """Has the directory's leader apply `change_map` to the shard map, if there is a leader."""
-        leader = self._world.leader()
+        leader = self._simulation.leader()
         if leader is None or self.over:
             return None
         leader.enter(self._apply_change, leader.node, change_map, retries)
@@ -82,7 +82,7 @@ class ShardsFaults(Faults):
         except changes.ChangeRefused:
             return
         if not node.controller.change(new, lambda _: None) and retries:
-            self._world.loop.after(_ORDER_RETRY_NS, self._submit_change, change_map, retries - 1)
+            self._simulation.loop.after(_ORDER_RETRY_NS, self._submit_change, change_map, retries - 1)
 
     def _resolve_order(self, action: Action, current: ShardMap) -> ShardMap:
         """Returns the shard map after the operation that the action's seed picks; raises ChangeRefused."""
@@ -90,7 +90,7 @@ class ShardsFaults(Faults):
         shard = rng.choice(shards)
         match action.detail:
             case "move":
-                nodes = rng.sample(self._world.options.names, len(current.shards[shard].nodes))
+                nodes = rng.sample(self._simulation.options.names, len(current.shards[shard].nodes))
                 order = MoveOrder(do="move", shard=shard, to=tuple(nodes))
             case "split":
                 at = rng.choice(self._keys)
@@ -106,7 +106,7 @@ class ShardsFaults(Faults):
         for action in list(self._armed.values()):
             if action.detail == when:
                 del self._armed[action.id]
-                self._world.loop.after(action.pick, self._fire, action, move, node)
+                self._simulation.loop.after(action.pick, self._fire, action, move, node)
 
     def _fire(self, action: Action, move: Move, node: str) -> None:
         """Injects an armed fault, by default on the leader of the group that the action targets."""
@@ -119,34 +119,39 @@ class ShardsFaults(Faults):
             self._deliver_late_batch(move)
             return
         groups = {"source": move.source_group, "target": move.target_group, "directory": DIRECTORY}
-        leader = self._world.leader_of(groups[action.target])
+        leader = self._simulation.leader_of(groups[action.target])
         name = node if leader is None else leader.machine.name
         undo = _ARMED_INJECTORS[action.kind](self, action, name)
         if undo is None:
             return
-        self._world.recorder.record("action", name, number=action.id, text=f"strikes: {action.describe()}")
-        self._world.marks.reach(f"{action.target} lost at {action.detail.partition(' ')[2]}")
+        self._simulation.recorder.record(
+            "action", name, number=action.id, text=f"strikes: {action.describe()}"
+        )
+        self._simulation.marks.reach(f"{action.target} lost at {action.detail.partition(' ')[2]}")
         self.active[action.id] = undo
-        self._world.loop.after(int(action.amount * MS), self._undo, action.id)
+        self._simulation.loop.after(int(action.amount * MS), self._undo, action.id)
 
     def _deliver_late_batch(self, move: Move) -> None:
         """Delivers a move's first batch again, as if from a former leader or a failed attempt."""
         leader, batch = (
-            self._world.leader_of(move.target_group),
-            self._world.observer.first_batches.get(move.id),
+            self._simulation.leader_of(move.target_group),
+            self._simulation.observer.first_batches.get(move.id),
         )
         if leader is not None and batch is not None:
             leader.enter(leader.node.send_internal, move.target_group, Kind.WRITE, batch, _ignore_reply)
 
     def _cut_off(self, _action: Action, name: str) -> Undo | None:
-        network, others = self._world.network, [other for other in self._world.machines if other != name]
+        network, others = (
+            self._simulation.network,
+            [other for other in self._simulation.machines if other != name],
+        )
         grudge = {name: others, **{other: [name] for other in others}}
         network.cut(grudge)
         return lambda: network.repair(grudge)
 
     def _slow_down(self, action: Action, name: str) -> Undo | None:
         """Delays a node's messages for long enough that a new leader is elected before they arrive."""
-        options = self._world.options
+        options = self._simulation.options
         slower = _SLOW_DELAY_TIMEOUTS * options.election_ms * MS / options.network.delay_ns
         return self.slow(msgspec.structs.replace(action, amount=slower), name)
 

@@ -148,10 +148,10 @@ class ShardsSimulation(World[ShardNode]):
         ]
         return max(leaders, key=lambda pair: pair[0], default=(0, None))[1]
 
-    def report_violation(self, member: str, what: str) -> None:
+    def report_violation(self, member: str, violation: str) -> None:
         """Records an invariant violation and stops the run."""
-        self.recorder.record("violation", member, text=what)
-        self.violation = self.violation or what
+        self.recorder.record("violation", member, text=violation)
+        self.violation = self.violation or violation
         self.loop.stopped = True
 
     def on_client_mark(self, what: str) -> None:

@@ -14,7 +14,7 @@ from ..member import Member, Unavailable
 from ..rules import BrokenRule
 from ..servers.commands import Acknowledge, Delivery, Diverged, Fetch
 from .position import LogPosition
-from .routes import topology
+from .routes import build_topology
 
 Handler = Callable[[Delivery], Awaitable[None]]
 
@@ -41,8 +41,8 @@ class Consumer:
 
     async def _run(self) -> None:
         member = self._member
-        member.polled("consumer", idle=False)
-        await member.set_up(self._server, topology(member.settings))
+        member.record_poll("consumer", idle=False)
+        await member.set_up(self._server, build_topology(member.settings))
         while True:
             while not self._has_room():
                 await member.tasks.wait(self)
@@ -50,9 +50,9 @@ class Consumer:
             try:
                 fetched = await self._fetch()
             except Unavailable:
-                member.polled("consumer", idle=False)
+                member.record_poll("consumer", idle=False)
             else:
-                member.polled("consumer", idle=not fetched and not self._unfinished)
+                member.record_poll("consumer", idle=not fetched and not self._unfinished)
                 if fetched:
                     continue
             # A real broker has used this time waiting for a message, unless it is down.
@@ -89,7 +89,7 @@ class Consumer:
         if self._position is not None:
             self._report_jump(self._position.read.offset, delivery.number)
             self._position.take(delivery)
-        self._member.work.took(None if self._position is None else delivery.number + 1)
+        self._member.work.record_taken(None if self._position is None else delivery.number + 1)
         self._unfinished.append(delivery)
         self._member.tasks.spawn(self._process(delivery))
 
@@ -98,18 +98,18 @@ class Consumer:
         with suppress(Unavailable):
             if self._member.settings.acknowledge == "first":
                 await self._acknowledge(delivery)
-                await self._member.reach("received")
-                await self._handle_in_turn(delivery)
+                await self._member.reach_failpoints("received")
+                await self._handle_in_order(delivery)
             else:
-                await self._handle_in_turn(delivery)
-                await self._member.reach("received")
+                await self._handle_in_order(delivery)
+                await self._member.reach_failpoints("received")
                 await self._acknowledge(delivery)
         if delivery != self._unfinished[0]:
             self._member.moment("overtaken")
         self._unfinished.remove(delivery)
         self._member.tasks.wake(self)
 
-    async def _handle_in_turn(self, delivery: Delivery) -> None:
+    async def _handle_in_order(self, delivery: Delivery) -> None:
         """Waits for the order's earlier messages, so that a refund does not overtake its charge here."""
         while self._oldest_unfinished(delivery.envelope.order.id) != delivery:
             await self._member.tasks.wait(self)
@@ -126,10 +126,12 @@ class Consumer:
         if not self._replays:
             self._member.durable = self._position.durable
 
-    def _report_jump(self, expected: int, got: int) -> None:
-        if got < expected:
-            text = f"goes back from offset {expected} to {got}: its log has lost its tail, and reuses offsets"
-            self._member.report("LogTruncated", text, OffsetJump(expected, got))
-        elif got > expected + 1:  # RabbitMQ takes one offset for itself at the start of each segment.
-            text = f"skips from offset {expected} to {got}: its log has dropped what was between"
-            self._member.report("MessagesMissed", text, OffsetJump(expected, got))
+    def _report_jump(self, expected: int, actual: int) -> None:
+        if actual < expected:
+            text = (
+                f"goes back from offset {expected} to {actual}: its log has lost its tail, and reuses offsets"
+            )
+            self._member.report("LogTruncated", text, OffsetJump(expected, actual))
+        elif actual > expected + 1:  # RabbitMQ takes one offset for itself at the start of each segment.
+            text = f"skips from offset {expected} to {actual}: its log has dropped what was between"
+            self._member.report("MessagesMissed", text, OffsetJump(expected, actual))

@@ -17,11 +17,11 @@ from ..servers.commands import Envelope, Sql, Transaction
 from ..services.database import Database
 from .publisher import Publisher
 
-_BATCH: Final = 50
+_BATCH_ROWS: Final = 50
 _ENQUEUE: Final = "INSERT INTO outbox (number, envelope) VALUES (nextval('outbox_numbers'), :envelope)"
 _LAST_SENT: Final = "(SELECT coalesce(max(number), 0) FROM outbox WHERE sent)"
 _SELECT: Final = (
-    f"SELECT number, envelope, {_LAST_SENT} FROM outbox WHERE {{}} ORDER BY number LIMIT {_BATCH}"
+    f"SELECT number, envelope, {_LAST_SENT} FROM outbox WHERE {{}} ORDER BY number LIMIT {_BATCH_ROWS}"
 )
 _UNSENT: Final = Sql(_SELECT.format("NOT sent"))
 _ABOVE_LAST: Final = Sql(_SELECT.format(f"number > {_LAST_SENT}"))
@@ -41,31 +41,31 @@ class Relay:
     def __init__(self, member: Member, database: Database, publisher: Publisher) -> None:
         self._member, self._database, self._publisher = member, database, publisher
         self._query = _ABOVE_LAST if member.rule == BrokenRule.RELAY_ABOVE_LAST else _UNSENT
-        self._nudged = False
+        self._notified = False
         member.tasks.spawn(self._run())
 
-    def nudge(self, statements: Sequence[Sql]) -> None:
+    def notify(self, statements: Sequence[Sql]) -> None:
         """Wakes the relay if a finished transaction's statements enqueued a message, to save waiting for a
         poll.
         """
         if all(statement.text != _ENQUEUE for statement in statements):
             return
-        self._nudged = True
-        self._member.polled("relay", idle=False)
+        self._notified = True
+        self._member.record_poll("relay", idle=False)
         self._member.tasks.wake(self)
 
     async def _run(self) -> None:
         member = self._member
         while True:
-            self._nudged = False
+            self._notified = False
             try:
                 published = await self._relay()
             except Unavailable:
-                member.polled("relay", idle=False)
+                member.record_poll("relay", idle=False)
                 await member.tasks.sleep(member.settings.poll_ms // 2)
                 continue
-            member.polled("relay", idle=not published)
-            if not self._nudged and published < _BATCH:
+            member.record_poll("relay", idle=not published)
+            if not self._notified and published < _BATCH_ROWS:
                 await member.tasks.wait(self, member.settings.poll_ms)
 
     async def _relay(self) -> int:

@@ -19,12 +19,12 @@ from typing import Final
 from ..member import DurableState
 from ..servers.commands import Delivery, Fetch
 
-_MOST_ORIGINS: Final = 64
+_MAX_ORIGINS: Final = 64
 """Older origins are forgotten.
 
 After a rewind their messages are handled again, and the inbox ignores them.
 """
-_MOST_AHEAD: Final = 1000
+_MAX_AHEAD: Final = 1000
 """A reader takes no more than this many messages beyond its stored offset, so a crash repeats no more."""
 
 
@@ -58,7 +58,7 @@ class LogPosition:
     @property
     def is_far_ahead(self) -> bool:
         """Whether the reader has to finish its oldest message before it takes another."""
-        return len(self._taken) >= _MOST_AHEAD
+        return len(self._taken) >= _MAX_AHEAD
 
     def locate(self, fetch: Fetch) -> Fetch:
         """Returns the fetch with the position in the log at which to continue."""
@@ -81,7 +81,7 @@ class LogPosition:
         self.skip(delivery)
         others = [(origin, last) for origin, last in self.read.origins if origin != delivery.origin]
         origins = (*others, (delivery.origin, delivery.number))
-        self.read = DurableState(delivery.number + 1, origins[-_MOST_ORIGINS:])
+        self.read = DurableState(delivery.number + 1, origins[-_MAX_ORIGINS:])
         self._taken.append(_Taken(delivery, self.read))
 
     def acknowledge(self, delivery: Delivery) -> None:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from ..member import Member, Unavailable
 from ..servers.commands import Envelope, Publish
-from .routes import topology
+from .routes import build_topology
 
 
 class Publisher:
@@ -13,7 +13,7 @@ class Publisher:
     def __init__(self, member: Member) -> None:
         self._member = member
         self._server = member.group["broker"][0]
-        self._subscriptions = topology(member.settings).subscriptions
+        self._subscriptions = build_topology(member.settings).subscriptions
 
     async def publish(self, envelopes: Sequence[Envelope]) -> None:
         """Publishes once. Raises Unavailable, after which the broker may have the messages or not."""
@@ -22,4 +22,4 @@ class Publisher:
             raise Unavailable(f"{self._server}: the queues are not declared yet")
         await member.execute(self._server, Publish(envelopes, member.settings.confirms))
         for role, kinds in self._subscriptions.items():
-            member.work.published(role for envelope in envelopes if envelope.kind in kinds)
+            member.work.record_published(role for envelope in envelopes if envelope.kind in kinds)

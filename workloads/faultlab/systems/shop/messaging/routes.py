@@ -35,13 +35,13 @@ ORCHESTRATION: Final[Reactions] = {
 """Each service obeys commands, and only the orchestrator listens to events."""
 
 
-def reactions(settings: Settings) -> Reactions:
+def get_reactions(settings: Settings) -> Reactions:
     return ORCHESTRATION if settings.coordination == "orchestration" else CHOREOGRAPHY
 
 
-def topology(settings: Settings) -> Declare:
+def build_topology(settings: Settings) -> Declare:
     """Returns the declaration of a queue or a log for each role that consumes."""
-    subscriptions = {service: list(kinds) for service, kinds in reactions(settings).items()}
+    subscriptions = {service: list(kinds) for service, kinds in get_reactions(settings).items()}
     if settings.coordination == "orchestration":
         subscriptions["coordinator"] = [PLACED, CANCELLING]
         for step in STEPS:

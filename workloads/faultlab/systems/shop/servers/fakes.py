@@ -23,7 +23,7 @@ from .commands import (
     TransactionResult,
 )
 
-_SLOW_EVERY: Final = 7
+_SWAP_EVERY: Final = 7
 _WRITE_BACK_EVERY: Final = 60
 """The number of commands after which the broker's operating system writes its logs to disk."""
 
@@ -70,8 +70,8 @@ class FakePostgres(Fake):
         Now and then two numbers are swapped, as if the transaction with the lower one committed later.
         """
         self._drawn += 1
-        remainder = self._drawn % _SLOW_EVERY
-        if remainder == _SLOW_EVERY - 1:
+        remainder = self._drawn % _SWAP_EVERY
+        if remainder == _SWAP_EVERY - 1:
             return self._drawn + 1
         return self._drawn - 1 if remainder == 0 else self._drawn
 
@@ -154,7 +154,7 @@ class _Log:
         return [delivery.envelope for delivery in unread]
 
 
-class _Held(NamedTuple):
+class _Unacknowledged(NamedTuple):
     """A message that a queue has delivered, and that is not acknowledged."""
 
     consumer: str
@@ -175,7 +175,7 @@ class FakeRabbitMQ(Fake):
         self._logs: dict[str, _Log] = {}
         self._arriving: list[tuple[Envelope, str]] = []
         """The published messages that are not stored yet, each with its origin."""
-        self._held: dict[int, _Held] = {}
+        self._held: dict[int, _Unacknowledged] = {}
         """The unacknowledged messages by tag."""
         self._tag = self._commands = self._restarts = 0
         self.lost: dict[str, list[Envelope]] = {}
@@ -244,7 +244,7 @@ class FakeRabbitMQ(Fake):
         while queue and len(own) < fetch.limit:
             self._tag += 1
             own.append(Delivery(queue.popleft(), self._tag))
-            self._held[self._tag] = _Held(caller, fetch.source, own[-1])
+            self._held[self._tag] = _Unacknowledged(caller, fetch.source, own[-1])
         return [delivery for delivery in own if delivery.number not in fetch.unfinished][: fetch.room]
 
     def _store(self) -> None:

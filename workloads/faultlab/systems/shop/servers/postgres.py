@@ -99,7 +99,7 @@ async def _run(cursor: Cursor, command: Install | Transaction | Finish | ListPre
 async def _transact(cursor: Cursor, transaction: Transaction) -> TransactionResult:
     """Sends all statements in one round trip, and the commit in a second if it depends on their results."""
     commits_at_once = _may_commit_at_once(transaction)
-    text, values = _query_of(transaction)
+    text, values = _build_query(transaction)
     try:
         # Without BEGIN, the statements of one query are one transaction, which commits after the last.
         await cursor.execute(text if commits_at_once else f"BEGIN;{text}", values)
@@ -124,12 +124,12 @@ async def _transact(cursor: Cursor, transaction: Transaction) -> TransactionResu
     return TransactionResult(None, rows)
 
 
-def _query_of(transaction: Transaction) -> tuple[str, list[Any]]:
+def _build_query(transaction: Transaction) -> tuple[str, list[Any]]:
     """Returns all statements as one text, and the values of its parameters in their order."""
     texts: list[str] = []
     values: list[Any] = []
     for statement in transaction.statements:
-        text, names = _for_psycopg(statement.text)
+        text, names = _convert_parameters(statement.text)
         known = {**transaction.values, **statement.values}
         texts.append(text)
         values += (known[name] for name in names)
@@ -146,6 +146,6 @@ def _may_commit_at_once(transaction: Transaction) -> bool:
 
 
 @cache
-def _for_psycopg(text: str) -> tuple[str, list[str]]:
+def _convert_parameters(text: str) -> tuple[str, list[str]]:
     """Replaces each `:name` by `%s`, and returns that text and the names in order."""
     return _PARAMETER.sub("%s", text), _PARAMETER.findall(text)

@@ -17,7 +17,7 @@ from .commands import Acknowledge, Declare, Delivery, Diverged, Envelope, Fetch,
 
 _EXCHANGE: Final = "amq.direct"
 _ORIGIN: Final = "origin"
-_LEAST_LOG_PREFETCH: Final = 10
+_MIN_LOG_PREFETCH: Final = 10
 _SHORT_RETENTION_S: Final = 60
 _decode = msgspec.json.Decoder(Envelope).decode
 
@@ -87,14 +87,16 @@ class _Session:
             case Declare(subscriptions, retention_s):
                 channel = await self._channel()
                 for name, kinds in subscriptions.items():
-                    queue = await channel.declare_queue(name, durable=True, arguments=_arguments(retention_s))
+                    queue = await channel.declare_queue(
+                        name, durable=True, arguments=_queue_arguments(retention_s)
+                    )
                     for kind in kinds:
                         await queue.bind(_EXCHANGE, kind)
             case Publish(envelopes, confirm):
                 exchange = await (await self._channel(confirm)).get_exchange(_EXCHANGE, ensure=False)
                 await asyncio.gather(
                     *(
-                        exchange.publish(_message(envelope, self._origin), envelope.kind)
+                        exchange.publish(_encode_message(envelope, self._origin), envelope.kind)
                         for envelope in envelopes
                     )
                 )
@@ -111,7 +113,7 @@ class _Session:
                 await self._subscribe(fetch)
             elif not await self._resume(fetch._replace(offset=fetch.offset - 1)):
                 return Diverged()
-        return await self._next(fetch)
+        return await self._wait_for_deliveries(fetch)
 
     async def _resume(self, last_read: Fetch) -> bool:
         """Subscribes one message early, and returns whether that is still the one that the reader knows.
@@ -119,22 +121,22 @@ class _Session:
         The broker accepts an offset beyond the end of a log without an error.
         """
         channel = await self._subscribe(last_read)
-        found = await self._next(last_read)
+        found = await self._wait_for_deliveries(last_read)
         if found and (found[0].number, found[0].origin) == (last_read.offset, last_read.follows):
             return True
         self._subscription = None
         await channel.close()
         return False
 
-    async def _next(self, fetch: Fetch) -> list[Delivery]:
+    async def _wait_for_deliveries(self, fetch: Fetch) -> list[Delivery]:
         while True:
             if fetch.offset is None:
                 new = [tag for tag in self._received if tag not in fetch.unfinished]
             else:
-                await self._ask_for_more(fetch.offset, _prefetch(fetch) // 2)
+                await self._acknowledge_passed(fetch.offset, _get_prefetch_count(fetch) // 2)
                 new = [offset for offset in self._received if offset >= fetch.offset]
             if new:
-                return [_delivery(number, self._received[number]) for number in new[: fetch.room]]
+                return [_decode_delivery(number, self._received[number]) for number in new[: fetch.room]]
             self._arrived.clear()
             try:
                 await asyncio.wait_for(self._arrived.wait(), fetch.wait_ms / 1000)
@@ -143,7 +145,7 @@ class _Session:
         await self._round_trip()  # A broker that died behind a partition is silent too.
         return []
 
-    async def _ask_for_more(self, offset: int, batch: int) -> None:
+    async def _acknowledge_passed(self, offset: int, batch: int) -> None:
         """Acknowledges a stream's messages before `offset`, so that the broker sends more.
 
         Nothing is removed.
@@ -164,7 +166,7 @@ class _Session:
 
         # An acknowledgement to a queue must share its channel with the round trip that follows it.
         channel = await (self._channel() if offset is None else self._connection.channel())
-        await channel.set_qos(prefetch_count=_prefetch(fetch))
+        await channel.set_qos(prefetch_count=_get_prefetch_count(fetch))
         queue = await channel.get_queue(fetch.source, ensure=False)
         await queue.consume(receive, arguments=None if offset is None else {"x-stream-offset": offset})
         self._subscription = channel
@@ -183,18 +185,18 @@ class _Session:
         return self._channels[confirms]
 
 
-def _prefetch(fetch: Fetch) -> int:
+def _get_prefetch_count(fetch: Fetch) -> int:
     """Returns the number of messages that the broker sends before it waits for an acknowledgement."""
     if fetch.offset is None:
         return fetch.limit  # Any further one could go to another worker instead of waiting here.
-    return max(2 * fetch.limit, _LEAST_LOG_PREFETCH)
+    return max(2 * fetch.limit, _MIN_LOG_PREFETCH)
 
 
-def _delivery(number: int, message: AbstractIncomingMessage) -> Delivery:
+def _decode_delivery(number: int, message: AbstractIncomingMessage) -> Delivery:
     return Delivery(_decode(message.body), number, str(message.headers.get(_ORIGIN, "")))
 
 
-def _message(envelope: Envelope, origin: str) -> aio_pika.Message:
+def _encode_message(envelope: Envelope, origin: str) -> aio_pika.Message:
     return aio_pika.Message(
         msgspec.json.encode(envelope),
         headers={_ORIGIN: origin},
@@ -202,7 +204,7 @@ def _message(envelope: Envelope, origin: str) -> aio_pika.Message:
     )
 
 
-def _arguments(retention_s: int | None) -> dict[str, Any]:
+def _queue_arguments(retention_s: int | None) -> dict[str, Any]:
     if retention_s is None:
         # By default RabbitMQ drops a message after its 20th delivery.
         return {"x-queue-type": "quorum", "x-delivery-limit": -1}

@@ -71,6 +71,6 @@ def result_of(action: str) -> str:
     return action.removeprefix("place:")
 
 
-def moment_before(action: str) -> str:
+def failpoint_before(action: str) -> str:
     """Returns the name of the failpoint just before a worker begins an action: `beforeReserve`."""
     return f"before{action.capitalize()}"

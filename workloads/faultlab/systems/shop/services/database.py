@@ -33,7 +33,7 @@ class Database:
         self._member, self.service = member, service
         self.server = member.group[f"{service.name}-db"][0]
         member.tasks.spawn(member.set_up(self.server, Install((*service.schema, *_MESSAGING))))
-        member.offer("books", self._books)
+        member.register_procedure("books", self._read_books)
 
     def transaction(self, order: Order, statements: Sequence[Sql]) -> Transaction:
         """Returns a transaction about an order."""
@@ -49,6 +49,6 @@ class Database:
         """Returns the rows of a statement. Raises Unavailable."""
         return (await self.run(Transaction((statement,), values))).rows
 
-    async def _books(self, customer: str) -> tuple[Sequence[Sequence[Any]], int]:
+    async def _read_books(self, customer: str) -> tuple[Sequence[Sequence[Any]], int]:
         entries = await self.query(self.service.entries, customer=customer)
         return entries, (await self.query(self.service.total, customer=customer))[0][0]

@@ -16,7 +16,7 @@ EXISTS: Final = "exists"
 TOO_LATE: Final = "tooLate"
 """The refusals of placing and of moving an order."""
 
-_FOLLOWS: Final = {
+_PREDECESSORS: Final = {
     "reserved": "'pending'",
     "charged": "'pending', 'reserved'",
     "confirmed": "'pending', 'reserved', 'charged'",
@@ -31,19 +31,19 @@ LATEST: Final = Sql(
 FIND: Final = Sql("SELECT id, customer, item, units FROM orders WHERE id = :id AND customer = :customer")
 
 
-def _service(schema: Sequence[str], place: Callable[[str], str], move: Callable[[str], str]) -> Service:
+def _build_service(schema: Sequence[str], place: Callable[[str], str], move: Callable[[str], str]) -> Service:
     """Builds the orders service from functions that return the SQL to place an order in a state, or move it
     there.
     """
     actions: Mapping[str, Sequence[Sql]] = {
         **{f"place:{state}": (Sql(place(state), otherwise=EXISTS),) for state in ("pending", "confirmed")},
-        **{state: (Sql(move(state), otherwise=TOO_LATE),) for state in _FOLLOWS},
+        **{state: (Sql(move(state), otherwise=TOO_LATE),) for state in _PREDECESSORS},
     }
     entries = "SELECT id, item, units, state, placed, changed FROM orders WHERE customer = :customer"
     return Service("orders", schema, actions, Sql(entries), Sql("SELECT 0"))
 
 
-ROWS: Final = _service(
+ROWS: Final = _build_service(
     schema=(
         "CREATE TABLE orders (id text PRIMARY KEY, customer text, item text, units integer, "
         "state text, placed bigint, changed bigint)",
@@ -54,11 +54,11 @@ ROWS: Final = _service(
         "ON CONFLICT DO NOTHING"
     ),
     move=lambda state: (
-        f"UPDATE orders SET state = '{state}', changed = :at WHERE id = :id AND state IN ({_FOLLOWS[state]})"
+        f"UPDATE orders SET state = '{state}', changed = :at WHERE id = :id AND state IN ({_PREDECESSORS[state]})"
     ),
 )
 
-EVENT_SOURCED: Final = _service(
+EVENT_SOURCED: Final = _build_service(
     schema=(
         # Only the first event has the order's content. Two events that exclude each other have one version.
         "CREATE TABLE order_events (id text, version integer, event text, at bigint, "
@@ -78,6 +78,6 @@ EVENT_SOURCED: Final = _service(
     move=lambda state: (
         f"INSERT INTO order_events (id, version, event, at) SELECT id, {PROGRESS[state]}, '{state}', :at "
         "FROM (SELECT id, event FROM order_events WHERE id = :id ORDER BY version DESC LIMIT 1) latest "
-        f"WHERE event IN ({_FOLLOWS[state]}) ON CONFLICT DO NOTHING"
+        f"WHERE event IN ({_PREDECESSORS[state]}) ON CONFLICT DO NOTHING"
     ),
 )

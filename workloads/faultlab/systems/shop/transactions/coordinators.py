@@ -15,7 +15,7 @@ class NoCoordinator(Exception):
     """No coordinator is alive, so nothing was begun."""
 
 
-async def announce(member: Member) -> None:
+async def send_heartbeats(member: Member) -> None:
     """Sends a coordinator's heartbeats, for ever."""
     while True:
         member.send(member.group["orders"], Alive)
@@ -29,9 +29,9 @@ class Coordinators:
         self._member = member
         self._heard_ms: dict[str, int] = {}
         self._turns = count()
-        member.on(Alive, self._heard)
+        member.on(Alive, self._on_heartbeat)
 
-    def _heard(self, alive: Alive) -> None:
+    def _on_heartbeat(self, alive: Alive) -> None:
         self._heard_ms[alive.sender] = self._member.tasks.now_ms
 
     def choose(self) -> str:

@@ -14,7 +14,7 @@ from ..servers.commands import LOCKED
 _REFRESH_MS: Final = 100
 _OVERDUE_MS: Final = 400
 """A participant is in doubt after every yes vote, but normally only for milliseconds."""
-_MOST_SHOWN: Final = 4
+_MAX_SHOWN: Final = 4
 
 
 class _Vote(NamedTuple):
@@ -37,24 +37,26 @@ class LockView:
     @contextmanager
     def preparing(self, order: Order) -> Iterator[None]:
         """Marks the time in which the database works on an order, or lets it wait for a lock."""
-        entry = WaitingOrder(order.id, self._row(order))
+        entry = WaitingOrder(order.id, self._describe_row(order))
         self._preparing.append(entry)
         try:
             yield
         finally:
             self._preparing.remove(entry)
 
-    def voted(self, name: str, coordinator: str, order: Order, refusal: str | None) -> None:
+    def on_voted(self, name: str, coordinator: str, order: Order, refusal: str | None) -> None:
         if refusal is None:
-            self._votes[name] = _Vote(order.id, coordinator, self._row(order), self._member.tasks.now_ms)
+            self._votes[name] = _Vote(
+                order.id, coordinator, self._describe_row(order), self._member.tasks.now_ms
+            )
         elif refusal == LOCKED:
             self._gave_up += 1
 
-    def found(self, name: str, coordinator: str, order: str) -> None:
+    def on_found(self, name: str, coordinator: str, order: str) -> None:
         """Notes a prepared transaction in the database, which may be from before this process."""
         self._votes.setdefault(name, _Vote(order, coordinator, "", self._member.tasks.now_ms))
 
-    def finished(self, name: str) -> None:
+    def on_finished(self, name: str) -> None:
         self._votes.pop(name, None)
 
     def keep_only(self, prepared: Collection[str], asked_ms: int) -> None:
@@ -63,7 +65,7 @@ class LockView:
             name: vote for name, vote in self._votes.items() if name in prepared or vote.at_ms >= asked_ms
         }
 
-    def _row(self, order: Order) -> str:
+    def _describe_row(self, order: Order) -> str:
         """Names the one row, if any, that this service's step updates and that other orders need too."""
         rows = {
             "inventory": f"stock: {order.item}",
@@ -73,10 +75,10 @@ class LockView:
 
     async def _refresh(self) -> None:
         while True:
-            self._member.status_fields["picture"] = msgspec.to_builtins(self._picture())
+            self._member.status_fields["picture"] = msgspec.to_builtins(self._take_snapshot())
             await self._member.tasks.sleep(_REFRESH_MS)
 
-    def _picture(self) -> ParticipantSnapshot:
+    def _take_snapshot(self) -> ParticipantSnapshot:
         now_ms = self._member.tasks.now_ms
         in_doubt = [
             PreparedOrder(vote.order, vote.coordinator, (now_ms - vote.at_ms) // 1000, vote.row)
@@ -87,4 +89,4 @@ class LockView:
             self._gave_up = 0
         locked = {prepared.row for prepared in in_doubt if prepared.row}
         waiting = [preparing for preparing in self._preparing if preparing.row in locked]
-        return ParticipantSnapshot(tuple(in_doubt[:_MOST_SHOWN]), tuple(waiting[:_MOST_SHOWN]), self._gave_up)
+        return ParticipantSnapshot(tuple(in_doubt[:_MAX_SHOWN]), tuple(waiting[:_MAX_SHOWN]), self._gave_up)

@@ -9,9 +9,9 @@ import msgspec
 from faultlab.contract.shop import Order
 
 from ..member import Member
-from ..services.contract import REFUSALS, STEPS, Step, moment_before, result_of
+from ..services.contract import REFUSALS, STEPS, Step, failpoint_before, result_of
 from ..services.database import Database
-from .coordinators import Coordinators, announce
+from .coordinators import Coordinators, send_heartbeats
 
 
 class Caller:
@@ -23,9 +23,9 @@ class Caller:
     def __init__(self, member: Member) -> None:
         self._member = member
         self._calls = 0
-        member.offer("place", self._place)
-        member.offer("cancel", self._cancel)
-        member.tasks.spawn(announce(member))
+        member.register_procedure("place", self._place)
+        member.register_procedure("cancel", self._cancel)
+        member.tasks.spawn(send_heartbeats(member))
         member.tasks.spawn(member.watch_idle("calls", lambda: not self._calls))
 
     async def _place(self, order: object) -> str:
@@ -36,7 +36,7 @@ class Caller:
                 await self._undo(STEPS[:number], order)
                 return await self._call("orders", "rejected", order) or "rejected"
             if step.action == "charge":
-                await self._member.reach("prepared", "decided", "stepSent")
+                await self._member.reach_failpoints("prepared", "decided", "stepSent")
         return await self._call("orders", "confirmed", order) or "confirmed"
 
     async def _cancel(self, order: object) -> str:
@@ -49,17 +49,19 @@ class Caller:
         for step in reversed(steps):
             await self._call(step.service, step.compensation, order)
             if step.compensation == "refund":
-                await self._member.reach("refundSent")
+                await self._member.reach_failpoints("refundSent")
 
     async def _call(self, service: str, action: str, order: object) -> str | None:
         """Returns the service's refusal, if any. Raises Unavailable, which abandons the order."""
         member = self._member
         worker = member.rng.choice(member.group[service])
-        member.polled("calls", idle=False)
+        member.record_poll("calls", idle=False)
         self._calls += 1
         try:
             timeout_ms = member.settings.step_timeout_ms
-            refusal: str | None = await member.ask(worker, "act", action, order, timeout_ms=timeout_ms)
+            refusal: str | None = await member.call_procedure(
+                worker, "act", action, order, timeout_ms=timeout_ms
+            )
         finally:
             self._calls -= 1
         return refusal
@@ -70,12 +72,12 @@ class Callee:
 
     def __init__(self, member: Member, database: Database) -> None:
         self._member, self._database = member, database
-        member.offer("act", self._act)
+        member.register_procedure("act", self._act)
 
     async def _act(self, action: str, order: object) -> str | None:
         database = self._database
         if database.service.name != "orders":
-            await self._member.reach(moment_before(action))
+            await self._member.reach_failpoints(failpoint_before(action))
         parsed_order = msgspec.convert(order, Order)
         refusal = (
             await database.run(database.transaction(parsed_order, database.service.actions[action]))
@@ -93,7 +95,7 @@ class CallingOrders(Callee):
         self._coordinators = Coordinators(member)
 
     async def place(self, order: Order) -> str:
-        return str(await self._member.ask(self._coordinators.choose(), "place", order))
+        return str(await self._member.call_procedure(self._coordinators.choose(), "place", order))
 
     async def cancel(self, order: Order) -> str:
-        return str(await self._member.ask(self._coordinators.choose(), "cancel", order))
+        return str(await self._member.call_procedure(self._coordinators.choose(), "cancel", order))

@@ -18,7 +18,7 @@ from ..rules import BrokenRule
 from ..servers.commands import Delivery, Envelope
 
 _TIMEOUT: Final = "timeout"
-_NEXT: Final = {
+_NEXT_COMMAND: Final = {
     (None, PLACED): "reserve",
     ("reserve", "reserved"): "charge",
     ("reserve", "outOfStock"): "close",
@@ -35,10 +35,10 @@ _NEXT: Final = {
     ("release", "released"): "close",
 }
 """Maps the last command and its result to the next command. Any other result is late or a duplicate."""
-_LAST: Final = ("confirm", "close")
+_FINAL_COMMANDS: Final = ("confirm", "close")
 _PROGRESS: Final = {"charge": "markReserved", "ship": "markCharged"}
 """The message to the orders service that goes with a command, so that customers can follow their order."""
-_MOMENTS: Final = {"refund": ("refundSent",), "ship": ("prepared", "decided")}
+_FAILPOINTS: Final = {"refund": ("refundSent",), "ship": ("prepared", "decided")}
 """The further failpoints of each command.
 
 Those of two-phase commit come between charge and shipment, so that the same faults apply to sagas.
@@ -78,7 +78,7 @@ class Orchestrator:
         """Moves a saga to its next command. Returns False for a result that it does not wait for."""
         table = self._member.table
         last_command = table[key].kind if key in table else None
-        command = _NEXT.get((last_command, result))
+        command = _NEXT_COMMAND.get((last_command, result))
         if command is not None:
             table[key] = Envelope(command, about.order, about.cancelled)
             self._member.tasks.wake(key)
@@ -94,12 +94,14 @@ class Orchestrator:
         while True:
             command: Envelope = table[key]
             await self._send(command)
-            if command.kind in _LAST:
+            if command.kind in _FINAL_COMMANDS:
                 break
             if table[key] == command:
-                await member.reach("stepSent", *_MOMENTS.get(command.kind, ()))
+                await member.reach_failpoints("stepSent", *_FAILPOINTS.get(command.kind, ()))
             # Only a step can time out. A compensation has to succeed, however long that takes.
-            timeout_ms = member.settings.step_timeout_ms if (command.kind, _TIMEOUT) in _NEXT else None
+            timeout_ms = (
+                member.settings.step_timeout_ms if (command.kind, _TIMEOUT) in _NEXT_COMMAND else None
+            )
             if table[key] == command and not await member.tasks.wait(key, timeout_ms):
                 self._give_up(key, command)
         table[key] = Envelope(_FINISHED, command.order)

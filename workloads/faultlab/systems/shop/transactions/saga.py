@@ -15,10 +15,10 @@ from ..member import Member
 from ..messaging.consumer import Consumer
 from ..messaging.outbox import Relay, enqueue
 from ..messaging.publisher import Publisher
-from ..messaging.routes import CANCELLING, PLACED, UNDONE, reactions
+from ..messaging.routes import CANCELLING, PLACED, UNDONE, get_reactions
 from ..rules import BrokenRule
 from ..servers.commands import LOCKED, Delivery, Envelope, Sql, Transaction, TransactionResult
-from ..services.contract import STEPS, moment_before, result_of
+from ..services.contract import STEPS, failpoint_before, result_of
 from ..services.database import DUPLICATE, Database, once
 
 _LEAVE_NOTE: Final = "INSERT INTO inbox VALUES (:step, TRUE) ON CONFLICT DO NOTHING"
@@ -36,7 +36,7 @@ class _Worker:
     def __init__(self, member: Member, database: Database) -> None:
         self._member, self._database = member, database
         self._actions = database.service.actions
-        self._reactions = reactions(member.settings)[database.service.name]
+        self._reactions = get_reactions(member.settings)[database.service.name]
         self._publisher = Publisher(member)
         Consumer(member, database.service.name, self._handle)
         self._relay = Relay(member, database, self._publisher)
@@ -48,9 +48,11 @@ class _Worker:
         """Tries a transaction until the database commits or refuses it."""
         while True:
             transaction = self._database.transaction(order, statements)
-            outcome: TransactionResult = await self._member.insist(self._database.server, transaction)
+            outcome: TransactionResult = await self._member.execute_until_answered(
+                self._database.server, transaction
+            )
             if outcome.refusal != LOCKED:
-                self._relay.nudge(statements)
+                self._relay.notify(statements)
                 return outcome
 
 
@@ -64,7 +66,7 @@ class SagaStep(_Worker):
     async def _handle(self, delivery: Delivery) -> None:
         envelope = delivery.envelope
         action = self._reactions[envelope.kind]
-        await self._member.reach(moment_before(action))
+        await self._member.reach_failpoints(failpoint_before(action))
         if action == self._step.action:
             await self._do_step(envelope.order)
         else:
@@ -126,7 +128,7 @@ class SagaStep(_Worker):
 
     async def _has_note(self, key: str) -> bool:
         query = Transaction([Sql(_FIND_NOTE)], {"step": key})
-        outcome: TransactionResult = await self._member.insist(self._database.server, query)
+        outcome: TransactionResult = await self._member.execute_until_answered(self._database.server, query)
         return bool(outcome.rows)
 
     def _report_duplicate(self, order: Order, action: str) -> None:
@@ -141,15 +143,17 @@ class SagaOrders(_Worker):
         """Stores the order and announces it: two writes, unless an outbox makes them one."""
         event, publishing = Envelope(PLACED, order), self._member.settings.publishing
         if publishing == "outbox":
-            refusal = await self._write(order, "place:pending", event, moment="inserted", then="halfWritten")
+            refusal = await self._write(
+                order, "place:pending", event, before_commit="inserted", after_commit="halfWritten"
+            )
             return refusal or "pending"
         if publishing == "queueFirst":
             await self._publisher.publish([event])
-            await self._member.reach("halfWritten")
+            await self._member.reach_failpoints("halfWritten")
             return await self._write(order, "place:pending") or "pending"
         if refusal := await self._write(order, "place:pending"):
             return refusal
-        await self._member.reach("halfWritten")
+        await self._member.reach_failpoints("halfWritten")
         await self._publisher.publish([event])
         return "pending"
 
@@ -159,7 +163,12 @@ class SagaOrders(_Worker):
         return await self._write(order, "cancelling", event) or "cancelling"
 
     async def _write(
-        self, order: Order, action: str, *events: Envelope, moment: str | None = None, then: str | None = None
+        self,
+        order: Order,
+        action: str,
+        *events: Envelope,
+        before_commit: str | None = None,
+        after_commit: str | None = None,
     ) -> str | None:
         """Tries an action once, as a customer waits, with `events` for the outbox in the same transaction.
 
@@ -167,13 +176,13 @@ class SagaOrders(_Worker):
         """
         statements = (*self._actions[action], *map(enqueue, events))
         outcome = await self._database.run(
-            self._database.transaction(order, statements)._replace(moment=moment)
+            self._database.transaction(order, statements)._replace(moment=before_commit)
         )
         if outcome.refusal is None:
             self._member.work.step(order, result_of(action))
-        if then:
-            await self._member.reach(then)
-        self._relay.nudge(statements)
+        if after_commit:
+            await self._member.reach_failpoints(after_commit)
+        self._relay.notify(statements)
         return outcome.refusal
 
     async def _handle(self, delivery: Delivery) -> None:

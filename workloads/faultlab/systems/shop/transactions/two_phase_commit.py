@@ -22,7 +22,7 @@ from ..rules import BrokenRule
 from ..servers.commands import Envelope, Finish, ListPrepared, Prepared
 from ..services.contract import STEPS
 from ..services.database import Database, once
-from .coordinators import Coordinators, announce
+from .coordinators import Coordinators, send_heartbeats
 from .lock_view import LockView
 
 _ACTIONS: Final = {
@@ -87,10 +87,10 @@ class Coordinator:
         self._votes: dict[str, dict[str, str | None]] = {}
         self._unconfirmed: dict[str, set[str]] = {}
         member.on(Begin, self._begin)
-        member.on(Vote, self._count)
-        member.on(Finished, self._confirm)
-        member.on(Inquiry, self._answer)
-        member.tasks.spawn(announce(member))
+        member.on(Vote, self._on_vote)
+        member.on(Finished, self._on_finished)
+        member.on(Inquiry, self._on_inquiry)
+        member.tasks.spawn(send_heartbeats(member))
         member.tasks.spawn(member.watch_idle("transactions", lambda: not (self._votes or self._unconfirmed)))
         for name in member.table:  # Recovery: what was logged must be committed.
             member.tasks.spawn(self._commit(name))
@@ -106,13 +106,13 @@ class Coordinator:
         await member.tasks.wait(name, member.settings.step_timeout_ms)
         if not may_commit(participants, {voter: refusal is None for voter, refusal in votes.items()}):
             # Presumed abort: nothing is logged or repeated, because whoever misses this will ask.
-            self._show(begin.order, self._votes.pop(name), committed=False)
+            self._publish_decision(begin.order, self._votes.pop(name), committed=False)
             member.send(participants, Decision, name, _first_refusal(participants, votes))
             return
 
         # Phase 2: log the decision. The host sends nothing until the log is on disk.
-        await member.reach("prepared")
-        self._show(begin.order, self._votes.pop(name), committed=True)
+        await member.reach_failpoints("prepared")
+        self._publish_decision(begin.order, self._votes.pop(name), committed=True)
         if member.rule != BrokenRule.FORGET_DECISION:
             member.table[name] = Envelope(begin.kind, begin.order)
         member.moment("decided")
@@ -129,26 +129,26 @@ class Coordinator:
         del self._unconfirmed[name]
         member.table.pop(name, None)
 
-    def _show(self, order: Order, votes: dict[str, str | None], *, committed: bool) -> None:
+    def _publish_decision(self, order: Order, votes: dict[str, str | None], *, committed: bool) -> None:
         """Puts the latest decision into the status, for the page."""
         voters = {service: self._member.group[service][0] for service in SERVICES}
         cast = {service: votes[voter] or "yes" for service, voter in voters.items() if voter in votes}
         snapshot = CoordinatorSnapshot(order.id, cast, committed)
         self._member.status_fields["picture"] = msgspec.to_builtins(snapshot)
 
-    def _count(self, vote: Vote) -> None:
+    def _on_vote(self, vote: Vote) -> None:
         if (votes := self._votes.get(vote.name)) is not None:
             votes.setdefault(vote.sender, vote.refusal)
             if len(votes) == len(SERVICES):
                 self._member.tasks.wake(vote.name)
 
-    def _confirm(self, finished: Finished) -> None:
+    def _on_finished(self, finished: Finished) -> None:
         if waiting := self._unconfirmed.get(finished.name):
             waiting.discard(finished.sender)
             if not waiting:
                 self._member.tasks.wake(("confirmed", finished.name))
 
-    def _answer(self, inquiry: Inquiry) -> None:
+    def _on_inquiry(self, inquiry: Inquiry) -> None:
         """Tells a participant in doubt the decision. A transaction that is not in the log has aborted."""
         name = inquiry.name
         if name in self._votes:
@@ -185,21 +185,21 @@ class Participant:
                 refusal = (await database.run(transaction._replace(prepare_as=prepare.name))).refusal
         except Unavailable:
             refusal = _ABORTED
-        self._view.voted(prepare.name, prepare.sender, prepare.order, refusal)
+        self._view.on_voted(prepare.name, prepare.sender, prepare.order, refusal)
         self._member.send(prepare.sender, Vote, prepare.name, refusal)
 
     async def _finish(self, decision: Decision) -> None:
         """Phase 2: commits or rolls back, which releases the locks. Only a commit is confirmed."""
         name, commit = decision.name, decision.refusal is None
         if commit:
-            await self._member.reach("beforeCommit")
+            await self._member.reach_failpoints("beforeCommit")
         try:
             await self._member.execute(self._database.server, Finish(name, commit))
         except Unavailable:
             if name in self._polls:
                 self._pending[name] = decision
             return
-        self._view.finished(name)
+        self._view.on_finished(name)
         if self._polls.pop(name, 0) >= _IN_DOUBT_POLLS:
             text = f"{'commits' if commit else 'aborts'} {strip_load_prefix(order_of(name))}, and releases its locks"
             self._member.report("DoubtResolved", text, Resolution(order_of(name), commit))
@@ -214,10 +214,10 @@ class Participant:
             try:
                 prepared: list[Prepared] = await member.execute(self._database.server, ListPrepared())
             except Unavailable:
-                member.polled("prepared", idle=False)
+                member.record_poll("prepared", idle=False)
                 reconnected = True
             else:
-                member.polled("prepared", idle=not prepared)
+                member.record_poll("prepared", idle=not prepared)
                 self._polls = {
                     transaction.name: self._polls.get(transaction.name, 0) + 1 for transaction in prepared
                 }
@@ -227,17 +227,17 @@ class Participant:
                     if transaction.name in pending:
                         member.tasks.spawn(self._finish(pending[transaction.name]))
                     else:
-                        self._doubt(transaction, reconnected)
+                        self._handle_in_doubt(transaction, reconnected)
                 reconnected = False
             await member.tasks.sleep(member.settings.poll_ms)
 
-    def _doubt(self, prepared: Prepared, reconnected: bool) -> None:
+    def _handle_in_doubt(self, prepared: Prepared, reconnected: bool) -> None:
         """Asks the coordinator, which is all that a participant may do: the others may have committed."""
         member, name = self._member, prepared.name
         coordinator, order, polls = coordinator_of(name), order_of(name), self._polls[name]
         if polls > 1:
             member.send(coordinator, Inquiry, name)
-            self._view.found(name, coordinator, order)
+            self._view.on_found(name, coordinator, order)
         locks = tuple(table for table in prepared.tables if table not in ("inbox", "ledger"))
         if polls == _IN_DOUBT_POLLS:
             held = f", and keeps its rows in {' and '.join(locks)} locked" if locks else ""

@@ -13,7 +13,7 @@ def encoded(*args: str | bytes | int, now_ms: int = 0, user: str = "") -> bytes:
     """A command as the leader puts it into the log."""
     texts = [arg if isinstance(arg, bytes) else str(arg).encode() for arg in args]
     spec = COMMANDS[texts[0].decode()]
-    assert spec.admits(len(texts))
+    assert spec.accepts_arg_count(len(texts))
     command = prepare(spec, texts, user)
     assert isinstance(command, bytes), command
     return stamp(command, now_ms)

@@ -25,7 +25,7 @@ class Member:
 
     def run(self, *args: str) -> Any:
         spec = COMMANDS[args[0]]
-        assert spec.admits(len(args)), "the connection refuses a wrong arity"
+        assert spec.accepts_arg_count(len(args)), "the connection refuses a wrong arity"
         command = prepare(spec, [arg.encode() for arg in args])
         if isinstance(command, str):
             return command

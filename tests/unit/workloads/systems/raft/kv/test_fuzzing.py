@@ -45,7 +45,7 @@ def encoded(draw: st.DrawFn) -> bytes:
         case 0:
             args = draw(requests)
             spec = COMMANDS[args[0].decode()]
-            command = prepare(spec, args, draw(users)) if spec.admits(len(args)) else ""
+            command = prepare(spec, args, draw(users)) if spec.accepts_arg_count(len(args)) else ""
             return command if isinstance(command, bytes) else b"\xc0"
         case 1:
             made_up: list[Any] = [draw(ops), *draw(st.lists(values, max_size=5))]
@@ -180,7 +180,7 @@ def test_whatever_is_prepared_can_be_applied_and_answered(many: list[tuple[list[
     desk = Desk()
     for args, user in many:
         spec = COMMANDS[args[0].decode()]
-        if not spec.admits(len(args)):
+        if not spec.accepts_arg_count(len(args)):
             continue
         unwrapped = unwrap(spec, list(args))
         command = prepare(spec, list(args), user)

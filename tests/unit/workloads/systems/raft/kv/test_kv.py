@@ -20,7 +20,7 @@ class Member:
     def run(self, *args: str | bytes) -> Any:
         encoded = [arg.encode() if isinstance(arg, str) else arg for arg in args]
         spec = COMMANDS[encoded[0].decode()]
-        assert spec.admits(len(encoded)), "the connection refuses a wrong arity"
+        assert spec.accepts_arg_count(len(encoded)), "the connection refuses a wrong arity"
         command = prepare(spec, encoded)
         if isinstance(command, str):
             return command

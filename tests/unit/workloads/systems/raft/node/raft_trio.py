@@ -82,12 +82,12 @@ class Wire:
                 parts.append(partial(node.received, self._sender, channel, payload))
                 return
             if channel == RAFT_CHANNEL and self._trio.on_part is not None:
-                payload = self._changed(payload, self._trio.on_part)
+                payload = self._watchers(payload, self._trio.on_part)
             self._trio.loop.call_soon(node.received, self._sender, channel, payload)
 
     send_bulk = send_urgent
 
-    def _changed(self, payload: bytes, change: Callable[[InstallSnapshot], InstallSnapshot]) -> bytes:
+    def _watchers(self, payload: bytes, change: Callable[[InstallSnapshot], InstallSnapshot]) -> bytes:
         messages = decode(payload)
         return encode([change(m) if isinstance(m, InstallSnapshot) else m for m in messages])
 

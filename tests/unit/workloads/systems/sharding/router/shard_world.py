@@ -167,7 +167,7 @@ class World:
         args = [word if isinstance(word, bytes) else str(word).encode() for word in words]
         spec = COMMANDS[args[0].decode()]
         answer = Answer(self.loop)
-        assert spec.admits(len(args)), words
+        assert spec.accepts_arg_count(len(args)), words
         endpoint = (self.redirecting_endpoints if by_map else self.endpoints)[node]
         command = endpoint.prepare(spec, args, "")
         if isinstance(command, str):

@@ -21,42 +21,44 @@ from faultlab.systems.sharding.status import explain_not_ready
 
 class Store:
     def __init__(self, started=("n1", "n2", "n3"), replicas=3):
-        self.world = ShardsSimulation(Streams(1), Options(nodes=3, shards=2, replicas=replicas), None, None)
+        self.simulation = ShardsSimulation(
+            Streams(1), Options(nodes=3, shards=2, replicas=replicas), None, None
+        )
         for name in started:
-            self.world.start(name)
+            self.simulation.start(name)
         self.record_outcome()
 
     def node(self, name):
-        return self.world.machines[name].process.node
+        return self.simulation.machines[name].process.node
 
     def wait(self, until):
         for _ in range(1000):
-            self.world.loop.run(self.world.loop.now + 10 * MS)
-            assert self.world.violation is None
+            self.simulation.loop.run(self.simulation.loop.now + 10 * MS)
+            assert self.simulation.violation is None
             if until():
                 return
-        pytest.fail(f"still waiting after 10 s: {describe_unfinished_work(self.world)}")
+        pytest.fail(f"still waiting after 10 s: {describe_unfinished_work(self.simulation)}")
 
     def record_outcome(self):
-        self.wait(lambda: describe_unfinished_work(self.world) is None)
+        self.wait(lambda: describe_unfinished_work(self.simulation) is None)
 
     def send_internal(self, name, *words):
         spec, results = COMMANDS[words[0]], []
         slot = SimpleNamespace(resolve=lambda result, *_: results.append(result))
-        self.world.submit(name, spec.kind, prepare(spec, [word.encode() for word in words], ""), slot)
+        self.simulation.submit(name, spec.kind, prepare(spec, [word.encode() for word in words], ""), slot)
         self.wait(lambda: results)
         return results[0]
 
     def lose_disk(self, name):
-        self.world.end(name, power=True, reason="test")
-        self.world.wipe(name)
-        self.world.start(name)
+        self.simulation.end(name, power=True, reason="test")
+        self.simulation.wipe(name)
+        self.simulation.start(name)
 
 
 def test_two_of_three_nodes_serve_and_the_third_joins_later():
     store = Store(started=("n1", "n2"))
     assert store.send_internal("n1", "SET", "a", "1", "EX", "100") == "+OK"
-    store.world.start("n3")
+    store.simulation.start("n3")
     store.record_outcome()
     assert store.send_internal("n3", "GET", "a") == b"1"
 
@@ -79,10 +81,10 @@ def test_data_outlives_every_disk_and_new_groups_can_be_founded_afterwards():
         store.record_outcome()
         ids = {member.node.member_id for member in store.node(name).groups.values()}
         assert ids == {f"{name}#{store.node(name).maps.current.replaced[name].version}"}
-    leader = store.world.leader()
+    leader = store.simulation.leader()
     split = changes.apply_order(leader.node.maps.current, MoveOrder("split", 1))
     leader.enter(leader.node.controller.change, split, lambda _: None)
-    store.wait(lambda: len(store.world.observer.map.shards) == 3)
+    store.wait(lambda: len(store.simulation.observer.map.shards) == 3)
     assert store.send_internal("n2", "GET", "a") == b"1"
 
 
@@ -97,10 +99,10 @@ def test_two_empty_nodes_do_not_outvote_the_one_with_the_data():
 
 def test_the_disk_with_the_only_copy_of_a_shard_is_not_retired():
     store = Store(replicas=1)
-    (name,) = store.world.observer.map.shards[1].nodes
+    (name,) = store.simulation.observer.map.shards[1].nodes
     store.lose_disk(name)
     store.wait(lambda: f"shard 1 has no majority without {name}" in explain_not_ready(store.node(name)))
-    assert not store.world.observer.map.replaced
+    assert not store.simulation.observer.map.replaced
 
 
 def test_the_map_keeps_its_old_encoding_until_every_node_is_upgraded():
@@ -109,7 +111,7 @@ def test_the_map_keeps_its_old_encoding_until_every_node_is_upgraded():
         store.node(name).rejoin.version_of = versions.get
     store.lose_disk("n3")
     store.wait(lambda: "n2 runs an older version" in explain_not_ready(store.node("n3")))
-    assert b"replacements" not in encode_map(store.world.observer.map)
+    assert b"replacements" not in encode_map(store.simulation.observer.map)
     versions["n2"] = 1
     store.record_outcome()
 
@@ -122,14 +124,14 @@ def test_a_disk_that_turns_up_again_learns_that_it_was_replaced(replaced_before)
         store.record_outcome()
     maps = store.node("n3").maps
     maps.adopt(encode_map(admit(maps.current, "n3", "replacement-other")))
-    assert "n3 was retired" in store.world.violation
+    assert "n3 was retired" in store.simulation.violation
 
 
 def test_an_empty_disk_is_refused_even_by_a_node_that_never_met_the_old_one():
     store = Store(started=("n1", "n2"))
-    store.world.end("n1", power=True, reason="test")
-    store.world.start("n3")
-    store.world.machines["n2"].process.enter(store.node("n2").rejoin.share_known_disks, "n3")
+    store.simulation.end("n1", power=True, reason="test")
+    store.simulation.start("n3")
+    store.simulation.machines["n2"].process.enter(store.node("n2").rejoin.share_known_disks, "n3")
     known = store.node("n3").rejoin.shared.log.known_peers
     store.wait(lambda: "n1" in known)
     assert "lost its data" in disks.check_disk(known, "n1", disks.make_disk_uuid("n1", "empty"))

@@ -13,7 +13,7 @@ from faultlab.systems.shop.messaging.routes import PLACED
 from faultlab.systems.shop.servers.commands import Acknowledge, Delivery, Envelope, Fetch, Publish
 from faultlab.systems.shop.transactions.two_phase_commit import Decision, Prepare, Vote, order_of
 
-from ...mechanisms.shop import ShopWatch
+from ...mechanisms.shop import ShopTracker
 from ...storyboard import Storyboard
 from . import words
 
@@ -25,10 +25,15 @@ class Narrator:
     """Adds steps for the orders in `scripted`. Other orders are background."""
 
     def __init__(
-        self, story: Storyboard, loop: Loop, show: Collection[str], faulty: Collection[str], watch: ShopWatch
+        self,
+        story: Storyboard,
+        loop: Loop,
+        show: Collection[str],
+        faulty: Collection[str],
+        tracker: ShopTracker,
     ) -> None:
         self._story, self._loop, self._show, self._faulty = story, loop, show, faulty
-        self._watch = watch
+        self._tracker = tracker
         self.scripted: set[str] = set()
         self._calls: dict[tuple[str, int], Any] = {}
         """The commands that are under way, by member and number."""
@@ -60,9 +65,9 @@ class Narrator:
             return
         if isinstance(command, Fetch) and isinstance(result.result, list):
             for delivery in result.result:
-                self._delivered(member, delivery)
+                self._on_delivered(member, delivery)
         elif isinstance(command, Acknowledge):
-            self._acknowledged(member, self._tags[command.tag])
+            self._on_acknowledged(member, self._tags[command.tag])
         elif isinstance(command, Publish) and "publishing" in self._show:
             for envelope in command.envelopes:
                 if envelope.kind == PLACED:
@@ -71,12 +76,12 @@ class Narrator:
 
     def on_step(self, member: str, order: Order, result: str) -> None:
         """Called when a service has committed or refused a local transaction of a saga."""
-        self._watch.on_step(member, order.id, result)
-        self._add_reaction(member, order.id, words.deed(order, result))
+        self._tracker.on_step(member, order.id, result)
+        self._add_reaction(member, order.id, words.describe_action(order, result))
 
     def on_message(self, message: Any, arrow: Message) -> None:
         """Shows each phase of two-phase commit as one step."""
-        self._watch.on_message(message, lost=arrow.lost)
+        self._tracker.on_message(message, lost=arrow.lost)
         if not isinstance(message, Prepare | Vote | Decision) or "phases" not in self._show:
             return
         order = order_of(message.name)
@@ -91,10 +96,10 @@ class Narrator:
             verb = "commit" if message.refusal is None else "abort"
 
         def describe(arrows: Sequence[Message]) -> str:
-            recipients = words.services(sent.target for sent in arrows)
+            recipients = words.format_services(sent.target for sent in arrows)
             return f"{message.sender} tells {recipients} to {verb} {order}."
 
-        self._story.add_to_round((verb, order), _labelled(arrow, verb), describe)
+        self._story.add_to_round((verb, order), _with_label(arrow, verb), describe)
 
     def _on_vote(self, order: str, vote: Vote, arrow: Message) -> None:
         """Adds a vote to a step. Votes that arrive together share a step, and a late one gets its own."""
@@ -103,40 +108,44 @@ class Narrator:
         refusals = self._refusals.setdefault(round_, {})
         if vote.refusal is not None:
             refusals[vote.sender] = vote.refusal
-        labelled = _labelled(arrow, "yes" if vote.refusal is None else "no")
-        self._story.add_to_round(round_, labelled, lambda arrows: words.votes(order, arrows, refusals))
+        labelled = _with_label(arrow, "yes" if vote.refusal is None else "no")
+        self._story.add_to_round(
+            round_, labelled, lambda arrows: words.describe_votes(order, arrows, refusals)
+        )
 
     def _on_event(self, member: str, event: Event) -> None:
         facts = event.facts
         if isinstance(facts, InDoubt) and facts.order in self._coordinators:
             coordinator = self._coordinators[facts.order]
             inquiry = Message(source=member, target=coordinator, label="decision?", lost=True)
-            self._story.add_to_round((InDoubt, facts.order), inquiry, partial(words.inquiries, facts.order))
+            self._story.add_to_round(
+                (InDoubt, facts.order), inquiry, partial(words.describe_inquiries, facts.order)
+            )
         elif isinstance(facts, SagaAction) and event.type == "DuplicateIgnored":
             self._add_reaction(member, facts.order, "does nothing")
         elif isinstance(facts, SagaAction) and event.type == "StepTimedOut":
             self._add(facts.order, f"{member} stops waiting for the step {facts.action} of {facts.order}.")
 
-    def _delivered(self, member: str, delivery: Delivery) -> None:
+    def _on_delivered(self, member: str, delivery: Delivery) -> None:
         envelope = self._tags[delivery.number] = delivery.envelope
         if self._shows_acknowledgements(member):
             text = f'{_BROKER} delivers the message "{envelope.kind}" about {envelope.order.id} to {member}'
-            text += "." if self._story.first((Delivery, member, envelope.id)) else " again."
+            text += "." if self._story.count_occurrence((Delivery, member, envelope.id)) else " again."
             self._add(envelope.order.id, text, [Message(source=_BROKER, target=member, label=envelope.kind)])
         else:
             self._latest[member, envelope.order.id] = envelope
 
-    def _acknowledged(self, member: str, envelope: Envelope) -> None:
-        self._watch.on_acknowledged(member, envelope)
+    def _on_acknowledged(self, member: str, envelope: Envelope) -> None:
+        self._tracker.on_acknowledged(member, envelope)
         if self._shows_acknowledgements(member):
             text = f"{member} acknowledges the message, and {_BROKER} deletes it."
             self._add(envelope.order.id, text, [Message(source=member, target=_BROKER, label="ack")])
 
-    def _add_reaction(self, member: str, order: str, deed: str) -> None:
+    def _add_reaction(self, member: str, order: str, action: str) -> None:
         """Adds one step that shows a message's way through the broker, and what its recipient does."""
         envelope = self._latest.pop((member, order), None)
         if envelope is None:
-            self._add(order, f"{member} {deed}.")
+            self._add(order, f"{member} {action}.")
             return
         publisher, kind = self._publishers[envelope.id], envelope.kind
         noun = "command" if publisher.startswith("coordinator") else "event"
@@ -144,7 +153,7 @@ class Narrator:
             Message(source=publisher, target=_BROKER, label=kind),
             Message(source=_BROKER, target=member, label=kind),
         ]
-        self._add(order, f'{member} gets the {noun} "{kind}" from {publisher}, and {deed}.', arrows)
+        self._add(order, f'{member} gets the {noun} "{kind}" from {publisher}, and {action}.', arrows)
 
     def _shows_acknowledgements(self, member: str) -> bool:
         return "acknowledgements" in self._show and member in self._faulty
@@ -154,5 +163,5 @@ class Narrator:
             self._story.add(text, arrows)
 
 
-def _labelled(arrow: Message, label: str) -> Message:
+def _with_label(arrow: Message, label: str) -> Message:
     return Message(source=arrow.source, target=arrow.target, label=label, lost=arrow.lost)

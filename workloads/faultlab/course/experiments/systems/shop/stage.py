@@ -12,7 +12,7 @@ from faultlab.contract.shop import SERVICES, Order
 from faultlab.course.facts import shop as shop_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Message, Run, Step, Value
-from faultlab.course.texts import duration
+from faultlab.course.texts import format_duration
 from faultlab.history.operations import Operation
 from faultlab.runtime.hosted import protocol
 from faultlab.systems.shop import member as shop
@@ -26,8 +26,8 @@ from faultlab.systems.shop.work_log import WorkLog
 from ...clients import Call
 from ...experiment import Experiment
 from ...hosted import HostedStage
-from ...mechanisms.shop import ShopWatch
-from ...storyboard import Picture, listed
+from ...mechanisms.shop import ShopTracker
+from ...storyboard import Snapshot, format_list
 from . import words
 from .narrator import Narrator
 
@@ -77,7 +77,7 @@ class _NarratedProjector(Projector):
         return states
 
 
-def _before_crash(step: Step, following: Step) -> Step:
+def _show_up_before_crash(step: Step, following: Step) -> Step:
     """Returns the step with a member shown as up if that member crashes in the following step.
 
     A crash at a failpoint happens in the same instant as the step before it, whose snapshot would show the
@@ -108,8 +108,10 @@ class ShopStage(HostedStage):
         self._faulty: set[str] = set()
         for fault in experiment.faults.values():
             self._faulty.update(fault.members, fault.others)
-        self._watch = ShopWatch(self.world, experiment.show)
-        self.narrator = Narrator(self.story, self.world.loop, experiment.show, self._faulty, self._watch)
+        self._tracker = ShopTracker(self.simulation, experiment.show)
+        self.narrator = Narrator(
+            self.story, self.simulation.loop, experiment.show, self._faulty, self._tracker
+        )
         self._projectors: dict[str, Projector] = {}
         self._customers: list[str] = []
         self._operations: list[Operation] = []
@@ -122,7 +124,7 @@ class ShopStage(HostedStage):
         member.work = _NarratedWork(lambda order, result: self.narrator.on_step(member.name, order, result))
         if role == "projector":
             self._projectors[member.name] = _NarratedProjector(member)
-            self._watch.on_applied(member.name, 0)
+            self._tracker.on_applied(member.name, 0)
         else:
             add_role(member, role)
         member.tasks.run()
@@ -130,24 +132,24 @@ class ShopStage(HostedStage):
 
     def play(self) -> Run:
         run = super().play()
-        steps = [_before_crash(step, following) for step, following in pairwise(run.steps)]
+        steps = [_show_up_before_crash(step, following) for step, following in pairwise(run.steps)]
         return replace(run, steps=(*steps, run.steps[-1]))
 
-    def opening(self) -> str:
+    def describe_opening(self) -> str:
         return (
             "The shop is open. Each service has a database of its own, and its caption says what that holds."
         )
 
-    def closing(self) -> str:
-        rows = {row.id: row.state for row in words.order_rows(self._audits())}
+    def describe_closing(self) -> str:
+        rows = {row.id: row.state for row in words.order_rows(self._read_audits())}
         scripted = {order: state for order, state in sorted(rows.items()) if order in self.narrator.scripted}
-        return f"The run ends. The orders service has {words.states(scripted)}."
+        return f"The run ends. The orders service has {words.format_states(scripted)}."
 
     def on_send(self, member: str, ready: protocol.Ready) -> None:
         """Called with each output of a member."""
         for event in ready.events:
             if event.facts is not None:
-                self._reports.append(shop_facts.Report(self.world.loop.now, event.type, event.facts))
+                self._reports.append(shop_facts.Report(self.simulation.loop.now, event.type, event.facts))
         self.narrator.on_send(member, ready)
 
     def on_message(self, message: Any, arrow: Message) -> None:
@@ -155,16 +157,16 @@ class ShopStage(HostedStage):
 
     def on_applied(self, name: str, delivery: Delivery, *, mailed: bool) -> None:
         """Called when a projector has applied an event."""
-        model, position = self._model(name), delivery.number + 1
-        self._watch.on_applied(name, position)
+        model, position = self._get_read_model(name), delivery.number + 1
+        self._tracker.on_applied(name, position)
         # In a queue a message has no position, only a number for its acknowledgement.
-        is_log = self.world.settings.messages == "log"
+        is_log = self.simulation.settings.messages == "log"
         if is_log and name == min(self._projectors):
             self._models.append(shop_facts.ModelState(self._projectors[name], position, model))
         if "model" in self.experiment.show:
             order, kind = delivery.envelope.order, delivery.envelope.kind
             event = f"the event at offset {delivery.number}" if is_log else f"an event about {order.id}"
-            text = f"{name} applies {event}. Its read model now has {words.states(model)}."
+            text = f"{name} applies {event}. Its read model now has {words.format_states(model)}."
             if mailed:
                 text += f" It mails a confirmation to {order.customer}."
             self.story.add(text, [Message(source="broker-0", target=name, label=kind)])
@@ -172,13 +174,15 @@ class ShopStage(HostedStage):
     def on_read_held(self, name: str, missing: Sequence[str]) -> None:
         """Called when a projector makes a read wait for these orders."""
         if "model" in self.experiment.show:
-            text = f"{name} gets the question. It does not have {listed(missing)} yet, and holds it back."
+            text = (
+                f"{name} gets the question. It does not have {format_list(missing)} yet, and holds it back."
+            )
             self.story.add(text, [Message(source="orders-0", target=name, label="her orders?")])
 
     def on_read_answered(self, name: str, held_ms: float | None) -> None:
         """Called when a projector answers a read."""
         if "model" in self.experiment.show:
-            when = "at once" if held_ms is None else f"after holding it back for {duration(held_ms)}"
+            when = "at once" if held_ms is None else f"after holding it back for {format_duration(held_ms)}"
             text = f"{name} answers the question from its read model, {when}."
             self.story.add(text, [Message(source=name, target="orders-0", label="her orders")])
 
@@ -190,16 +194,16 @@ class ShopStage(HostedStage):
             return
         if command == "ORDER":
             self.narrator.scripted.add(arguments[0])
-            self._watch.on_order(arguments[0])
+            self._tracker.on_order(arguments[0])
         label = "my orders?" if command == "ORDERS" else " ".join((command.lower(), *arguments[:2]))
         arrow = Message(source=call.client, target=call.targets[0], label=label)
-        self.story.add(words.request(call.client, call.words), [arrow])
+        self.story.add(words.describe_request(call.client, call.words), [arrow])
 
     def on_answer(self, call: Call) -> None:
-        operation = self._operation(call)
+        operation = self._to_operation(call)
         self._operations.append(operation)
         if isinstance(operation.result, dict):
-            call.result = words.states(operation.result)  # The client's caption shows it.
+            call.result = words.format_states(operation.result)  # The client's caption shows it.
         if not call.scripted:
             return
         if not call.member:
@@ -207,37 +211,39 @@ class ShopStage(HostedStage):
             return
         if call.outcome != "ok":
             arrow = Message(source=call.member, target=call.client, label="error")
-            self.story.add(words.failure(call.client, call.result), [arrow])
+            self.story.add(words.describe_failure(call.client, call.result), [arrow])
             return
         about = f" about {call.words[2]}" if operation.f != "read" and len(call.words) > 2 else ""
         arrow = Message(source=call.member, target=call.client, label=call.result.partition(",")[0])
         self.story.add(f"{call.member} answers {call.client}{about}: {call.result}.", [arrow])
 
-    def member(self, name: str) -> Member:
-        role = self.world.roles[name]
+    def describe_member(self, name: str) -> Member:
+        role = self.simulation.roles[name]
         if role in SERVICES:
             if prepared := self._fake(f"{role}-db-0").prepared:
                 caption = f"{', '.join(map(order_of, prepared))} prepared"
                 return Member(name=name, role="service", caption=caption, tone="warn")
-            return Member(name=name, role="service", caption=words.holdings(role, self._audits()))
+            return Member(
+                name=name, role="service", caption=words.describe_holdings(role, self._read_audits())
+            )
         if role == "coordinator":
-            return Member(name=name, role=role, caption=self._log_of(name), tone="main")
+            return Member(name=name, role=role, caption=self._describe_log(name), tone="main")
         if role == "projector":
-            latest = dict(list(self._model(name).items())[-1:])
-            return Member(name=name, role=role, caption=words.states(latest))
+            latest = dict(list(self._get_read_model(name).items())[-1:])
+            return Member(name=name, role=role, caption=words.format_states(latest))
         return Member(name=name, role=role if role == "broker" else "database")
 
-    def state(self) -> tuple[Panel, ...]:
-        return self._watch.state({name: self._model(name) for name in self._projectors})
+    def build_panels(self) -> tuple[Panel, ...]:
+        return self._tracker.state({name: self._get_read_model(name) for name in self._projectors})
 
-    def facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+    def compute_facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
         del operations  # The general history lacks the errors, and has a read's result as text.
         facts = shop_facts.request_facts(self._operations, self.fault_ns)
-        facts |= shop_facts.book_facts(self._audits(), self._operations, self.fault_ns)
+        facts |= shop_facts.book_facts(self._read_audits(), self._operations, self.fault_ns)
         facts |= shop_facts.report_facts(self._reports) | shop_facts.replay_facts(self._models)
         if self._projectors:
-            rows = words.order_rows(self._audits())
-            models = [self._model(name) for name in self._projectors]
+            rows = words.order_rows(self._read_audits())
+            models = [self._get_read_model(name) for name in self._projectors]
             misread = 0
             for row in rows:
                 misread += any(model.get(row.id) != row.state for model in models)
@@ -247,19 +253,19 @@ class ShopStage(HostedStage):
             facts["fault_s"] = (self.fault_ns[1] - self.fault_ns[0]) / 1e9
         return facts
 
-    def _picture(self) -> Picture:
+    def _take_snapshot(self) -> Snapshot:
         """Takes a snapshot in which a crashed service keeps its caption, since its database outlives it."""
-        snapshot = super()._picture()
+        snapshot = super()._take_snapshot()
         drawn: list[Member] = []
         for member in snapshot.members:
-            role = self.world.roles.get(member.name, "")
+            role = self.simulation.roles.get(member.name, "")
             if member.state == "down" and role in SERVICES:
-                drawn.append(replace(self.member(member.name), state="down"))
+                drawn.append(replace(self.describe_member(member.name), state="down"))
             elif not role.endswith("-db") or member.name in self._faulty:
                 drawn.append(member)
         return snapshot._replace(members=tuple(drawn))
 
-    def _operation(self, call: Call) -> Operation:
+    def _to_operation(self, call: Call) -> Operation:
         """Converts a request to the operation that the lab's load would record."""
         command, customer, *arguments = call.words
         succeeded, is_read = call.outcome == "ok", command == "ORDERS"
@@ -273,20 +279,20 @@ class ShopStage(HostedStage):
             result=msgspec.json.decode(call.result) if succeeded and is_read else result,
             outcome="ok" if succeeded else "info",
             start=call.start_ns,
-            end=self.world.loop.now if succeeded else None,
+            end=self.simulation.loop.now if succeeded else None,
             error=None if succeeded else call.result,
         )
 
-    def _log_of(self, coordinator: str) -> str:
+    def _describe_log(self, coordinator: str) -> str:
         rows: Mapping[str, Envelope] = self.protocols[coordinator].table
         if not rows:
             return "log: empty"
         latest = list(rows.values())[-1]
-        if self.world.settings.transactions == "saga":
+        if self.simulation.settings.transactions == "saga":
             return f"{latest.order.id}: {latest.kind}"
         return f"log: commit {latest.order.id}"
 
-    def _model(self, projector: str) -> dict[str, str]:
+    def _get_read_model(self, projector: str) -> dict[str, str]:
         """Returns the state of each order in a projector's read model."""
         model: dict[str, str] = {}
         for states in self._projectors[projector].model.values():
@@ -294,10 +300,10 @@ class ShopStage(HostedStage):
         return model
 
     def _fake(self, name: str) -> Any:
-        return self.world.final_states()[name].fake
+        return self.simulation.final_states()[name].fake
 
-    def _audits(self) -> list[Audit]:
+    def _read_audits(self) -> list[Audit]:
         if not all(self._fake(f"{service}-db-0").installed for service in SERVICES):
             return []
-        states, settings = self.world.final_states(), self.world.settings
+        states, settings = self.simulation.final_states(), self.simulation.settings
         return [Audit(customer, read_books(states, settings, customer)) for customer in self._customers]

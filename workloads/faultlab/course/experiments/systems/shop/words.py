@@ -8,9 +8,9 @@ from faultlab.contract.shop import LOCKED, SERVICES, Order, OrderRow
 from faultlab.course.run import Message
 from faultlab.systems.shop.servers import commands
 
-from ...storyboard import listed
+from ...storyboard import format_list
 
-_DEEDS: Final = {
+_ACTIONS: Final = {
     "pending": "stores {id} as pending",
     "reserved": "reserves {goods} for {id}",
     "outOfStock": "has no {item} for {id}",
@@ -30,40 +30,40 @@ _REFUSALS: Final = {
 }
 
 
-def counted(number: int, noun: str) -> str:
+def format_count(number: int, noun: str) -> str:
     """Formats a count with its noun: `1 lamp`, `2 lamps`."""
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def services(names: Iterable[str]) -> str:
+def format_services(names: Iterable[str]) -> str:
     """Lists participants by name, or as `all four services`."""
     names = sorted(names)
-    return "all four services" if len(names) == len(SERVICES) else listed(names)
+    return "all four services" if len(names) == len(SERVICES) else format_list(names)
 
 
-def _opening(names: Iterable[str]) -> str:
-    return services(names).replace("all four", "All four")
+def _format_services_capitalized(names: Iterable[str]) -> str:
+    return format_services(names).replace("all four", "All four")
 
 
-def inquiries(order: str, arrows: Sequence[Message]) -> str:
+def describe_inquiries(order: str, arrows: Sequence[Message]) -> str:
     """Describes how participants asked their coordinator for a decision in vain."""
-    asking = _opening(arrow.source for arrow in arrows)
+    asking = _format_services_capitalized(arrow.source for arrow in arrows)
     return f"{asking} asked {arrows[0].target} for the decision on {order}, and got no answer."
 
 
-def deed(order: Order, result: str) -> str:
+def describe_action(order: Order, result: str) -> str:
     """Describes a local transaction, as the predicate of a sentence."""
-    return _DEEDS.get(result, "marks {id} as {result}").format(
+    return _ACTIONS.get(result, "marks {id} as {result}").format(
         id=order.id,
         customer=order.customer,
         item=order.item,
-        goods=counted(order.units, order.item),
+        goods=format_count(order.units, order.item),
         price=order.price,
         result=result,
     )
 
 
-def request(client: str, words: Sequence[str]) -> str:
+def describe_request(client: str, words: Sequence[str]) -> str:
     """Describes a customer's command in a sentence."""
     match words:
         case ["ORDER", _, order, item, units]:
@@ -77,7 +77,7 @@ def request(client: str, words: Sequence[str]) -> str:
     return f"{client} sends {' '.join(words)}."
 
 
-def failure(client: str, error: str) -> str:
+def describe_failure(client: str, error: str) -> str:
     """Describes what an error means for a customer."""
     if LOCKED in error:
         return f"{client}'s request fails: a row that it needs is locked."
@@ -86,23 +86,25 @@ def failure(client: str, error: str) -> str:
     return f"{client}'s request is refused."
 
 
-def states(orders: Mapping[str, str]) -> str:
+def format_states(orders: Mapping[str, str]) -> str:
     """Formats the states of orders like `o1 confirmed, o2 pending`."""
     return ", ".join(f"{order} {state}" for order, state in orders.items()) or "no orders"
 
 
-def votes(order: str, arrows: Sequence[Message], refusals: Mapping[str, str]) -> str:
+def describe_votes(order: str, arrows: Sequence[Message], refusals: Mapping[str, str]) -> str:
     """Describes the votes so far. `refusals` has the reason of each no."""
     sentences: list[str] = []
     if ayes := sorted(arrow.source for arrow in arrows if arrow.source not in refusals):
-        sentences.append(f"{_opening(ayes)} {'votes' if len(ayes) == 1 else 'vote'} yes on {order}.")
+        sentences.append(
+            f"{_format_services_capitalized(ayes)} {'votes' if len(ayes) == 1 else 'vote'} yes on {order}."
+        )
     for voter, refusal in refusals.items():
         reason = f": {_REFUSALS[refusal]}" if refusal in _REFUSALS else ""
         sentences.append(f"{voter} votes no{reason}.")
     return " ".join(sentences)
 
 
-def holdings(service: str, audits: Sequence[Audit]) -> str:
+def describe_holdings(service: str, audits: Sequence[Audit]) -> str:
     """Returns a caption for what a service's database has committed, for all customers."""
     if service == "inventory":
         return f"{audits[0].books.units_taken if audits else 0} reserved"
@@ -112,9 +114,9 @@ def holdings(service: str, audits: Sequence[Audit]) -> str:
         parcels = 0
         for audit in audits:
             parcels += sum(audit.net_count(order, "shipped") for order in audit.prices)
-        return counted(parcels, "parcel")
+        return format_count(parcels, "parcel")
     latest = max(order_rows(audits), key=lambda row: row.changed_us, default=None)
-    return states({latest.id: latest.state} if latest else {})
+    return format_states({latest.id: latest.state} if latest else {})
 
 
 def order_rows(audits: Iterable[Audit]) -> list[OrderRow]:
