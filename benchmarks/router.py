@@ -19,7 +19,7 @@ from faultlab.maelstrom.processes import ProcessHost
 from faultlab.maelstrom.router.journal import MAX_MESSAGES
 from faultlab.maelstrom.router.network import Network
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab_cli.outputs import file_argument
 
 MESSAGES = 500_000
@@ -43,7 +43,7 @@ while not sys.stdout.flush() and (data := os.read(0, 1 << 16)):
 def routed_per_cpu_second(nodes: int, in_flight: int, latency_ms: int) -> float:
     options = Options("broadcast", numbered_nodes(nodes), latency=latency_ms)
     with ProcessHost([sys.executable, "-c", RELAY, str(nodes), str(in_flight)], options.nodes) as host:
-        network = Network(host, options, Streams(0).network)
+        network = Network(host, options, RandomStreams(0).network)
         for node in options.nodes:
             host.start(node)
             network.request("c0", node, b"{}")

@@ -14,6 +14,6 @@ def executable(server: str, tool: str = "") -> str:
     try:
         found = Resolver().pull(IMAGES[server])
         print(found.substitution or f"using {found.description}", file=sys.stderr)
-        return found.executable(tool)
+        return found.find_executable(tool)
     except ImageError as error:
         raise BenchmarkError(str(error)) from error

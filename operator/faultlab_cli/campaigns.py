@@ -13,11 +13,11 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from rich.table import Table
 from rich.text import Text
 
-from faultlab.sim.campaign import Tally, run_campaign
+from faultlab.sim.campaign import CampaignTally, run_campaign
 from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, Case, read_case, shrink_case, write_case
 from faultlab.sim.hosted.run import HostedCase
 from faultlab.sim.outcome import SimulationOutcome
-from faultlab.sim.simulation import Simulation
+from faultlab.sim.simulation import SimulationSpec
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output, show
 from faultlab_kube.errors import InputError
@@ -33,7 +33,7 @@ PROGRESS_INTERVAL_S = 30.0
 class Campaign(msgspec.Struct, frozen=True, kw_only=True):
     """The options of a simulation campaign."""
 
-    simulation: Simulation
+    simulation: SimulationSpec
     seeds: range
     jobs: int
     rule: str | None
@@ -51,7 +51,7 @@ class Campaign(msgspec.Struct, frozen=True, kw_only=True):
 
 def run(console: Console, campaign: Campaign) -> int:
     """Runs all seeds and returns the exit code."""
-    tally = Tally()
+    tally = CampaignTally()
     started_at = reported_at = time.monotonic()
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     bar = Progress(*columns, console=console, transient=True, disable=not console.is_terminal)
@@ -101,7 +101,7 @@ def replay(
 
 def replay_file(
     console: Console,
-    simulation: Simulation,
+    simulation: SimulationSpec,
     path: Path,
     folder: Path,
     shrunk: bool,
@@ -116,7 +116,7 @@ def replay_file(
         raise CliError(f"{path} has invalid values ({cause}): was it changed by hand?") from error
 
 
-def configure(simulation: Simulation, rule: str | None, settings: Sequence[str]) -> Simulation:
+def configure(simulation: SimulationSpec, rule: str | None, settings: Sequence[str]) -> SimulationSpec:
     """Validates `--break-rule` and applies `--set`; raises CliError."""
     if not issubclass(simulation.case, HostedCase):
         check_rule(simulation, rule)
@@ -138,13 +138,13 @@ def configure(simulation: Simulation, rule: str | None, settings: Sequence[str])
     return configured
 
 
-def check_rule(simulation: Simulation, name: str | None) -> None:
+def check_rule(simulation: SimulationSpec, name: str | None) -> None:
     """Raises CliError if the simulation has no breakable rule of this name."""
     if name is not None and name not in simulation.rules:
         raise CliError(f"there is no rule {name!r} to break; choose from {', '.join(simulation.rules)}")
 
 
-def case_in(path: Path, simulation: Simulation) -> Case:
+def case_in(path: Path, simulation: SimulationSpec) -> Case:
     """Reads a case from a file. Raises CliError if the file contains none."""
     try:
         return read_case(path, simulation.case)
@@ -154,7 +154,7 @@ def case_in(path: Path, simulation: Simulation) -> Case:
         raise CliError(str(error)) from error
 
 
-def _explain_failures(console: Console, campaign: Campaign, tally: Tally) -> None:
+def _explain_failures(console: Console, campaign: Campaign, tally: CampaignTally) -> None:
     simulation = campaign.simulation
     failed = sorted(tally.failed, key=lambda outcome: outcome.seed)
     for outcome in failed[:MAX_FAILURES]:
@@ -209,7 +209,7 @@ def _write(console: Console, folder: Path, case: Case, reported: str | None = No
     console.print(f"  diagram  {folder / DIAGRAM_FILE}", soft_wrap=True)
 
 
-def _print_summary(console: Console, campaign: Campaign, tally: Tally, elapsed_s: float) -> None:
+def _print_summary(console: Console, campaign: Campaign, tally: CampaignTally, elapsed_s: float) -> None:
     rate = tally.runs / max(elapsed_s, 1e-9) * 60
     console.print(
         f"{tally.runs} of {len(campaign.seeds)} seeds in {elapsed_s:.1f} s on {campaign.jobs} processes:"
@@ -240,7 +240,9 @@ def _print_summary(console: Console, campaign: Campaign, tally: Tally, elapsed_s
         console.print("Every invariant held.", style="green")
 
 
-def _statistics(campaign: Campaign, tally: Tally, elapsed_s: float, missed: Sequence[str]) -> dict[str, Any]:
+def _statistics(
+    campaign: Campaign, tally: CampaignTally, elapsed_s: float, missed: Sequence[str]
+) -> dict[str, Any]:
     return {
         "firstSeed": campaign.seeds[0],
         "seeds": tally.runs,

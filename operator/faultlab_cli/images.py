@@ -19,7 +19,7 @@ from faultlab_embedded.images.errors import ImageError, UnknownImage
 from faultlab_operator.systems import SYSTEMS
 
 if TYPE_CHECKING:
-    from faultlab_embedded.images.folders.builder import Built
+    from faultlab_embedded.images.folders.builder import BuiltImage
     from faultlab_embedded.images.folders.registry import Folder
     from faultlab_embedded.images.resolver import Resolver
 
@@ -102,7 +102,7 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
             return
     from faultlab.contract.locustfile.variables import REQUIREMENTS_VARIABLE, requirements_request
     from faultlab_cli.lab_manifests import INSTALLER
-    from faultlab_embedded.images.requirements import install, wanted_by
+    from faultlab_embedded.images.requirements import install, parse_package_request
     from faultlab_operator.loads.locustfile import Locustfile
 
     with suppress(ValidationError), resolving() as resolver:
@@ -110,12 +110,12 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
         if code.secrets or code.image:
             return  # A Secret may name the index, and only the node can read it.
         request = requirements_request(code.requirements or (), code.index_url, code.env or {})
-        if requirements := wanted_by(INSTALLER, {REQUIREMENTS_VARIABLE: request}):
+        if requirements := parse_package_request(INSTALLER, {REQUIREMENTS_VARIABLE: request}):
             with suppress(ImageError), progress_bar("requirements", console) as progress:
                 install(resolver.cache, requirements, progress)
 
 
-def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Console) -> "Built":
+def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Console) -> "BuiltImage":
     """Installs a folder's packages, and warns of each step of its Dockerfile that was skipped."""
     from faultlab_embedded.images.folders.builder import build
 

@@ -17,7 +17,7 @@ from faultlab_cli.lab_manifests import (
     static_pods,
 )
 from faultlab_embedded import world
-from faultlab_embedded.world.home import Home
+from faultlab_embedded.world.home import WorldHome
 
 _HOLD_ATTEMPTS = 3
 _PORT_ATTEMPTS = 3
@@ -81,7 +81,7 @@ def _start_at(port: int, persist: bool) -> world.WorldInfo:
         home(),
         objects(),
         static_pods(f"http://127.0.0.1:{port}"),
-        world.default_table("faultlab/faultlab:*", INSTALLER),
+        world.make_default_table("faultlab/faultlab:*", INSTALLER),
         persist=persist,
         pages_port=port,
         ip_families=ip_families(),
@@ -120,7 +120,7 @@ def running() -> world.WorldInfo | None:
 
 def has_state() -> bool:
     """Returns whether the world has stored objects, which it finds again at its next start."""
-    return Home(home()).database.exists()
+    return WorldHome(home()).database.exists()
 
 
 def stop(*, purge: bool) -> bool:

@@ -134,7 +134,7 @@ class Store:
         self._failure = ""
         self._reader = hiredis.Reader(replyError=hiredis.ReplyError)
         port = self._held.enter_context(
-            self._forwarder.port(PodName(self._namespace, pod), CLIENT_PORT, failed=self._failed)
+            self._forwarder.port(PodName(self._namespace, pod), CLIENT_PORT, on_failure=self._failed)
         )
         self._socket = socket.create_connection(("127.0.0.1", port), timeout=ANSWER_TIMEOUT_S)
         self._held.callback(self._socket.close)
@@ -292,7 +292,7 @@ def shown(reply: Any, indent: str = "") -> list[str]:
         return [f"(integer) {reply}"]
     if isinstance(reply, bytes):
         text = reply.decode("utf-8", "backslashreplace")
-        return text.splitlines() if reply in STATUSES or reply.count(b"\n") > 1 else [_quoted(text)]
+        return text.splitlines() if reply in STATUSES or reply.count(b"\n") > 1 else [_quote(text)]
     if isinstance(reply, str):
         return [reply]
     if isinstance(reply, dict):
@@ -319,7 +319,7 @@ def plain(reply: Any) -> Iterator[str]:
         yield "" if reply is None else str(reply)
 
 
-def _quoted(text: str) -> str:
+def _quote(text: str) -> str:
     return (
         '"' + text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("\r", "\\r") + '"'
     )

@@ -103,10 +103,10 @@ def _log_to_stderr(debug: bool) -> None:
 def _print_page_link(settings: Settings) -> None:
     """Prints the URL of the web UI, including the token that enables its actions."""
     # Not at the top, because these import kopf, which must come after `defer_unused_libraries`.
-    from faultlab_operator.http.observatory.link import page_link
+    from faultlab_operator.http.observatory.link import build_page_link
     from faultlab_operator.kube.connection import find_connection
 
-    print(asyncio.run(page_link(find_connection(os.environ), settings)))
+    print(asyncio.run(build_page_link(find_connection(os.environ), settings)))
 
 
 if __name__ == "__main__":

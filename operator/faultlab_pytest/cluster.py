@@ -172,7 +172,7 @@ class Cluster:
             raise FaultlabError(f"there is no pod {target.name} in namespace {target.namespace}")
         with (
             Forwarder(api_server(self._kube)) as forwarder,
-            forwarder.port(target, port, failed=print) as local,
+            forwarder.port(target, port, on_failure=print) as local,
         ):
             yield local
 

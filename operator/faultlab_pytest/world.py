@@ -12,7 +12,7 @@ from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_embedded import world as embedded
 from faultlab_embedded.images.settings import ImageSettings
 from faultlab_embedded.images.versions import normalize
-from faultlab_embedded.node.images import environment_image
+from faultlab_embedded.node.images import make_environment_image
 from faultlab_pytest.clients import redirected
 from faultlab_pytest.cluster import Cluster
 from faultlab_pytest.errors import FaultlabError, plain_errors
@@ -83,7 +83,9 @@ def open_world(
 def _open(stack: ExitStack, folder: Path, images: Sequence[str], beside: Path) -> KubernetesWorld:
     home = folder / "world"
     patterns = (normalize(name if ":" in name.rpartition("/")[2] else f"{name}:*") for name in images)
-    table = embedded.ImageTable(tuple(map(environment_image, patterns)), ImageSettings.from_environment())
+    table = embedded.ImageTable(
+        tuple(map(make_environment_image, patterns)), ImageSettings.from_environment()
+    )
     embedded.up(home, images=table, persist=False)
     kubeconfig = _for_default_namespace(Path(stack.enter_context(embedded.hold(home)).kubeconfig))
     kube = connect(kubeconfig, None, origin="the test's world")

@@ -18,7 +18,7 @@ from aiohttp import web
 from faultlab_cli.cluster.transport import http_client
 from faultlab_embedded.apiserver import credentials
 from faultlab_embedded.apiserver.app import SHUTDOWN_TIMEOUT_S, build_app
-from faultlab_embedded.apiserver.settings import Settings
+from faultlab_embedded.apiserver.settings import ApiServerSettings
 from faultlab_embedded.controllers.manager import ControllerManager
 from faultlab_embedded.store.errors import BadRequest, ServiceUnavailable
 from faultlab_embedded.store.open import open_registry
@@ -92,17 +92,17 @@ class EmbeddedServer:
             if registry.find("namespaces", None, name) is None:
                 registry.create("namespaces", {"metadata": {"name": name}})
         runner = web.AppRunner(
-            build_app(registry, NoNode(), Settings(tokens={TOKEN: "tests"})),
+            build_app(registry, NoNode(), ApiServerSettings(tokens={TOKEN: "tests"})),
             shutdown_timeout=SHUTDOWN_TIMEOUT_S,
         )
         await runner.setup()
         certificates = credentials.make_certificates([])
         certificates.write(self._folder)
-        tls = certificates.server_context(self._folder)
+        tls = certificates.make_server_context(self._folder)
         await web.TCPSite(runner, "127.0.0.1", 0).start()
         await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls).start()  # kubectl sends tokens to no other
         secure = f"https://127.0.0.1:{runner.addresses[1][1]}"
-        self.kubeconfig.write_text(credentials.kubeconfig(secure, certificates.ca, TOKEN))
+        self.kubeconfig.write_text(credentials.render_kubeconfig(secure, certificates.ca, TOKEN))
         controllers = ControllerManager(registry, b"-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n")
         controllers.start()
         self.url = f"http://127.0.0.1:{runner.addresses[0][1]}"

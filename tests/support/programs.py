@@ -16,4 +16,4 @@ def executable(image: str, name: str = "") -> str:
     """Returns the path of the image's server, or of its tool `name`."""
     require_linux()
     with ThreadPoolExecutor(1) as thread:  # Fetching runs an event loop, and the caller may be in one.
-        return thread.submit(Resolver().resolve, image).result().executable(name)
+        return thread.submit(Resolver().resolve, image).result().find_executable(name)

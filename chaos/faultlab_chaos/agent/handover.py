@@ -77,7 +77,7 @@ class ApiServer:
         return cls(f"https://{bracketed}:{port}" if host else "", namespace, daemon_set, account)
 
 
-async def check_handover(api: ApiServer, within_s: float = ASK_WITHIN_S) -> Handover:
+async def check_handover(api: ApiServer, timeout_s: float = ASK_WITHIN_S) -> Handover:
     """Returns whether another agent will take over, after reading the DaemonSet and its namespace once.
 
     Never raises: any failure gives `UNKNOWN`.
@@ -87,7 +87,7 @@ async def check_handover(api: ApiServer, within_s: float = ASK_WITHIN_S) -> Hand
         return Handover.UNKNOWN
     daemon_set = f"/apis/apps/v1/namespaces/{api.namespace}/daemonsets/{api.daemon_set}"
     try:
-        async with asyncio.timeout(within_s), _session(api) as session:
+        async with asyncio.timeout(timeout_s), _session(api) as session:
             # A terminating namespace loses its pods first, while its DaemonSets are still intact.
             requests = [_ask(session, daemon_set), _ask(session, f"/api/v1/namespaces/{api.namespace}")]
             daemon_set_response, namespace_response = await asyncio.gather(*requests)

@@ -32,7 +32,7 @@ class Metrics:
         self._spent_s = 0.0
         self._answers: Counter[int] = Counter()
 
-    def took(self, wanted: WantedInjections, became: InjectionsStatus, seconds: float) -> None:
+    def took(self, request: WantedInjections, became: InjectionsStatus, seconds: float) -> None:
         """Records an owner's request, its result and its duration."""
         now_s = self._now_s()
         self._durations[bisect_left(BOUNDS_S, seconds)] += 1
@@ -42,14 +42,14 @@ class Metrics:
         still_active: dict[str, dict[str, tuple[str, float]]] = {}
         for owner, leases in self._active.items():
             unexpired = {id_: (kind, ends_s) for id_, (kind, ends_s) in leases.items() if ends_s > now_s}
-            if owner != wanted.owner and unexpired:
+            if owner != request.owner and unexpired:
                 still_active[owner] = unexpired
         self._active = still_active
         applied_ids = {state.id for state in became.injections if state.applied}
         self._failures += sum(not state.applied for state in became.injections)
-        self._active[wanted.owner] = {
+        self._active[request.owner] = {
             injection.id: (str(type(injection).__struct_config__.tag), now_s + injection.lease_ms / 1000)
-            for injection in wanted.injections
+            for injection in request.injections
             if injection.id in applied_ids
         }
 

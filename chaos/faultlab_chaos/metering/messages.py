@@ -102,11 +102,11 @@ class MessageCounter:
         elif not (traffic.is_probe_port(own_port) or traffic.is_probe_port(peer_port)):
             self._add_segment(packet, start, (address, own_port, peer_port))
 
-    def _add_segment(self, packet: Packet, start: int, ends: tuple[bytes, int, int]) -> None:
+    def _add_segment(self, packet: Packet, start: int, endpoints: tuple[bytes, int, int]) -> None:
         """Adds a TCP segment to its connection's current message. `start` is the offset of the TCP header."""
         sequence, header_words, flags = _TCP.unpack_from(packet.head, start)
         payload_at = start + (header_words >> 4) * 4
-        connection = self._connection(ends)
+        connection = self._connection(endpoints)
         if flags & SYN:
             connection.ends.pop(packet.sent, None)  # The same ports may be used again.
             if not flags & _ACK:
@@ -128,10 +128,10 @@ class MessageCounter:
                 connection.scraper = None
         connection.size += min(size, new_bytes)
 
-    def _connection(self, ends: tuple[bytes, int, int]) -> _Connection:
+    def _connection(self, endpoints: tuple[bytes, int, int]) -> _Connection:
         """Returns the connection for a (peer address, own port, peer port), and marks it as recently used."""
-        connection = self._connections.pop(ends, None) or _Connection(_flow_of(*ends))
-        self._connections[ends] = connection
+        connection = self._connections.pop(endpoints, None) or _Connection(_flow_of(*endpoints))
+        self._connections[endpoints] = connection
         if len(self._connections) > MAX_CONNECTIONS:
             self._complete(self._connections.pop(next(iter(self._connections))))
         return connection

@@ -65,12 +65,12 @@ class Device(NamedTuple):
 def create(detour: Device, devices: Iterable[Device], *, outgoing: bool) -> list[Message]:
     """Returns a transaction that makes the table, with empty sets. It has the name of the detour."""
     table = detour.name
-    messages = [_message(nft.NEW_TABLE, table, nft.number(2, nft.TABLE_OWNER))]
+    messages = [_build_message(nft.NEW_TABLE, table, nft.number(2, nft.TABLE_OWNER))]
     for sets, flags in ((_SETS, nft.SET_TIMEOUT), (_RANGE_SETS, nft.SET_TIMEOUT | _SET_INTERVAL)):
         for length, (name, data_type) in sets.items():
             key, identifier = nft.number(4, data_type) + nft.number(5, length), nft.number(10, len(messages))
             messages.append(
-                _message(nft.NEW_SET, table, attribute(2, name), nft.number(3, flags), key, identifier)
+                _build_message(nft.NEW_SET, table, attribute(2, name), nft.number(3, flags), key, identifier)
             )
     return_rules: list[bytes] = []
     for device in devices:
@@ -109,10 +109,10 @@ def fill(table: str, timeouts_ms: Mapping[bytes, int], ranges: AddressSet, range
 
 
 def _replace_elements(table: str, name: str, elements: list[bytes]) -> list[Message]:
-    messages = [_message(nft.DELETE_ELEMENTS, table, attribute(2, name), flags=0)]
+    messages = [_build_message(nft.DELETE_ELEMENTS, table, attribute(2, name), flags=0)]
     for start in range(0, len(elements), _ELEMENTS_PER_MESSAGE):
         batch = nested(3, *elements[start : start + _ELEMENTS_PER_MESSAGE])
-        messages.append(_message(nft.NEW_ELEMENTS, table, attribute(2, name), batch))
+        messages.append(_build_message(nft.NEW_ELEMENTS, table, attribute(2, name), batch))
     return messages
 
 
@@ -140,10 +140,10 @@ def _element_before_timeout(key: bytes) -> bytes:
 def _chain(table: str, device: str, hook: int, rules: Iterable[bytes]) -> list[Message]:
     """Returns the messages that add a chain with these rules to a device. The chain has the device's name."""
     attached = nested(4, nft.number(1, hook), nft.number(2, 0), attribute(3, device))
-    messages = [_message(nft.NEW_CHAIN, table, attribute(3, device), attached, attribute(7, "filter"))]
+    messages = [_build_message(nft.NEW_CHAIN, table, attribute(3, device), attached, attribute(7, "filter"))]
     chain = attribute(2, device)
     return messages + [
-        _message(nft.NEW_RULE, table, chain, nested(4, rule), flags=CREATE | APPEND) for rule in rules
+        _build_message(nft.NEW_RULE, table, chain, nested(4, rule), flags=CREATE | APPEND) for rule in rules
     ]
 
 
@@ -203,5 +203,5 @@ def _in_set(header: int, offset: int, length: int, sets: Mapping[int, tuple[str,
     return nft.load(header, offset, length) + nft.look_up(sets[length][0])
 
 
-def _message(kind: int, table: str, *attributes: bytes, flags: int = CREATE) -> Message:
+def _build_message(kind: int, table: str, *attributes: bytes, flags: int = CREATE) -> Message:
     return nft.message(_NETDEV, kind, table, *attributes, flags=flags)

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from faultlab_embedded.apiserver.auth import authentication
+from faultlab_embedded.apiserver.auth import make_auth_middleware
 from faultlab_embedded.apiserver.backend import NodeBackend
 from faultlab_embedded.apiserver.discovery import Discovery
 from faultlab_embedded.apiserver.formats import errors_as_status
-from faultlab_embedded.apiserver.objects import Objects
+from faultlab_embedded.apiserver.objects import ObjectHandlers
 from faultlab_embedded.apiserver.openapi import OpenApi
-from faultlab_embedded.apiserver.reviews import reviews
-from faultlab_embedded.apiserver.settings import Settings
-from faultlab_embedded.apiserver.subresources.connects import SUBRESOURCES, Connects
-from faultlab_embedded.apiserver.subresources.pods import Pods
+from faultlab_embedded.apiserver.reviews import build_review_routes
+from faultlab_embedded.apiserver.settings import ApiServerSettings
+from faultlab_embedded.apiserver.subresources.connects import SUBRESOURCES, ConnectHandlers
+from faultlab_embedded.apiserver.subresources.pods import PodHandlers
 from faultlab_embedded.apiserver.subresources.proxy import Proxy
-from faultlab_embedded.apiserver.subresources.scale import Scales
+from faultlab_embedded.apiserver.subresources.scale import ScaleHandlers
 from faultlab_embedded.apiserver.target import parse_target
 from faultlab_embedded.store.errors import NotFound, NotServed
 from faultlab_embedded.store.registry import Registry
@@ -27,24 +27,27 @@ Open watches delay shutdown by at most this long.
 """
 
 
-def build_app(registry: Registry, backend: NodeBackend, settings: Settings) -> web.Application:
+def build_app(registry: Registry, backend: NodeBackend, settings: ApiServerSettings) -> web.Application:
     """Builds the API server's application for a registry. Serve it with TLS and `SHUTDOWN_TIMEOUT_S`."""
     app = web.Application(
-        middlewares=[errors_as_status, authentication(settings.tokens)],
+        middlewares=[errors_as_status, make_auth_middleware(settings.tokens)],
         client_max_size=settings.max_body_bytes,
     )
     router = _Router(registry, backend, settings)
     app.add_routes(
-        [web.get(path, _healthy) for path in ("/healthz", "/livez", "/readyz", "/readyz/ping", "/livez/ping")]
+        [
+            web.get(path, _handle_health_check)
+            for path in ("/healthz", "/livez", "/readyz", "/readyz/ping", "/livez/ping")
+        ]
     )
     app.add_routes(Discovery(registry.catalog, settings.git_version).routes())
     app.add_routes(OpenApi(registry.catalog, settings.git_version).routes())
-    app.add_routes(reviews(settings.tokens))
+    app.add_routes(build_review_routes(settings.tokens))
     app.add_routes(
         [
-            web.route("*", "/api/v1/{tail:.+}", router.core),
-            web.route("*", "/apis/{group}/{version}/{tail:.+}", router.named_group),
-            web.route("*", "/{tail:.*}", _not_served),
+            web.route("*", "/api/v1/{tail:.+}", router.handle_core_group),
+            web.route("*", "/apis/{group}/{version}/{tail:.+}", router.handle_named_group),
+            web.route("*", "/{tail:.*}", _handle_unknown_path),
         ]
     )
     app.cleanup_ctx.append(router.proxy.session)
@@ -52,29 +55,29 @@ def build_app(registry: Registry, backend: NodeBackend, settings: Settings) -> w
     return app
 
 
-async def _healthy(_: web.Request) -> web.Response:
+async def _handle_health_check(_: web.Request) -> web.Response:
     return web.Response(text="ok")
 
 
-async def _not_served(_: web.Request) -> web.StreamResponse:
+async def _handle_unknown_path(_: web.Request) -> web.StreamResponse:
     raise NotServed
 
 
 class _Router:
     """Dispatches each request for a resource or subresource to its handler."""
 
-    def __init__(self, registry: Registry, backend: NodeBackend, settings: Settings) -> None:
+    def __init__(self, registry: Registry, backend: NodeBackend, settings: ApiServerSettings) -> None:
         self._catalog = registry.catalog
-        self.objects = Objects(registry, settings)
-        self._scales = Scales(registry)
-        self._pods = Pods(registry, backend)
-        self._connects = Connects(registry, backend)
+        self.objects = ObjectHandlers(registry, settings)
+        self._scales = ScaleHandlers(registry)
+        self._pods = PodHandlers(registry, backend)
+        self._connects = ConnectHandlers(registry, backend)
         self.proxy = Proxy(registry, backend)
 
-    async def core(self, request: web.Request) -> web.StreamResponse:
+    async def handle_core_group(self, request: web.Request) -> web.StreamResponse:
         return await self._dispatch(request, "", "v1")
 
-    async def named_group(self, request: web.Request) -> web.StreamResponse:
+    async def handle_named_group(self, request: web.Request) -> web.StreamResponse:
         return await self._dispatch(request, request.match_info["group"], request.match_info["version"])
 
     async def _dispatch(self, request: web.Request, group: str, version: str) -> web.StreamResponse:
@@ -90,4 +93,4 @@ class _Router:
             return await self._pods.handle(request, target)
         if resource.key == "pods" and subresource in SUBRESOURCES:
             return await self._connects.handle(request, target)
-        raise NotFound.path()
+        raise NotFound.for_unknown_path()

@@ -17,7 +17,7 @@ PUBLIC_PATHS = ("/healthz", "/livez", "/readyz", "/version")
 USER = web.RequestKey("user", str)
 
 
-def user_of(header: str, tokens: Mapping[str, str]) -> str:
+def identify_user(header: str, tokens: Mapping[str, str]) -> str:
     """Returns the user that an Authorization header identifies. Raises Unauthorized if there is none.
 
     The scheme is case-insensitive (in-cluster clients send `bearer`). Every token is compared, each in
@@ -33,13 +33,13 @@ def user_of(header: str, tokens: Mapping[str, str]) -> str:
     return matched_user
 
 
-def authentication(tokens: Mapping[str, str]) -> Middleware:
+def make_auth_middleware(tokens: Mapping[str, str]) -> Middleware:
     """Returns a middleware that admits requests with one of `tokens`, and stores the user under `USER`."""
 
     @web.middleware
     async def authenticate(request: web.Request, handler: Handler) -> web.StreamResponse:
         if not request.path.rstrip("/").startswith(PUBLIC_PATHS):
-            request[USER] = user_of(request.headers.get("Authorization", ""), tokens)
+            request[USER] = identify_user(request.headers.get("Authorization", ""), tokens)
         return await handler(request)
 
     return authenticate

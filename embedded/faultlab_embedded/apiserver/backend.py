@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Sequence
 from datetime import datetime
 from typing import Protocol
 
-from faultlab_embedded.remote.ports import Pod
+from faultlab_embedded.remote.ports import ForwardablePod
 from faultlab_embedded.remote.sessions import Program
 
 
@@ -52,7 +52,7 @@ class NodeBackend(Protocol):
         """
         ...
 
-    def pod(self, namespace: str, pod: str) -> Pod:
+    def pod(self, namespace: str, pod: str) -> ForwardablePod:
         """Returns access to the pod's ports. Raises ServiceUnavailable if the pod is not running."""
         ...
 

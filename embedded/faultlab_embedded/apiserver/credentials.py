@@ -44,7 +44,7 @@ class Certificates:
         (folder / "tls.crt").write_bytes(self.certificate)
         write_private(folder / "tls.key", self.key)
 
-    def server_context(self, folder: Path) -> ssl.SSLContext:
+    def make_server_context(self, folder: Path) -> ssl.SSLContext:
         """Returns a server's TLS context, from the files that `write` created in `folder`."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -55,20 +55,20 @@ class Certificates:
 def make_certificates(addresses: Sequence[str], names: Sequence[str] = SERVICE_NAMES) -> Certificates:
     """Creates a CA and a server certificate for the DNS names, the IP addresses and 127.0.0.1."""
     ca_key, key = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
-    ca_name = _name("faultlab-ca")
+    ca_name = _make_x509_name("faultlab-ca")
     ca = (
-        _builder(ca_name, ca_name, ca_key.public_key())
+        _start_certificate(ca_name, ca_name, ca_key.public_key())
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(_key_usage(signs_certificates=True), critical=True)
+        .add_extension(_make_key_usage(signs_certificates=True), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(ca_key.public_key()), critical=False)
         .sign(ca_key, hashes.SHA256())
     )
     ips = [ipaddress.ip_address(address) for address in dict.fromkeys(("127.0.0.1", *addresses))]
     alternatives: list[x509.GeneralName] = [*map(x509.DNSName, names), *map(x509.IPAddress, ips)]
     certificate = (
-        _builder(_name("faultlab-apiserver"), ca_name, key.public_key())
+        _start_certificate(_make_x509_name("faultlab-apiserver"), ca_name, key.public_key())
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(_key_usage(signs_certificates=False), critical=True)
+        .add_extension(_make_key_usage(signs_certificates=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
         .add_extension(x509.SubjectAlternativeName(alternatives), critical=False)
         .add_extension(
@@ -89,7 +89,7 @@ def new_token() -> str:
     return secrets.token_urlsafe(32)
 
 
-def kubeconfig(
+def render_kubeconfig(
     server: str, ca: bytes, token: str, *, name: str = "faultlab", namespace: str = "default"
 ) -> str:
     """Returns the text of a kubeconfig with one cluster, one user and one context, all called `name`."""
@@ -123,11 +123,11 @@ def write_private(path: Path, content: bytes) -> None:
         raise
 
 
-def _name(common: str) -> x509.Name:
+def _make_x509_name(common: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)])
 
 
-def _builder(
+def _start_certificate(
     subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey
 ) -> x509.CertificateBuilder:
     now = datetime.now(UTC)
@@ -142,7 +142,7 @@ def _builder(
     )
 
 
-def _key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
+def _make_key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=True,
         key_cert_sign=signs_certificates,

@@ -9,7 +9,12 @@ from typing import Any
 
 from aiohttp import web
 
-from faultlab_embedded.apiserver.formats import Object, accepted, aggregated, reply_object
+from faultlab_embedded.apiserver.formats import (
+    Object,
+    negotiate_aggregated_discovery,
+    negotiate_format,
+    reply_object,
+)
 from faultlab_embedded.store.catalog import ALL_VERBS, Catalog, Resource
 from faultlab_embedded.store.errors import NotFound, NotServed
 
@@ -20,17 +25,17 @@ _REVIEWS = {
 """The review resources, as (plural, kind) by (group, version). They are never stored; see `reviews.py`."""
 
 CUSTOM_VERBS = ("delete", "deletecollection", "get", "list", "patch", "create", "update", "watch")
-_PROXIED = ("create", "delete", "get", "patch", "update")
+_PROXY_VERBS = ("create", "delete", "get", "patch", "update")
 _SUBRESOURCES: dict[str, tuple[str, str, str, tuple[str, ...]]] = {
     "log": ("", "", "{kind}", ("get",)),
-    "proxy": ("", "", "{kind}ProxyOptions", _PROXIED),
+    "proxy": ("", "", "{kind}ProxyOptions", _PROXY_VERBS),
     "eviction": ("policy", "v1", "Eviction", ("create",)),
     "exec": ("", "", "{kind}ExecOptions", ("create", "get")),
     "attach": ("", "", "{kind}AttachOptions", ("create", "get")),
     "portforward": ("", "", "{kind}PortForwardOptions", ("create", "get")),
 }
 """The group, version and kind of each subresource's objects, and its verbs."""
-_ORDER = (
+_BUILTIN_GROUPS = (
     "apps",
     "events.k8s.io",
     "authentication.k8s.io",
@@ -85,8 +90,8 @@ class Discovery:
         )
 
     async def api_versions(self, request: web.Request) -> web.Response:
-        if (content_type := aggregated(request)) is not None:
-            return reply_object(self._aggregated({"": ["v1"]}), content_type=content_type)
+        if (content_type := negotiate_aggregated_discovery(request)) is not None:
+            return reply_object(self._build_aggregated({"": ["v1"]}), content_type=content_type)
         server_addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": request.host}]
         return _reply(
             request,
@@ -95,9 +100,9 @@ class Discovery:
 
     async def api_groups(self, request: web.Request) -> web.Response:
         groups = self.groups()
-        if (content_type := aggregated(request)) is not None:
-            return reply_object(self._aggregated(groups), content_type=content_type)
-        group_entries = [_group(name, versions) for name, versions in groups.items()]
+        if (content_type := negotiate_aggregated_discovery(request)) is not None:
+            return reply_object(self._build_aggregated(groups), content_type=content_type)
+        group_entries = [_build_api_group(name, versions) for name, versions in groups.items()]
         return _reply(request, {"kind": "APIGroupList", "apiVersion": "v1", "groups": group_entries})
 
     async def api_group(self, request: web.Request) -> web.Response:
@@ -105,13 +110,13 @@ class Discovery:
         versions = self.groups().get(name)
         if versions is None:
             raise NotServed
-        return _reply(request, {"kind": "APIGroup", "apiVersion": "v1", **_group(name, versions)})
+        return _reply(request, {"kind": "APIGroup", "apiVersion": "v1", **_build_api_group(name, versions)})
 
     async def core_resources(self, request: web.Request) -> web.Response:
-        return self._resources(request, "", request.match_info["version"])
+        return self._reply_with_resources(request, "", request.match_info["version"])
 
     async def group_resources(self, request: web.Request) -> web.Response:
-        return self._resources(request, request.match_info["group"], request.match_info["version"])
+        return self._reply_with_resources(request, request.match_info["group"], request.match_info["version"])
 
     def groups(self) -> dict[str, list[str]]:
         """Returns the versions of each named group, preferred first.
@@ -125,28 +130,28 @@ class Discovery:
                 versions.extend(version for version in resource.versions if version not in versions)
         for group, version in _REVIEWS:
             groups.setdefault(group, [version])
-        builtin = {name: groups.pop(name) for name in _ORDER if name in groups}
+        builtin = {name: groups.pop(name) for name in _BUILTIN_GROUPS if name in groups}
         return builtin | dict(sorted(groups.items()))
 
-    def _entries(self, group: str, version: str) -> list[Object]:
+    def _list_entries(self, group: str, version: str) -> list[Object]:
         """Returns the discovery entries of one group version, sorted by name."""
         entries: list[Object] = []
         for resource in self._catalog:
             if resource.group == group and version in resource.versions:
-                entries += _entries(resource)
+                entries += _build_entries(resource)
         if (group, version) in _REVIEWS:
             plural, kind = _REVIEWS[group, version]
             names = {"name": plural, "singularName": kind.lower(), "namespaced": False}
             entries.append({**names, "kind": kind, "verbs": ["create"]})
         # A CRD's entries are sorted by resource only, so that status stays before scale.
-        is_builtin = self._is_own(group)
-        return sorted(entries, key=lambda entry: str(entry["name"]) if is_builtin else _plural(entry))
+        is_builtin = self._is_builtin(group)
+        return sorted(entries, key=lambda entry: str(entry["name"]) if is_builtin else _get_plural(entry))
 
-    def _resources(self, request: web.Request, group: str, version: str) -> web.Response:
+    def _reply_with_resources(self, request: web.Request, group: str, version: str) -> web.Response:
         """Responds with the APIResourceList of one group version."""
-        resources = self._entries(group, version)
+        resources = self._list_entries(group, version)
         if not resources:
-            raise NotFound.path() if self._is_own(group) else NotServed()
+            raise NotFound.for_unknown_path() if self._is_builtin(group) else NotServed()
         body: dict[str, Any] = {
             "kind": "APIResourceList",
             "apiVersion": "v1",
@@ -157,16 +162,16 @@ class Discovery:
             del body["apiVersion"]
         return _reply(request, body)
 
-    def _is_own(self, group: str) -> bool:
+    def _is_builtin(self, group: str) -> bool:
         """Returns whether the group is built into Kubernetes, rather than defined by a CRD."""
-        return group in _ORDER or self._catalog.is_own_group(group)
+        return group in _BUILTIN_GROUPS or self._catalog.is_builtin_group(group)
 
     def _group_version_fields(self, group: str, version: str) -> Object:
         """Returns the group and version for a `responseKind`. Built-in groups leave both empty."""
-        is_builtin = self._is_own(group)
+        is_builtin = self._is_builtin(group)
         return {"group": "", "version": ""} if is_builtin else {"group": group, "version": version}
 
-    def _aggregated(self, groups: dict[str, list[str]]) -> Object:
+    def _build_aggregated(self, groups: dict[str, list[str]]) -> Object:
         """Builds the aggregated discovery document (apidiscovery.k8s.io/v2) of groups, versions and
         resources.
         """
@@ -176,7 +181,9 @@ class Discovery:
                 {
                     "version": version,
                     "resources": list(
-                        _nested(self._entries(name, version), self._group_version_fields(name, version))
+                        _nest_subresources(
+                            self._list_entries(name, version), self._group_version_fields(name, version)
+                        )
                     ),
                     "freshness": "Current",
                 }
@@ -188,15 +195,15 @@ class Discovery:
 
 
 def _reply(request: web.Request, body: Object) -> web.Response:
-    return reply_object(body, as_yaml=accepted(request, whole_only=True).yaml)
+    return reply_object(body, as_yaml=negotiate_format(request, whole_only=True).yaml)
 
 
-def _group(name: str, versions: list[str]) -> Object:
+def _build_api_group(name: str, versions: list[str]) -> Object:
     version_entries = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
     return {"name": name, "versions": version_entries, "preferredVersion": version_entries[0]}
 
 
-def _entries(resource: Resource) -> list[Object]:
+def _build_entries(resource: Resource) -> list[Object]:
     """Returns the discovery entries of a resource and its subresources."""
     verbs: tuple[str, ...] = CUSTOM_VERBS if resource.custom else ALL_VERBS
     main: Object = {
@@ -237,11 +244,11 @@ def _storage_hash(resource: Resource) -> str:
     return base64.b64encode(hashlib.sha256(text.encode()).digest()[:8]).decode()
 
 
-def _plural(entry: Object) -> str:
+def _get_plural(entry: Object) -> str:
     return str(entry["name"]).partition("/")[0]
 
 
-def _nested(entries: list[Object], group_version_fields: Object) -> Iterator[Object]:
+def _nest_subresources(entries: list[Object], group_version_fields: Object) -> Iterator[Object]:
     """Yields the entries in the format of aggregated discovery, with subresources inside their resource."""
     for entry in entries:
         plural, _, subresource = entry["name"].partition("/")

@@ -11,10 +11,10 @@ from typing import Any
 class _Fields(dict[str, Any]):
     """A decoded JSON object that remembers which of its keys occurred more than once."""
 
-    twice: tuple[str, ...] = ()
+    duplicates: tuple[str, ...] = ()
 
 
-def fields_given_twice(raw: bytes) -> tuple[str, ...]:
+def find_duplicate_fields(raw: bytes) -> tuple[str, ...]:
     """Returns the paths of duplicate fields, such as `spec.containers[0].name`; none if the JSON is
     malformed.
     """
@@ -26,22 +26,22 @@ def fields_given_twice(raw: bytes) -> tuple[str, ...]:
         if len(obj) < len(pairs):
             has_duplicates = True
             counts = Counter(name for name, _ in pairs)
-            obj.twice = tuple(name for name, count in counts.items() if count > 1)
+            obj.duplicates = tuple(name for name, count in counts.items() if count > 1)
         return obj
 
     try:
         value = json.loads(raw, object_pairs_hook=build_object)
     except (ValueError, RecursionError):
         return ()
-    return tuple(_paths(value, "")) if has_duplicates else ()
+    return tuple(_iter_duplicate_paths(value, "")) if has_duplicates else ()
 
 
-def _paths(value: Any, path: str) -> Iterator[str]:
+def _iter_duplicate_paths(value: Any, path: str) -> Iterator[str]:
     if isinstance(value, _Fields):
-        for name in value.twice:
+        for name in value.duplicates:
             yield f"{path}.{name}" if path else name
         for name, inner in value.items():
-            yield from _paths(inner, f"{path}.{name}" if path else name)
+            yield from _iter_duplicate_paths(inner, f"{path}.{name}" if path else name)
     elif isinstance(value, list):
         for index, inner in enumerate(value):
-            yield from _paths(inner, f"{path}[{index}]")
+            yield from _iter_duplicate_paths(inner, f"{path}[{index}]")

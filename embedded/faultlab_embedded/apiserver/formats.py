@@ -33,7 +33,7 @@ AGGREGATED = f"{JSON};g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 _JSON_TYPES = (JSON, "application/*", "*/*")
 _YAML_TYPES = (YAML, "application/x-yaml", "text/yaml")
 
-NO_OBJECT = {list: "array", dict: "object", str: "string", bool: "bool", type(None): "null"}
+GO_TYPE_NAMES = {list: "array", dict: "object", str: "string", bool: "bool", type(None): "null"}
 """Go's names for non-numeric value types."""
 
 MAX_DEPTH = 128
@@ -41,27 +41,27 @@ MAX_DEPTH = 128
 
 A much deeper object could be stored, but every list that contains it would then fail.
 """
-_TOO_DEEP = f"the body is nested more than {MAX_DEPTH} levels deep"
+_TOO_DEEP_MESSAGE = f"the body is nested more than {MAX_DEPTH} levels deep"
 
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Accepted:
+class ResponseFormat:
     """The negotiated response format: the first one in the Accept header that the server can produce."""
 
     shape: Shape = "object"
     yaml: bool = False
 
 
-def accepted(request: web.Request, *, whole_only: bool = False) -> Accepted:
+def negotiate_format(request: web.Request, *, whole_only: bool = False) -> ResponseFormat:
     """Negotiates the response format. Raises NotAcceptable if no accepted format is available.
 
     With `whole_only`, the Table and metadata-only formats are not offered.
     """
     header = request.headers.get("Accept", "").strip()
     if not header:
-        return Accepted()
+        return ResponseFormat()
     has_known_media = False
     for offer in header.split(","):
         media, *rest = (part.strip() for part in offer.split(";"))
@@ -70,9 +70,9 @@ def accepted(request: web.Request, *, whole_only: bool = False) -> Accepted:
         if media in _JSON_TYPES or media in _YAML_TYPES:
             has_known_media = True
             if shape == "object":
-                return Accepted(yaml=media in _YAML_TYPES)
+                return ResponseFormat(yaml=media in _YAML_TYPES)
             if not whole_only and _is_meta_shape(parameters):
-                return Accepted(shape)  # type: ignore[arg-type]
+                return ResponseFormat(shape)  # type: ignore[arg-type]
     if has_known_media or whole_only:
         raise NotAcceptable(f"only the following media types are accepted: {JSON}, {YAML}")
     raise NotAcceptable(
@@ -86,7 +86,7 @@ def _is_meta_shape(parameters: Mapping[str, str]) -> bool:
     return named and parameters.get("v") == "v1"
 
 
-def aggregated(request: web.Request) -> str | None:
+def negotiate_aggregated_discovery(request: web.Request) -> str | None:
     """Returns the content type of aggregated discovery if the client prefers it (kubectl does), else None."""
     media, *rest = request.headers.get("Accept", "").partition(",")[0].replace(" ", "").split(";")
     required = {"g=apidiscovery.k8s.io", "v=v2", "as=APIGroupDiscoveryList"}
@@ -130,7 +130,7 @@ def reply_object(
 
 def reply_error(error: ApiError) -> web.Response:
     """Builds a response that contains the error as a Kubernetes `Status`."""
-    return reply_object(error.status(), status=error.code)
+    return reply_object(error.to_status(), status=error.code)
 
 
 async def read_body(request: web.Request, *, expected: str = "Object") -> Object:
@@ -164,7 +164,7 @@ def load_json(raw: bytes) -> Any:
         level = next_level
         if not level:
             return value
-    raise BadRequest(_TOO_DEEP)
+    raise BadRequest(_TOO_DEEP_MESSAGE)
 
 
 def decode_json(raw: bytes, expected: str) -> Object:
@@ -172,8 +172,8 @@ def decode_json(raw: bytes, expected: str) -> Object:
     try:
         value = load_json(raw)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        reason = f"couldn't get version/kind; json parse error: {json_error(error)}"
-        raise _unrecognized(expected, reason) from error
+        reason = f"couldn't get version/kind; json parse error: {describe_json_error(error)}"
+        raise _make_unrecognized_error(expected, reason) from error
     return _as_object(value, expected)
 
 
@@ -186,10 +186,10 @@ def decode_protobuf(raw: bytes, expected: str) -> Object:
             f"this server does not read {error} as protobuf: send JSON or YAML, as `kubectl apply -f` does"
         ) from error
     except ValueError as error:
-        raise _unrecognized(expected, f"protobuf: {error}") from error
+        raise _make_unrecognized_error(expected, f"protobuf: {error}") from error
 
 
-def json_error(error: Exception) -> str:
+def describe_json_error(error: Exception) -> str:
     """Describes a JSON syntax error, using Go's message for truncated input."""
     return "unexpected end of JSON input" if "truncated" in str(error) else str(error)
 
@@ -205,7 +205,7 @@ class _Loader(yaml.SafeLoader):
     def fetch_flow_collection_start(self, token_class: Any) -> None:
         # The scanner's time grows with the square of the nesting.
         if self.flow_level >= MAX_DEPTH:
-            raise BadRequest(_TOO_DEEP)
+            raise BadRequest(_TOO_DEEP_MESSAGE)
         super().fetch_flow_collection_start(token_class)
 
     def construct_finite_float(self, node: yaml.ScalarNode) -> float:
@@ -242,19 +242,19 @@ def decode_yaml(raw: bytes, expected: str) -> Object:
     try:
         return _as_object(load_yaml(raw), expected)
     except ValueError as error:
-        raise _unrecognized(expected, str(error)) from error
+        raise _make_unrecognized_error(expected, str(error)) from error
 
 
 def _as_object(value: Any, expected: str) -> Object:
     if not isinstance(value, dict):
-        kind = NO_OBJECT.get(type(value), "number")
-        raise _unrecognized(
+        kind = GO_TYPE_NAMES.get(type(value), "number")
+        raise _make_unrecognized_error(
             expected, f"couldn't get version/kind; json parse error: json: cannot unmarshal {kind}"
         )
     return value
 
 
-def _unrecognized(expected: str, reason: str) -> BadRequest:
+def _make_unrecognized_error(expected: str, reason: str) -> BadRequest:
     return BadRequest(f"the object provided is unrecognized (must be of type {expected}): {reason}")
 
 
@@ -270,17 +270,17 @@ async def errors_as_status(request: web.Request, handler: Handler) -> web.Stream
     except web.HTTPRequestEntityTooLarge as error:
         too_large = BadRequest(f"the body is larger than this server takes: {error.text}")
         return reply_object(
-            {**too_large.status(), "code": 413, "reason": "RequestEntityTooLarge"}, status=413
+            {**too_large.to_status(), "code": 413, "reason": "RequestEntityTooLarge"}, status=413
         )
     except web.HTTPException as error:
         if error.status < 400:
             raise
-        body = ApiError(error.reason).status()
+        body = ApiError(error.reason).to_status()
         return reply_object({**body, "code": error.status, "reason": error.reason}, status=error.status)
     except ConnectionError:
         raise
     except RecursionError:
-        return reply_error(BadRequest(_TOO_DEEP))
+        return reply_error(BadRequest(_TOO_DEEP_MESSAGE))
     except Exception as error:
         log.exception("%s %s failed", request.method, request.path)
         return reply_error(InternalError(f"an error on the server: {type(error).__name__}: {error}"))

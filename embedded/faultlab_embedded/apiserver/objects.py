@@ -8,22 +8,22 @@ from typing import Any
 
 from aiohttp import web
 
-from faultlab_embedded.apiserver.duplicate_fields import fields_given_twice
+from faultlab_embedded.apiserver.duplicate_fields import find_duplicate_fields
 from faultlab_embedded.apiserver.formats import (
-    Accepted,
     Object,
-    accepted,
+    ResponseFormat,
     add_warnings,
+    negotiate_format,
     read_body,
     reply,
     reply_object,
 )
-from faultlab_embedded.apiserver.paging import check_read, check_version, page
-from faultlab_embedded.apiserver.patching import APPLY_PATCH, read_applied, read_change
+from faultlab_embedded.apiserver.paging import check_get_version, check_list_version, read_page
+from faultlab_embedded.apiserver.patching import APPLY_PATCH, parse_apply_body, read_patch
 from faultlab_embedded.apiserver.pod_access import ACCESS_COLUMN, ACCESS_WARNING, is_describe
-from faultlab_embedded.apiserver.settings import Settings
-from faultlab_embedded.apiserver.shapes import Shape, shape_of
-from faultlab_embedded.apiserver.target import Target, flag, integer, write_of
+from faultlab_embedded.apiserver.settings import ApiServerSettings
+from faultlab_embedded.apiserver.shapes import ObjectEncoder, choose_encoder
+from faultlab_embedded.apiserver.target import Target, parse_flag, parse_integer, parse_write_options
 from faultlab_embedded.apiserver.watch import WatchStream
 from faultlab_embedded.store.deletion import JOBS, ORPHANS_WARNING
 from faultlab_embedded.store.errors import (
@@ -36,32 +36,38 @@ from faultlab_embedded.store.errors import (
     TooManyRequests,
 )
 from faultlab_embedded.store.log import Record
-from faultlab_embedded.store.objects import OTHER_NAMESPACE, check_type, copy, decode, metadata
+from faultlab_embedded.store.objects import (
+    NAMESPACE_MISMATCH_MESSAGE,
+    check_type,
+    decode_object,
+    deep_copy,
+    ensure_metadata,
+)
 from faultlab_embedded.store.patches.typed import check_applied
-from faultlab_embedded.store.registry import DeleteOptions, Registry, Write
-from faultlab_embedded.store.views import show_as, store_as
+from faultlab_embedded.store.registry import DeleteOptions, Registry, WriteOptions
+from faultlab_embedded.store.views import to_served_version, to_stored_version
 
 MAX_WATCHES = 2_000
 """The limit on concurrent watches. Further requests get 429."""
-Answer = Callable[[web.Request, Target], Awaitable[web.StreamResponse]]
+TargetHandler = Callable[[web.Request, Target], Awaitable[web.StreamResponse]]
 
 
-class Objects:
+class ObjectHandlers:
     """Handlers for collections, single objects and their status subresource."""
 
-    def __init__(self, registry: Registry, settings: Settings) -> None:
+    def __init__(self, registry: Registry, settings: ApiServerSettings) -> None:
         self._registry = registry
         self._settings = settings
         self._streams: set[WatchStream] = set()
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
         """Handles a request for a resource or its status."""
-        on_collection: dict[str, Answer] = {
+        on_collection: dict[str, TargetHandler] = {
             "GET": self._list_or_watch,
             "POST": self._create,
             "DELETE": self._delete_collection,
         }
-        on_object: dict[str, Answer] = {"GET": self._get, "PUT": self._replace, "PATCH": self._patch}
+        on_object: dict[str, TargetHandler] = {"GET": self._get, "PUT": self._replace, "PATCH": self._patch}
         if target.subresource is None:
             on_object["DELETE"] = self._delete
         handlers = on_collection if target.name is None else on_object
@@ -71,7 +77,7 @@ class Objects:
         if request.method == "DELETE" and target.name is None and not target.resource.collection_deletes:
             handler = None
         if handler is None:
-            raise _refused(request.method, target)
+            raise _make_method_error(request.method, target)
         response = await handler(request, target)
         if target.resource.warning and not response.prepared:
             add_warnings(response, [target.resource.warning])
@@ -82,39 +88,46 @@ class Objects:
     def _has_private_ip(self, target: Target) -> bool:
         return self._settings.private_pod_network and target.resource.key == "pods"
 
-    def _shape(self, request: web.Request, target: Target, want: Accepted, *, is_list: bool = False) -> Shape:
+    def _choose_encoder(
+        self, request: web.Request, target: Target, response_format: ResponseFormat, *, is_list: bool = False
+    ) -> ObjectEncoder:
         extra = [ACCESS_COLUMN] if self._has_private_ip(target) else []
-        return shape_of(target, want, request.query, is_list=is_list, extra_columns=extra)
+        return choose_encoder(target, response_format, request.query, is_list=is_list, extra_columns=extra)
 
     # Reading
 
     async def _get(self, request: web.Request, target: Target) -> web.StreamResponse:
-        response_format = accepted(request)
-        check_read(self._registry, request.query)
-        record = self._registry.record(_storage(target), target.namespace, _name(target))
-        body = self._shape(request, target, response_format).record(record)
+        response_format = negotiate_format(request)
+        check_get_version(self._registry, request.query)
+        record = self._registry.get_record(_get_storage_key(target), target.namespace, _get_name(target))
+        body = self._choose_encoder(request, target, response_format).encode_record(record)
         return reply(body, as_yaml=response_format.yaml)
 
     async def _list_or_watch(self, request: web.Request, target: Target) -> web.StreamResponse:
-        if flag(request.query, "watch"):
+        if parse_flag(request.query, "watch"):
             return await self._watch(request, target)
-        check_version(self._registry, request.query)
-        response_format = accepted(request)
-        records, meta = page(self._registry, target, request.query)
-        return self._listed(request, target, response_format, records, meta)
+        check_list_version(self._registry, request.query)
+        response_format = negotiate_format(request)
+        records, meta = read_page(self._registry, target, request.query)
+        return self._reply_with_list(request, target, response_format, records, meta)
 
-    def _listed(
-        self, request: web.Request, target: Target, want: Accepted, records: Sequence[Record], meta: Object
+    def _reply_with_list(
+        self,
+        request: web.Request,
+        target: Target,
+        response_format: ResponseFormat,
+        records: Sequence[Record],
+        meta: Object,
     ) -> web.Response:
-        if target.resource.custom and want.shape == "object":
+        if target.resource.custom and response_format.shape == "object":
             meta.setdefault("continue", "")
-        shape = self._shape(request, target, want, is_list=True)
-        return reply(shape.list(records, meta), as_yaml=want.yaml)
+        shape = self._choose_encoder(request, target, response_format, is_list=True)
+        return reply(shape.encode_list(records, meta), as_yaml=response_format.yaml)
 
     async def _watch(self, request: web.Request, target: Target) -> web.StreamResponse:
-        encode = self._shape(request, target, accepted(request)).for_watch()
+        encode = self._choose_encoder(request, target, negotiate_format(request)).for_watch()
         stream = WatchStream(self._registry, target, request, encode, self._settings.bookmark_interval_s)
-        timeout = integer(request.query, "timeoutSeconds") or self._settings.watch_timeout_s
+        timeout = parse_integer(request.query, "timeoutSeconds") or self._settings.watch_timeout_s
         if len(self._streams) >= MAX_WATCHES:
             raise TooManyRequests(
                 f"{MAX_WATCHES} watches are open, and no more are served at a time: try again later"
@@ -133,100 +146,125 @@ class Objects:
     # Writing
 
     async def _create(self, request: web.Request, target: Target) -> web.StreamResponse:
-        response_format = accepted(request)
+        response_format = negotiate_format(request)
         obj = await read_body(request, expected=target.resource.kind)
-        write = replace(write_of(request), twice=fields_given_twice(await request.read()))
-        obj = _placed(target, obj)
-        created = self._registry.create(_storage(target), store_as(target.resource, obj), write)
-        return self._answer(request, target, response_format, created, write, status=201)
+        write = replace(
+            parse_write_options(request), duplicate_fields=find_duplicate_fields(await request.read())
+        )
+        obj = _complete_from_url(target, obj)
+        created = self._registry.create(
+            _get_storage_key(target), to_stored_version(target.resource, obj), write
+        )
+        return self._reply_with_object(request, target, response_format, created, write, status=201)
 
     async def _replace(self, request: web.Request, target: Target) -> web.StreamResponse:
-        response_format = accepted(request)
-        obj = _placed(target, await read_body(request, expected=target.resource.kind))
-        current = self._registry.record(_storage(target), target.namespace, _name(target))
-        write = replace(write_of(request), twice=fields_given_twice(await request.read()))
+        response_format = negotiate_format(request)
+        obj = _complete_from_url(target, await read_body(request, expected=target.resource.kind))
+        current = self._registry.get_record(_get_storage_key(target), target.namespace, _get_name(target))
+        write = replace(
+            parse_write_options(request), duplicate_fields=find_duplicate_fields(await request.read())
+        )
         meta = obj["metadata"]
         # An object with another uid is reported as a conflict first.
         is_same_object = not meta.get("uid") or meta["uid"] == current.uid
         if target.resource.custom and not meta.get("resourceVersion") and is_same_object:
-            decode(target.resource, copy(obj), strict=write.strict, warnings=None, twice=write.twice)
+            decode_object(
+                target.resource,
+                deep_copy(obj),
+                strict=write.strict,
+                warnings=None,
+                duplicate_fields=write.duplicate_fields,
+            )
             error = FieldError.invalid("metadata.resourceVersion", 0, "must be specified for an update")
-            raise Invalid.of(target.resource.plural, target.resource.group, _name(target), [error])
-        stored = store_as(target.resource, obj)
-        updated = self._registry.update(_storage(target), stored, target.subresource, write)
-        return self._answer(request, target, response_format, updated, write)
+            raise Invalid.of(target.resource.plural, target.resource.group, _get_name(target), [error])
+        stored = to_stored_version(target.resource, obj)
+        updated = self._registry.update(_get_storage_key(target), stored, target.subresource, write)
+        return self._reply_with_object(request, target, response_format, updated, write)
 
     async def _patch(self, request: web.Request, target: Target) -> web.StreamResponse:
-        response_format = accepted(request)
-        write = write_of(request)
+        response_format = negotiate_format(request)
+        write = parse_write_options(request)
         if request.content_type == APPLY_PATCH:
             return await self._apply(request, target, response_format, write)
         if "force" in request.query:
             error = FieldError.forbidden("force", "may not be specified for non-apply patch")
             raise Invalid.of("PatchOptions", "meta.k8s.io", "", [error])
-        change = await read_change(request, target.resource)
+        change = await read_patch(request, target.resource)
         resource, version = target.resource, target.version
 
         def change_stored(obj: Object) -> Object:
-            return store_as(resource, change(show_as(resource, version, obj)))
+            return to_stored_version(resource, change(to_served_version(resource, version, obj)))
 
         patched = self._registry.modify(
-            _storage(target), target.namespace, _name(target), change_stored, target.subresource, write
+            _get_storage_key(target),
+            target.namespace,
+            _get_name(target),
+            change_stored,
+            target.subresource,
+            write,
         )
-        return self._answer(request, target, response_format, patched, write)
+        return self._reply_with_object(request, target, response_format, patched, write)
 
     async def _apply(
-        self, request: web.Request, target: Target, want: Accepted, write: Write
+        self, request: web.Request, target: Target, response_format: ResponseFormat, write: WriteOptions
     ) -> web.StreamResponse:
         if not request.query.get("fieldManager"):
             error = FieldError.required("fieldManager", "is required for apply patch")
             raise Invalid.of("PatchOptions", "meta.k8s.io", "", [error])
-        obj = read_applied(await request.read(), _name(target))
+        obj = parse_apply_body(await request.read(), _get_name(target))
         resource = target.resource
         check_type(resource, obj, [resource.api_version(target.version)])
         check_applied(resource, target.version, obj)
-        obj = _placed(target, obj)
-        force = flag(request.query, "force")
-        existed = self._registry.find(_storage(target), target.namespace, _name(target)) is not None
-        applied = self._registry.apply_fields(_storage(target), obj, write, target.subresource, force=force)
-        return self._answer(request, target, want, applied, write, status=200 if existed else 201)
+        obj = _complete_from_url(target, obj)
+        force = parse_flag(request.query, "force")
+        existed = (
+            self._registry.find(_get_storage_key(target), target.namespace, _get_name(target)) is not None
+        )
+        applied = self._registry.apply_fields(
+            _get_storage_key(target), obj, write, target.subresource, force=force
+        )
+        return self._reply_with_object(
+            request, target, response_format, applied, write, status=200 if existed else 201
+        )
 
     async def _delete(self, request: web.Request, target: Target) -> web.StreamResponse:
-        response_format = accepted(request)
-        options = await _delete_options(request)
-        write = write_of(request)
-        resource, name = _storage(target), _name(target)
+        response_format = negotiate_format(request)
+        options = await _read_delete_options(request)
+        write = parse_write_options(request)
+        resource, name = _get_storage_key(target), _get_name(target)
         removal = self._registry.remove(resource, target.namespace, name, options, write)
-        obj = show_as(target.resource, target.version, removal.obj)
+        obj = to_served_version(target.resource, target.version, removal.obj)
         warning_texts = [ORPHANS_WARNING] if resource == JOBS and options.propagation is None else []
         if removal.gone and not target.resource.returns_deleted:
-            return reply_object(_deleted(target, obj), as_yaml=response_format.yaml, warnings=warning_texts)
+            return reply_object(
+                _build_deleted_status(target, obj), as_yaml=response_format.yaml, warnings=warning_texts
+            )
         return reply_object(obj, status=200, as_yaml=response_format.yaml, warnings=warning_texts)
 
     async def _delete_collection(self, request: web.Request, target: Target) -> web.StreamResponse:
-        response_format = accepted(request)
-        options = await _delete_options(request)
-        write = write_of(request)
-        records, meta = page(self._registry, target, request.query)
+        response_format = negotiate_format(request)
+        options = await _read_delete_options(request)
+        write = parse_write_options(request)
+        records, meta = read_page(self._registry, target, request.query)
         for record in records:
             self._registry.remove(record.resource, record.namespace, record.name, options, write)
-        return self._listed(request, target, response_format, records, meta)
+        return self._reply_with_list(request, target, response_format, records, meta)
 
-    def _answer(
+    def _reply_with_object(
         self,
         request: web.Request,
         target: Target,
-        want: Accepted,
+        response_format: ResponseFormat,
         obj: Object,
-        write: Write,
+        write: WriteOptions,
         *,
         status: int = 200,
     ) -> web.Response:
-        body = self._shape(request, target, want).object(obj)
-        return reply(body, status=status, as_yaml=want.yaml, warnings=write.warnings or ())
+        body = self._choose_encoder(request, target, response_format).encode_object(obj)
+        return reply(body, status=status, as_yaml=response_format.yaml, warnings=write.warnings or ())
 
 
-def _refused(method: str, target: Target) -> ApiError:
+def _make_method_error(method: str, target: Target) -> ApiError:
     """Builds the error for a method that this path does not support; custom resources use different
     wording."""
     if not target.resource.custom:
@@ -238,16 +276,16 @@ def _refused(method: str, target: Target) -> ApiError:
     return MethodNotAllowed()
 
 
-def _storage(target: Target) -> str:
+def _get_storage_key(target: Target) -> str:
     return target.resource.stored_as or target.resource.key
 
 
-def _name(target: Target) -> str:
+def _get_name(target: Target) -> str:
     assert target.name is not None  # collections are handled separately
     return target.name
 
 
-def _placed(target: Target, obj: Object) -> Object:
+def _complete_from_url(target: Target, obj: Object) -> Object:
     """Fills in the object's kind, version, namespace and name from the URL.
 
     Raises BadRequest on a mismatch.
@@ -256,11 +294,11 @@ def _placed(target: Target, obj: Object) -> Object:
     obj.setdefault("apiVersion", resource.api_version(target.version))
     obj.setdefault("kind", resource.kind)
     check_type(resource, obj, [resource.api_version(target.version)])
-    meta = metadata(obj)
+    meta = ensure_metadata(obj)
     if resource.namespaced:
         namespace = target.namespace or meta.get("namespace") or "default"
         if meta.setdefault("namespace", namespace) != namespace:
-            raise BadRequest(OTHER_NAMESPACE)
+            raise BadRequest(NAMESPACE_MISMATCH_MESSAGE)
     if target.name is not None and meta.setdefault("name", target.name) != target.name:
         raise BadRequest(
             f"the name of the object ({meta['name']}) does not match the name on the URL ({target.name})"
@@ -268,13 +306,13 @@ def _placed(target: Target, obj: Object) -> Object:
     return obj
 
 
-async def _delete_options(request: web.Request) -> DeleteOptions:
+async def _read_delete_options(request: web.Request) -> DeleteOptions:
     """Reads delete options from the body and the query, which takes precedence."""
     options: dict[str, Any] = {}
     if request.can_read_body and (await request.read()).strip():
         options = await read_body(request, expected="DeleteOptions")
     query = request.query
-    grace = integer(query, "gracePeriodSeconds")
+    grace = parse_integer(query, "gracePeriodSeconds")
     grace = grace if grace is not None else options.get("gracePeriodSeconds")
     propagation = query.get("propagationPolicy") or options.get("propagationPolicy")
     orphan = query.get("orphanDependents", options.get("orphanDependents"))
@@ -297,7 +335,7 @@ async def _delete_options(request: web.Request) -> DeleteOptions:
     )
 
 
-def _deleted(target: Target, obj: Object) -> Object:
+def _build_deleted_status(target: Target, obj: Object) -> Object:
     """Builds the Status that reports a successful deletion."""
     details = {"name": target.name, "kind": target.resource.plural, "uid": obj["metadata"]["uid"]}
     if target.resource.group:

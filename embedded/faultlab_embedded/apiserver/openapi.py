@@ -16,13 +16,13 @@ from faultlab_embedded.apiserver.patching import (
     MERGE_PATCH,
     STRATEGIC_MERGE_PATCH,
 )
-from faultlab_embedded.schema.builtin import META, REFERENCE, definition_name, definitions
+from faultlab_embedded.schema.builtin import META, REFERENCE, get_definition_name, load_definitions
 from faultlab_embedded.store.catalog import Catalog, Resource
 from faultlab_embedded.store.errors import NotAcceptable, NotFound
 
-_PATCHES_OF_ALL = (APPLY_PATCH, JSON_PATCH, MERGE_PATCH)
+_COMMON_PATCH_TYPES = (APPLY_PATCH, JSON_PATCH, MERGE_PATCH)
 V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
-_V2_ASKED = re.compile(r"proto-openapi\.spec\.v2[.@]v1\.0\+protobuf")
+_V2_ACCEPT_PATTERN = re.compile(r"proto-openapi\.spec\.v2[.@]v1\.0\+protobuf")
 """Matches the Accept header for OpenAPI v2. Clients write an @, which is not valid in a media type."""
 
 
@@ -46,7 +46,8 @@ class OpenApi:
         self._refresh()
         tag = hashlib.sha256(str(self._revision).encode()).hexdigest()[:16].upper()
         paths = {
-            path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={tag}"} for path in sorted(self._by_path())
+            path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={tag}"}
+            for path in sorted(self._group_by_path())
         }
         return reply_object({"paths": paths})
 
@@ -54,10 +55,10 @@ class OpenApi:
         self._refresh()
         path = request.match_info["path"]
         if path not in self._documents:
-            resources = self._by_path().get(path)
+            resources = self._group_by_path().get(path)
             if resources is None:
-                raise NotFound.path()
-            self._documents[path] = msgspec.json.encode(_document(path, resources, self._git_version))
+                raise NotFound.for_unknown_path()
+            self._documents[path] = msgspec.json.encode(_build_document(path, resources, self._git_version))
         return reply(self._documents[path])
 
     async def v2(self, request: web.Request) -> web.Response:
@@ -66,10 +67,10 @@ class OpenApi:
         kubectl looks in version 2 for the schema of a `kind: List`. Finding none, it leaves validation of the
         items to the server, which checks them anyway.
         """
-        if not _V2_ASKED.search(request.headers.get("Accept", "")):
+        if not _V2_ACCEPT_PATTERN.search(request.headers.get("Accept", "")):
             raise NotAcceptable("this server has OpenAPI v3 only (/openapi/v3): use kubectl 1.27 or later")
-        info = _field(1, b"Kubernetes") + _field(2, self._git_version.encode())
-        document = _field(1, b"2.0") + _field(2, info) + _field(8, b"")
+        info = _encode_field(1, b"Kubernetes") + _encode_field(2, self._git_version.encode())
+        document = _encode_field(1, b"2.0") + _encode_field(2, info) + _encode_field(8, b"")
         return web.Response(body=document, content_type=V2_PROTOBUF)
 
     def _refresh(self) -> None:
@@ -78,7 +79,7 @@ class OpenApi:
             self._documents.clear()
             self._revision = self._catalog.revision
 
-    def _by_path(self) -> dict[str, list[tuple[Resource, str]]]:
+    def _group_by_path(self) -> dict[str, list[tuple[Resource, str]]]:
         """Returns the (resource, version) pairs by group version path, such as `apis/apps/v1`."""
         by_path: dict[str, list[tuple[Resource, str]]] = {}
         for resource in self._catalog:
@@ -88,26 +89,26 @@ class OpenApi:
         return by_path
 
 
-def _field(number: int, content: bytes) -> bytes:
+def _encode_field(number: int, content: bytes) -> bytes:
     """Encodes a length-delimited protobuf field (a string or message) of under 128 bytes."""
     assert len(content) < 128, "longer ones need more than a byte for their length"
     return bytes((number << 3 | 2, len(content))) + content
 
 
-def _document(path: str, resources: list[tuple[Resource, str]], git_version: str) -> Object:
-    all_definitions = definitions()
+def _build_document(path: str, resources: list[tuple[Resource, str]], git_version: str) -> Object:
+    all_definitions = load_definitions()
     schemas: dict[str, Any] = {}
     paths: dict[str, Any] = {}
     for resource, version in resources:
         name = _schema_name(resource, version)
         if resource.custom:
             _include(f"{META}.ObjectMeta", all_definitions, schemas)
-            schemas[name] = _custom_schema(resource, version)
+            schemas[name] = _build_custom_schema(resource, version)
         else:
             _include(name, all_definitions, schemas)
             if name in schemas:
                 schemas[name]["x-kubernetes-group-version-kind"] = [_gvk(resource, version)]
-        paths |= _paths(f"/{path}", resource, version, name)
+        paths |= _build_paths(f"/{path}", resource, version, name)
     _include(f"{META}.Status", all_definitions, schemas)
     _include(f"{META}.DeleteOptions", all_definitions, schemas)
     return {
@@ -121,35 +122,35 @@ def _document(path: str, resources: list[tuple[Resource, str]], git_version: str
 def _schema_name(resource: Resource, version: str) -> str:
     if resource.custom:
         return f"{'.'.join(reversed(resource.group.split('.')))}.{version}.{resource.kind}"
-    return definition_name(resource.group, version, resource.kind)
+    return get_definition_name(resource.group, version, resource.kind)
 
 
 def _gvk(resource: Resource, version: str) -> dict[str, str]:
     return {"group": resource.group, "kind": resource.kind, "version": version}
 
 
-def _include(name: str, known: dict[str, Any], schemas: dict[str, Any]) -> None:
+def _include(name: str, all_definitions: dict[str, Any], schemas: dict[str, Any]) -> None:
     """Adds a definition, and every definition that it refers to, to `schemas`."""
-    if name in schemas or name not in known:
+    if name in schemas or name not in all_definitions:
         return
-    schemas[name] = _published(known[name])
-    for referred in _references(known[name]):
-        _include(referred, known, schemas)
+    schemas[name] = _to_published_schema(all_definitions[name])
+    for referred in _find_references(all_definitions[name]):
+        _include(referred, all_definitions, schemas)
 
 
-def _published(schema: Any) -> Any:
+def _to_published_schema(schema: Any) -> Any:
     """Converts a definition to the form that kube-apiserver publishes.
 
     A `$ref` with sibling keys is wrapped in `allOf`, and int-or-string becomes a `oneOf`.
     """
     if isinstance(schema, list):
-        return [_published(element) for element in schema]
+        return [_to_published_schema(element) for element in schema]
     if not isinstance(schema, dict):
         return schema
     if isinstance(schema.get("$ref"), str):
         rest = {key: value for key, value in schema.items() if key != "$ref"}
         return {**rest, "allOf": [{"$ref": schema["$ref"]}]} if rest else schema
-    result = {key: _published(value) for key, value in schema.items()}
+    result = {key: _to_published_schema(value) for key, value in schema.items()}
     if result.pop("x-kubernetes-int-or-string", None) is True:
         result["oneOf"] = [{"type": "integer"}, {"type": "string"}]
         if result.get("format") == "quantity":
@@ -157,24 +158,24 @@ def _published(schema: Any) -> Any:
     return result
 
 
-def _references(schema: Any) -> list[str]:
+def _find_references(schema: Any) -> list[str]:
     """Returns the names of the definitions that a schema refers to directly."""
     names: list[str] = []
     if isinstance(schema, list):
         for element in schema:
-            names += _references(element)
+            names += _find_references(element)
         return names
     if not isinstance(schema, dict):
         return []
     for value in schema.values():
-        names += _references(value)
+        names += _find_references(value)
     if isinstance(schema.get("$ref"), str):
         names.append(schema["$ref"].removeprefix(REFERENCE))
     return names
 
 
-def _custom_schema(resource: Resource, version: str) -> Object:
-    published = resource.strategy(version).published_schema()
+def _build_custom_schema(resource: Resource, version: str) -> Object:
+    published = resource.strategy(version).get_published_schema()
     properties = dict(published.get("properties") or {})
     properties["apiVersion"] = {
         "type": "string",
@@ -192,7 +193,7 @@ def _custom_schema(resource: Resource, version: str) -> Object:
     }
 
 
-def _paths(prefix: str, resource: Resource, version: str, schema: str) -> Object:
+def _build_paths(prefix: str, resource: Resource, version: str, schema: str) -> Object:
     """Builds a resource's OpenAPI paths. kubectl looks for the patch operation's kind and fieldValidation."""
     base = f"{prefix}/namespaces/{{namespace}}" if resource.namespaced else prefix
     gvk = _gvk(resource, version)
@@ -203,21 +204,23 @@ def _paths(prefix: str, resource: Resource, version: str, schema: str) -> Object
             "list", gvk, body, ["labelSelector", "fieldSelector", "limit", "continue", "watch"]
         ),
         "post": _build_operation(
-            "post", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], reads=True
+            "post", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], has_body=True
         ),
         "delete": _build_operation(
             "deletecollection", gvk, body, ["labelSelector", "fieldSelector", "dryRun"]
         ),
-        "parameters": [_parameter(name, "path") for name in path_parameters],
+        "parameters": [_build_parameter(name, "path") for name in path_parameters],
     }
     single: Object = {
         "get": _build_operation("get", gvk, body, []),
-        "put": _build_operation("put", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], reads=True),
-        "patch": _patch(gvk, body, custom=resource.custom),
+        "put": _build_operation(
+            "put", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], has_body=True
+        ),
+        "patch": _build_patch_operation(gvk, body, custom=resource.custom),
         "delete": _build_operation(
             "delete", gvk, body, ["dryRun", "gracePeriodSeconds", "propagationPolicy"]
         ),
-        "parameters": [_parameter(name, "path") for name in ("name", *path_parameters)],
+        "parameters": [_build_parameter(name, "path") for name in ("name", *path_parameters)],
     }
     paths: Object = {f"{base}/{resource.plural}": collection, f"{base}/{resource.plural}/{{name}}": single}
     if resource.has_status:
@@ -227,32 +230,32 @@ def _paths(prefix: str, resource: Resource, version: str, schema: str) -> Object
 
 
 def _build_operation(
-    action: str, gvk: Object, body: Object, queries: list[str], *, reads: bool = False
+    action: str, gvk: Object, body: Object, queries: list[str], *, has_body: bool = False
 ) -> Object:
     operation: Object = {
-        "parameters": [_parameter(name, "query") for name in queries],
+        "parameters": [_build_parameter(name, "query") for name in queries],
         "responses": {"200": {"description": "OK", "content": {"application/json": {"schema": body}}}},
         "x-kubernetes-action": action,
         "x-kubernetes-group-version-kind": gvk,
     }
-    if reads:
+    if has_body:
         operation["requestBody"] = {"content": {"*/*": {"schema": body}}, "required": True}
     return operation
 
 
-def _patch(gvk: Object, body: Object, *, custom: bool) -> Object:
+def _build_patch_operation(gvk: Object, body: Object, *, custom: bool) -> Object:
     """Builds the patch operation.
 
     Custom resources must not offer strategic merge patches, since kubectl sends one whenever it is offered.
     """
     operation = _build_operation("patch", gvk, body, ["dryRun", "fieldManager", "fieldValidation", "force"])
-    types = _PATCHES_OF_ALL if custom else (*_PATCHES_OF_ALL, STRATEGIC_MERGE_PATCH)
+    types = _COMMON_PATCH_TYPES if custom else (*_COMMON_PATCH_TYPES, STRATEGIC_MERGE_PATCH)
     patch = {"schema": {"type": "object"}}
     operation["requestBody"] = {"content": dict.fromkeys(types, patch), "required": True}
     return operation
 
 
-def _parameter(name: str, location: str) -> Object:
+def _build_parameter(name: str, location: str) -> Object:
     kind = {"limit": "integer", "gracePeriodSeconds": "integer", "watch": "boolean", "force": "boolean"}
     parameter: Object = {"name": name, "in": location, "schema": {"type": kind.get(name, "string")}}
     return {**parameter, "required": True} if location == "path" else parameter

@@ -10,7 +10,7 @@ from itertools import islice
 import msgspec
 
 from faultlab_embedded.apiserver.formats import Object
-from faultlab_embedded.apiserver.target import Target, integer, selection_of, version_number
+from faultlab_embedded.apiserver.target import Target, parse_integer, parse_resource_version, parse_selection
 from faultlab_embedded.store.errors import (
     BadRequest,
     Expired,
@@ -25,23 +25,23 @@ from faultlab_embedded.store.registry import Registry
 MATCH = "resourceVersionMatch"
 
 
-def check_read(registry: Registry, query: Mapping[str, str]) -> None:
+def check_get_version(registry: Registry, query: Mapping[str, str]) -> None:
     """Raises an API error if a get request names a resourceVersion that is malformed or in the future."""
     try:
-        requested = version_number(query) or 0
+        requested = parse_resource_version(query) or 0
     except ValueError as error:
         raise Unclassified(str(error)) from None
     if requested > registry.version:
-        raise GatewayTimeout.ahead(requested, registry.version)
+        raise GatewayTimeout.for_future_version(requested, registry.version)
 
 
-def check_version(registry: Registry, query: Mapping[str, str]) -> None:
+def check_list_version(registry: Registry, query: Mapping[str, str]) -> None:
     """Checks that the requested list version can be served. Only the current one can: older versions are gone
     and later ones do not exist."""
-    if errors := _wrong_match(query):
+    if errors := _validate_version_match(query):
         raise Invalid.of("ListOptions", "meta.k8s.io", "", errors)
     try:
-        requested = version_number(query)
+        requested = parse_resource_version(query)
     except ValueError as error:
         raise BadRequest(f"invalid resource version: {error}") from None
     if not requested:
@@ -49,12 +49,12 @@ def check_version(registry: Registry, query: Mapping[str, str]) -> None:
     if query.get("continue"):
         raise BadRequest("specifying resource version is not allowed when using continue")
     if requested > registry.version:
-        raise GatewayTimeout.ahead(requested, registry.version)
+        raise GatewayTimeout.for_future_version(requested, registry.version)
     if query.get(MATCH) == "Exact" and requested != registry.version:
         raise Expired(f"The resourceVersion for the provided list is too old: {requested}")
 
 
-def _wrong_match(query: Mapping[str, str]) -> list[FieldError]:
+def _validate_version_match(query: Mapping[str, str]) -> list[FieldError]:
     """Validates resourceVersionMatch against the other options."""
     errors: list[FieldError] = []
     if match := query.get(MATCH, ""):
@@ -74,34 +74,34 @@ def _wrong_match(query: Mapping[str, str]) -> list[FieldError]:
     return errors
 
 
-def page(registry: Registry, target: Target, query: Mapping[str, str]) -> tuple[list[Record], Object]:
+def read_page(registry: Registry, target: Target, query: Mapping[str, str]) -> tuple[list[Record], Object]:
     """Returns one page of records and the list's metadata.
 
     A continued list reads the current state, not a snapshot.
     """
     meta: Object = {"resourceVersion": str(registry.version)}
-    limit = max(integer(query, "limit") or 0, 0)
+    limit = max(parse_integer(query, "limit") or 0, 0)
     resource = target.resource
-    selection = selection_of(target, query)
-    matching = list(registry.records(resource.stored_as or resource.key, selection))
+    selection = parse_selection(target, query)
+    matching = list(registry.iter_records(resource.stored_as or resource.key, selection))
     start = 0
     if token := query.get("continue"):
-        after = _read_continue(token)
+        after = _decode_continue_token(token)
         start = bisect.bisect_right(matching, after, key=lambda record: (record.namespace, record.name))
     records = list(islice(matching, start, start + limit if limit else None))
     if remaining := len(matching) - start - len(records):
-        meta["continue"] = _write_continue(records[-1])
+        meta["continue"] = _encode_continue_token(records[-1])
         if selection.labels is None and selection.fields is None:
             meta["remainingItemCount"] = remaining
     return records, meta
 
 
-def _write_continue(record: Record) -> str:
+def _encode_continue_token(record: Record) -> str:
     token = msgspec.json.encode([record.namespace, record.name])
     return base64.urlsafe_b64encode(token).decode()
 
 
-def _read_continue(token: str) -> tuple[str, str]:
+def _decode_continue_token(token: str) -> tuple[str, str]:
     """Returns the (namespace, name) after which a list continues. Raises BadRequest for an invalid token."""
     try:
         namespace, name = msgspec.json.decode(base64.urlsafe_b64decode(token), type=tuple[str, str])

@@ -10,8 +10,14 @@ import jsonpointer
 import msgspec
 from aiohttp import web
 
-from faultlab_embedded.apiserver.formats import NO_OBJECT, Object, json_error, load_json, load_yaml
-from faultlab_embedded.schema.builtin import schema_of
+from faultlab_embedded.apiserver.formats import (
+    GO_TYPE_NAMES,
+    Object,
+    describe_json_error,
+    load_json,
+    load_yaml,
+)
+from faultlab_embedded.schema.builtin import get_schema
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import BadRequest, PatchFailed, UnsupportedMediaType
 from faultlab_embedded.store.patches.merge import merge
@@ -22,12 +28,18 @@ MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC_MERGE_PATCH = "application/strategic-merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
 MAX_OPERATIONS = 10_000
-_WRONG = (jsonpatch.JsonPatchException, jsonpointer.JsonPointerException, TypeError, KeyError, ValueError)
+_PATCH_ERRORS = (
+    jsonpatch.JsonPatchException,
+    jsonpointer.JsonPointerException,
+    TypeError,
+    KeyError,
+    ValueError,
+)
 
 Change = Callable[[Object], Object]
 
 
-async def read_change(request: web.Request, resource: Resource) -> Change:
+async def read_patch(request: web.Request, resource: Resource) -> Change:
     """Reads a PATCH body and returns a function that applies it.
 
     Raises UnsupportedMediaType or BadRequest.
@@ -35,14 +47,14 @@ async def read_change(request: web.Request, resource: Resource) -> Change:
     media = request.content_type
     raw = await request.read()
     if media == JSON_PATCH:
-        return json_patch(raw)
+        return parse_json_patch(raw)
     if media == MERGE_PATCH:
         patch = _read_object(raw, "error decoding patch: ")
-        return lambda obj: _object(merge(obj, patch))
+        return lambda obj: _require_object(merge(obj, patch))
     if media == STRATEGIC_MERGE_PATCH and not resource.custom:
         patch = _read_object(raw, "")
-        schema = schema_of(resource.group, resource.storage_version, resource.kind)
-        return lambda obj: _object(strategic_merge(obj, patch, schema))
+        schema = get_schema(resource.group, resource.storage_version, resource.kind)
+        return lambda obj: _require_object(strategic_merge(obj, patch, schema))
     if resource.custom:
         raise UnsupportedMediaType(
             "the body of the request was in an unknown format - accepted media types include: "
@@ -51,7 +63,7 @@ async def read_change(request: web.Request, resource: Resource) -> Change:
     raise UnsupportedMediaType("415: Unsupported Media Type", details={})
 
 
-def read_applied(raw: bytes, name: str) -> Object:
+def parse_apply_body(raw: bytes, name: str) -> Object:
     """Parses the body of a server-side apply to `name`.
 
     Raises BadRequest if it lacks apiVersion, kind or name.
@@ -62,7 +74,7 @@ def read_applied(raw: bytes, name: str) -> Object:
         raise BadRequest(f"error decoding YAML: error converting YAML to JSON: {error}") from None
     if not isinstance(value, dict):
         raise BadRequest(
-            f"error decoding YAML: error unmarshaling JSON: while decoding JSON: {no_object(value)}"
+            f"error decoding YAML: error unmarshaling JSON: while decoding JSON: {format_unmarshal_error(value)}"
         )
     if not value.get("apiVersion") or not value.get("kind"):
         group, _, version = str(value.get("apiVersion") or "").rpartition("/")
@@ -75,13 +87,17 @@ def read_applied(raw: bytes, name: str) -> Object:
     return value
 
 
-def json_patch(raw: bytes) -> Change:
+def parse_json_patch(raw: bytes) -> Change:
     """Parses an RFC 6902 patch and returns a function that applies it."""
     operations = _read_json(raw, "error decoding patch: ")
     if not isinstance(operations, list):
-        raise BadRequest(f"error decoding patch: {no_object(operations, '[]handlers.jsonPatchOp')}")
+        raise BadRequest(
+            f"error decoding patch: {format_unmarshal_error(operations, '[]handlers.jsonPatchOp')}"
+        )
     if non_objects := [operation for operation in operations if not isinstance(operation, dict)]:
-        raise BadRequest(f"error decoding patch: {no_object(non_objects[0], 'handlers.jsonPatchOp')}")
+        raise BadRequest(
+            f"error decoding patch: {format_unmarshal_error(non_objects[0], 'handlers.jsonPatchOp')}"
+        )
     if len(operations) > MAX_OPERATIONS:
         raise BadRequest(
             f"the JSON patch has {len(operations)} operations, at most {MAX_OPERATIONS} are taken"
@@ -90,16 +106,16 @@ def json_patch(raw: bytes) -> Change:
     def change(obj: Object) -> Object:
         try:
             for operation in operations:
-                obj = jsonpatch.JsonPatch([_lenient(operation, obj)]).apply(obj, in_place=True)
-        except _WRONG as error:
+                obj = jsonpatch.JsonPatch([_relax_replace(operation, obj)]).apply(obj, in_place=True)
+        except _PATCH_ERRORS as error:
             # kube-apiserver does not say which operation it was, nor why.
             raise PatchFailed from error
-        return _object(obj)
+        return _require_object(obj)
 
     return change
 
 
-def _lenient(operation: Any, obj: Object) -> Any:
+def _relax_replace(operation: Any, obj: Object) -> Any:
     """Turns a `replace` of an object's member into an `add`, and returns other operations unchanged.
 
     kube-apiserver allows replacing a member that does not exist, which RFC 6902 forbids.
@@ -113,7 +129,7 @@ def _lenient(operation: Any, obj: Object) -> Any:
 def _read_object(raw: bytes, prefix: str) -> Object:
     value = _read_json(raw, prefix)
     if not isinstance(value, dict):
-        raise BadRequest(prefix + no_object(value))
+        raise BadRequest(prefix + format_unmarshal_error(value))
     return value
 
 
@@ -121,15 +137,17 @@ def _read_json(raw: bytes, prefix: str) -> Any:
     try:
         return load_json(raw)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise BadRequest(f"{prefix}{json_error(error)}") from None
+        raise BadRequest(f"{prefix}{describe_json_error(error)}") from None
 
 
-def no_object(value: Any, wanted: str = "map[string]interface {}") -> str:
+def format_unmarshal_error(value: Any, go_type: str = "map[string]interface {}") -> str:
     """Reproduces Go's decoding error for a value that is not the expected object or list."""
-    return f"json: cannot unmarshal {NO_OBJECT.get(type(value), 'number')} into Go value of type {wanted}"
+    return (
+        f"json: cannot unmarshal {GO_TYPE_NAMES.get(type(value), 'number')} into Go value of type {go_type}"
+    )
 
 
-def _object(value: object) -> Object:
+def _require_object(value: object) -> Object:
     if not isinstance(value, dict):
         raise PatchFailed
     return value

@@ -11,7 +11,7 @@ from faultlab_embedded.apiserver.auth import USER
 from faultlab_embedded.apiserver.formats import Object, read_body, reply_object
 
 
-def reviews(tokens: Mapping[str, str]) -> list[web.AbstractRouteDef]:
+def build_review_routes(tokens: Mapping[str, str]) -> list[web.AbstractRouteDef]:
     """Returns the routes for TokenReview and the self-subject reviews, which allow every user everything."""
 
     async def review_access(request: web.Request) -> web.Response:

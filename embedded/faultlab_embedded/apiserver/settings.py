@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
-class Settings:
+class ApiServerSettings:
     """The API server's settings.
 
     `tokens` maps each bearer token to its user name; every user may do anything.

@@ -15,7 +15,7 @@ LIVENESS_CHECK_S = 5.0
 """The interval at which an idle stream checks that its client is still connected."""
 
 
-def has_left(request: web.Request) -> bool:
+def is_disconnected(request: web.Request) -> bool:
     """Returns whether the client's connection is closed or closing."""
     transport = request.transport
     return transport is None or transport.is_closing()
@@ -30,13 +30,15 @@ async def send(response: web.StreamResponse, data: bytes) -> None:
         await response.write(data)
 
 
-async def pump(request: web.Request, response: web.StreamResponse, pieces: AsyncIterator[bytes]) -> None:
+async def stream_chunks(
+    request: web.Request, response: web.StreamResponse, chunks: AsyncIterator[bytes]
+) -> None:
     """Streams chunks to the client until they end or the client disconnects, then closes the iterator.
 
     The headers are delayed for up to HEADERS_AFTER_S, so that an error in place of the first chunk is raised
     while the response can still become a Status.
     """
-    next_chunk = asyncio.ensure_future(anext(pieces, None))
+    next_chunk = asyncio.ensure_future(anext(chunks, None))
     try:
         if not response.prepared:
             await asyncio.wait((next_chunk,), timeout=HEADERS_AFTER_S)
@@ -46,25 +48,25 @@ async def pump(request: web.Request, response: web.StreamResponse, pieces: Async
         while True:
             while not next_chunk.done():
                 await asyncio.wait((next_chunk,), timeout=LIVENESS_CHECK_S)
-                if not next_chunk.done() and has_left(request):
+                if not next_chunk.done() and is_disconnected(request):
                     return
             chunk = next_chunk.result()
             if chunk is None:
                 break
             await send(response, chunk)
-            next_chunk = asyncio.ensure_future(anext(pieces, None))
+            next_chunk = asyncio.ensure_future(anext(chunks, None))
         await response.write_eof()
     except (ConnectionError, TimeoutError):
         pass  # the client has disconnected, or stopped reading
     finally:
-        await _close(next_chunk, pieces)
+        await _close(next_chunk, chunks)
 
 
-async def _close(waiting: asyncio.Future[bytes | None], pieces: AsyncIterator[bytes]) -> None:
-    if not waiting.done():
-        waiting.cancel()
+async def _close(next_chunk: asyncio.Future[bytes | None], chunks: AsyncIterator[bytes]) -> None:
+    if not next_chunk.done():
+        next_chunk.cancel()
         with contextlib.suppress(asyncio.CancelledError):
-            await waiting
-    close = getattr(pieces, "aclose", None)
+            await next_chunk
+    close = getattr(chunks, "aclose", None)
     if close is not None:
         await close()

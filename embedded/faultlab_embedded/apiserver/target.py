@@ -11,11 +11,11 @@ from aiohttp import web
 
 from faultlab_embedded.store.catalog import Catalog, Resource
 from faultlab_embedded.store.errors import BadRequest, FieldError, Invalid, NotFound
-from faultlab_embedded.store.registry import Selection, Write
-from faultlab_embedded.store.selectors import field_terms
+from faultlab_embedded.store.registry import Selection, WriteOptions
+from faultlab_embedded.store.selectors import parse_field_terms
 
 MAX_MANAGER_LENGTH = 128
-_OPTIONS = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions"}
+_OPTIONS_KIND_BY_METHOD = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,23 +36,23 @@ def parse_target(catalog: Catalog, group: str, version: str, tail: str) -> Targe
     namespace = None
     if parts[0] == "namespaces" and len(parts) > 2 and parts[2] not in ("status", "finalize", ""):
         namespace, parts = parts[1], parts[2:]
-    resource = catalog.at_path(group, version, parts[0])
+    resource = catalog.get_by_path(group, version, parts[0])
     if namespace is not None and not resource.namespaced:
-        raise NotFound.path()
+        raise NotFound.for_unknown_path()
     name = parts[1] if len(parts) > 1 and parts[1] else None
     if name and resource.namespaced and namespace is None:
-        raise NotFound.path()
+        raise NotFound.for_unknown_path()
     subresource = parts[2] if len(parts) > 2 and parts[2] else None
     rest = "/" + "/".join(parts[3:]) if len(parts) > 3 else ""
     return Target(resource, version, namespace, name, subresource, rest)
 
 
-def flag(query: Mapping[str, str], name: str) -> bool:
+def parse_flag(query: Mapping[str, str], name: str) -> bool:
     """Parses a boolean query parameter. As in Kubernetes, any value but `false` and `0` is true."""
     return query.get(name, "false").lower() not in ("false", "0")
 
 
-def integer(query: Mapping[str, str], name: str, *, least: int | None = None) -> int | None:
+def parse_integer(query: Mapping[str, str], name: str, *, minimum: int | None = None) -> int | None:
     """Parses an integer query parameter; None if absent.
 
     Raises BadRequest if it is malformed or too small.
@@ -64,12 +64,12 @@ def integer(query: Mapping[str, str], name: str, *, least: int | None = None) ->
         value = int(text)
     except ValueError:
         raise BadRequest(f"strconv.ParseInt: parsing {json.dumps(text)}: invalid syntax") from None
-    if least is not None and value < least:
-        raise BadRequest(f"invalid {name}: {value} is less than {least}")
+    if minimum is not None and value < minimum:
+        raise BadRequest(f"invalid {name}: {value} is less than {minimum}")
     return value
 
 
-def version_number(query: Mapping[str, str]) -> int | None:
+def parse_resource_version(query: Mapping[str, str]) -> int | None:
     """Parses resourceVersion; None if absent. Raises ValueError with kube-apiserver's message."""
     text = query.get("resourceVersion", "")
     if text and not re.fullmatch(r"[0-9]+", text):
@@ -80,28 +80,28 @@ def version_number(query: Mapping[str, str]) -> int | None:
     return int(text) if text else None
 
 
-def selection_of(target: Target, query: Mapping[str, str]) -> Selection:
+def parse_selection(target: Target, query: Mapping[str, str]) -> Selection:
     """Parses the namespace and selectors of a list or watch. Raises BadRequest for an unselectable field."""
     fields = query.get("fieldSelector") or None
     if target.name is not None:
         fields = f"metadata.name={target.name}"
-    for path, _, _ in field_terms(fields) if fields else ():
+    for path, _, _ in parse_field_terms(fields) if fields else ():
         if path not in ("metadata.name", "metadata.namespace") and path not in target.resource.selectable:
-            raise BadRequest(_unknown_field(target.resource, path))
+            raise BadRequest(_describe_unknown_field(target.resource, path))
     return Selection.parse(target.namespace, query.get("labelSelector"), fields)
 
 
-def _unknown_field(resource: Resource, path: str) -> str:
+def _describe_unknown_field(resource: Resource, path: str) -> str:
     if resource.selectable or resource.custom:
         return f"field label not supported: {path}"
     return f'"{path}" is not a known field selector: only "metadata.name", "metadata.namespace"'
 
 
-def write_of(request: web.Request) -> Write:
+def parse_write_options(request: web.Request) -> WriteOptions:
     """Reads write options from dryRun, fieldManager and fieldValidation."""
     query = request.query
     dry_run = query.getall("dryRun", [])
-    kind = _OPTIONS.get(request.method, "DeleteOptions")
+    kind = _OPTIONS_KIND_BY_METHOD.get(request.method, "DeleteOptions")
     if any(value != "All" for value in dry_run):
         error = FieldError.not_supported("dryRun", dry_run, ["All"])
         raise Invalid.of(kind, "meta.k8s.io", "", [error])
@@ -115,7 +115,7 @@ def write_of(request: web.Request) -> Write:
     manager = (
         query.get("fieldManager") or request.headers.get("User-Agent", "").partition("/")[0] or "unknown"
     )
-    return Write(
+    return WriteOptions(
         manager=manager[:MAX_MANAGER_LENGTH],
         dry_run=bool(dry_run),
         strict=validation == "Strict",

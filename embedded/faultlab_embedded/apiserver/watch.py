@@ -9,8 +9,8 @@ import msgspec
 from aiohttp import web
 
 from faultlab_embedded.apiserver.formats import JSON, Object, add_warnings
-from faultlab_embedded.apiserver.streams import LIVENESS_CHECK_S, has_left, send
-from faultlab_embedded.apiserver.target import Target, flag, selection_of, version_number
+from faultlab_embedded.apiserver.streams import LIVENESS_CHECK_S, is_disconnected, send
+from faultlab_embedded.apiserver.target import Target, parse_flag, parse_resource_version, parse_selection
 from faultlab_embedded.store.errors import ApiError, FieldError, Invalid, Unclassified
 from faultlab_embedded.store.log import Record
 from faultlab_embedded.store.registry import Registry, Watcher
@@ -32,15 +32,15 @@ class WatchStream:
         self._request = request
         self._encode = encode
         self._bookmark_s = bookmark_s
-        self._bookmarks = flag(query, "allowWatchBookmarks")
-        self._initial_events = _initial_events(request)
+        self._allows_bookmarks = parse_flag(query, "allowWatchBookmarks")
+        self._initial_events = _parse_send_initial_events(request)
         try:
-            self._since = version_number(query) or 0
+            self._since = parse_resource_version(query) or 0
         except ValueError as error:
             raise Unclassified(str(error)) from None
-        self._selection = selection_of(target, query)
+        self._selection = parse_selection(target, query)
         self._stopped = False
-        self._waiting: asyncio.Timeout | None = None
+        self._idle_timeout: asyncio.Timeout | None = None
 
     async def run(self, timeout_s: float) -> web.StreamResponse:
         """Streams events until the timeout, or until the client disconnects or falls too far behind.
@@ -52,13 +52,13 @@ class WatchStream:
         response.headers["Cache-Control"] = "no-cache, private"
         if self._target.resource.warning:
             add_warnings(response, [self._target.resource.warning])
-        initial = self._initial()
+        initial = self._build_initial_events()
         try:
             since = self._registry.version if initial is not None else self._since
             watcher = self._registry.follow(self._storage_key, since, self._selection)
         except ApiError as error:
             await response.prepare(self._request)
-            await self._send(response, [_event(b"ERROR", msgspec.json.encode(error.status()))])
+            await self._send(response, [_encode_event(b"ERROR", msgspec.json.encode(error.to_status()))])
             return response
         try:
             await response.prepare(self._request)
@@ -75,23 +75,23 @@ class WatchStream:
     def _storage_key(self) -> str:
         return self._target.resource.stored_as or self._target.resource.key
 
-    def _initial(self) -> list[bytes] | None:
+    def _build_initial_events(self) -> list[bytes] | None:
         """Returns the events that replay the current state, or None if the watch resumes from a version."""
         if self._since and not self._initial_events:
             return None
         if self._initial_events is False:
             return []
-        records = self._registry.records(self._storage_key, self._selection)
-        events = [_event(b"ADDED", self._encode(record)) for record in records]
-        if self._initial_events and self._bookmarks:
-            events.append(self._bookmark(self._registry.version, initial_end=True))
+        records = self._registry.iter_records(self._storage_key, self._selection)
+        events = [_encode_event(b"ADDED", self._encode(record)) for record in records]
+        if self._initial_events and self._allows_bookmarks:
+            events.append(self._encode_bookmark(self._registry.version, initial_end=True))
         return events
 
     def stop(self) -> None:
         """Ends the stream for a server shutdown, as a timeout would. An idle stream ends immediately."""
         self._stopped = True
-        if self._waiting is not None:
-            self._waiting.reschedule(asyncio.get_running_loop().time())
+        if self._idle_timeout is not None:
+            self._idle_timeout.reschedule(asyncio.get_running_loop().time())
 
     async def _follow(self, response: web.StreamResponse, watcher: Watcher, timeout_s: float) -> None:
         loop = asyncio.get_running_loop()
@@ -101,24 +101,24 @@ class WatchStream:
             try:
                 async with asyncio.timeout_at(
                     min(end, next_bookmark, now + LIVENESS_CHECK_S)
-                ) as self._waiting:
+                ) as self._idle_timeout:
                     changes = await watcher.next()
             except TimeoutError:
-                if has_left(self._request):
+                if is_disconnected(self._request):
                     return
-                if self._bookmarks and loop.time() >= min(next_bookmark, end):
-                    await self._send(response, [self._bookmark(self._registry.version)])
+                if self._allows_bookmarks and loop.time() >= min(next_bookmark, end):
+                    await self._send(response, [self._encode_bookmark(self._registry.version)])
                     next_bookmark = loop.time() + self._bookmark_s
-                elif not self._bookmarks:
+                elif not self._allows_bookmarks:
                     next_bookmark = loop.time() + self._bookmark_s
                 continue
             except ApiError as error:
-                await self._send(response, [_event(b"ERROR", msgspec.json.encode(error.status()))])
+                await self._send(response, [_encode_event(b"ERROR", msgspec.json.encode(error.to_status()))])
                 return
             finally:
-                self._waiting = None
+                self._idle_timeout = None
             await self._send(
-                response, [_event(kind.encode(), self._encode(record)) for kind, record in changes]
+                response, [_encode_event(kind.encode(), self._encode(record)) for kind, record in changes]
             )
             next_bookmark = loop.time() + self._bookmark_s
 
@@ -127,7 +127,7 @@ class WatchStream:
         if events:
             await send(response, b"".join(events))
 
-    def _bookmark(self, version: int, *, initial_end: bool = False) -> bytes:
+    def _encode_bookmark(self, version: int, *, initial_end: bool = False) -> bytes:
         meta: Object = {"resourceVersion": str(version)}
         if initial_end:
             meta["annotations"] = {INITIAL_EVENTS_END: "true"}
@@ -137,16 +137,16 @@ class WatchStream:
             "apiVersion": resource.api_version(self._target.version),
             "metadata": meta,
         }
-        return _event(b"BOOKMARK", msgspec.json.encode(obj))
+        return _encode_event(b"BOOKMARK", msgspec.json.encode(obj))
 
 
-def _initial_events(request: web.Request) -> bool | None:
+def _parse_send_initial_events(request: web.Request) -> bool | None:
     """Parses sendInitialEvents; None if absent. Raises Invalid if it breaks the rules of KEP-3157."""
     query = request.query
     if "sendInitialEvents" not in query:
         if "resourceVersionMatch" in query:
             detail = "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided"
-            raise _invalid_options(FieldError.forbidden("resourceVersionMatch", detail))
+            raise _make_options_error(FieldError.forbidden("resourceVersionMatch", detail))
         return None
     match = query.get("resourceVersionMatch", "")
     if match != "NotOlderThan":
@@ -154,13 +154,13 @@ def _initial_events(request: web.Request) -> bool | None:
         errors = [FieldError.forbidden("resourceVersionMatch", detail)]
         if match:
             errors.append(FieldError.not_supported("resourceVersionMatch", match, ["NotOlderThan"]))
-        raise _invalid_options(*errors)
-    return flag(query, "sendInitialEvents")
+        raise _make_options_error(*errors)
+    return parse_flag(query, "sendInitialEvents")
 
 
-def _invalid_options(*errors: FieldError) -> Invalid:
+def _make_options_error(*errors: FieldError) -> Invalid:
     return Invalid.of("ListOptions", "meta.k8s.io", "", errors)
 
 
-def _event(kind: bytes, obj: bytes) -> bytes:
+def _encode_event(kind: bytes, obj: bytes) -> bytes:
     return b'{"type":"' + kind + b'","object":' + obj + b"}\n"

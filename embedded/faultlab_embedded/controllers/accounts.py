@@ -6,12 +6,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from faultlab_embedded.controllers.runtime import Key, Source, own_key
+from faultlab_embedded.controllers.runtime import Key, Source, map_to_self
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
 ROOT_CA = "kube-root-ca.crt"
-_DESCRIBED = {
+_ROOT_CA_ANNOTATIONS = {
     "kubernetes.io/description": "Contains a CA bundle that can be used to verify the kube-apiserver when "
     "using internal endpoints such as the internal service IP or kubernetes.default.svc. No other usage is "
     "guaranteed across distributions of Kubernetes clusters."
@@ -31,9 +31,9 @@ class AccountsReconciler:
     def sources(self) -> list[Source]:
         """Returns the watches on namespaces and on the two default objects."""
         return [
-            Source("namespaces", own_key),
-            Source("serviceaccounts", _namespace_if("default")),
-            Source("configmaps", _namespace_if(ROOT_CA)),
+            Source("namespaces", map_to_self),
+            Source("serviceaccounts", _map_to_namespace_if_named("default")),
+            Source("configmaps", _map_to_namespace_if_named(ROOT_CA)),
         ]
 
     def reconcile(self, _namespace: str, name: str) -> None:
@@ -49,13 +49,13 @@ class AccountsReconciler:
         root = self._registry.find("configmaps", name, ROOT_CA)
         if root is None:
             config_map: dict[str, Any] = {"apiVersion": "v1", "kind": "ConfigMap", "data": data}
-            config_map["metadata"] = {"name": ROOT_CA, "namespace": name, "annotations": _DESCRIBED}
+            config_map["metadata"] = {"name": ROOT_CA, "namespace": name, "annotations": _ROOT_CA_ANNOTATIONS}
             self._registry.create("configmaps", config_map)
         elif root.decode().get("data") != data:
             self._registry.patch("configmaps", name, ROOT_CA, {"data": data})
 
 
-def _namespace_if(name: str) -> Any:
+def _map_to_namespace_if_named(name: str) -> Any:
     """Returns a key function that enqueues an object's namespace if the object has this name."""
 
     def keys(_event: str, obj: Object) -> list[Key]:

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods, revisions
-from faultlab_embedded.controllers.runtime import Key, Source, own_key
+from faultlab_embedded.controllers.runtime import Key, Source, map_to_self
 from faultlab_embedded.node.paths import NODE_NAME
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
@@ -22,19 +22,19 @@ class DaemonSetReconciler:
     The pod is replaced when the template changes (RollingUpdate), or when it is deleted (OnDelete).
     """
 
-    def __init__(self, registry: Registry, recorder: Recorder) -> None:
+    def __init__(self, registry: Registry, recorder: EventRecorder) -> None:
         self._registry = registry
         self._recorder = recorder
 
     def sources(self) -> list[Source]:
         """Returns the watches on DaemonSets, their pods, and the node, whose labels may change."""
         return [
-            Source(RESOURCE, own_key),
-            Source("pods", adoption.claim_keys(self._registry, RESOURCE, "DaemonSet")),
-            Source("nodes", self._all),
+            Source(RESOURCE, map_to_self),
+            Source("pods", adoption.map_to_owner_or_adopters(self._registry, RESOURCE, "DaemonSet")),
+            Source("nodes", self._map_to_all_sets),
         ]
 
-    def _all(self, _event: str, _node: Object) -> list[Key]:
+    def _map_to_all_sets(self, _event: str, _node: Object) -> list[Key]:
         return [
             (daemon_set["metadata"]["namespace"], daemon_set["metadata"]["name"])
             for daemon_set in self._registry.list(RESOURCE)
@@ -48,16 +48,16 @@ class DaemonSetReconciler:
         obj = found.decode()
         if "deletionTimestamp" in obj["metadata"]:
             return None
-        adoption.settle(self._registry, revisions.RESOURCE, obj)
-        adoption.settle(self._registry, "pods", obj)
+        adoption.adopt_and_release(self._registry, revisions.RESOURCE, obj)
+        adoption.adopt_and_release(self._registry, "pods", obj)
         revision, digest = revisions.update_revision(self._registry, obj, hash_label_is_name=False)
-        owned = pods.owned_pods(self._registry, obj)
-        should_run = self._fits(obj)
+        owned = pods.list_owned_pods(self._registry, obj)
+        should_run = self._matches_node_selector(obj)
         rolling = (obj["spec"].get("updateStrategy") or {}).get("type") != "OnDelete"
         keep = [
             pod
             for pod in owned
-            if should_run and pods.is_active(pod) and (not rolling or _hash(pod) == digest)
+            if should_run and pods.is_active(pod) and (not rolling or _get_revision_hash(pod) == digest)
         ]
         for pod in owned:
             if not pods.is_terminating(pod) and pod not in keep[:1]:
@@ -71,38 +71,43 @@ class DaemonSetReconciler:
         revisions.prune(self._registry, obj, {revision})
         return self._write_status(obj, digest, should_run)
 
-    def _fits(self, obj: Object) -> bool:
+    def _matches_node_selector(self, obj: Object) -> bool:
         found = self._registry.find("nodes", None, NODE_NAME)
         selector = obj["spec"]["template"]["spec"].get("nodeSelector") or {}
         return found is not None and selector.items() <= found.labels.items()
 
-    def _write_status(self, obj: Object, digest: str, wanted: bool) -> float | None:
-        active = [pod for pod in pods.owned_pods(self._registry, obj) if pods.is_active(pod)]
+    def _write_status(self, obj: Object, digest: str, should_run: bool) -> float | None:
+        active = [pod for pod in pods.list_owned_pods(self._registry, obj) if pods.is_active(pod)]
         ready = sum(pods.is_ready(pod) for pod in active)
         min_ready_s = float(obj["spec"].get("minReadySeconds") or 0)
         available = sum(pods.is_available(pod, min_ready_s) for pod in active)
         status = {
             "currentNumberScheduled": len(active),
-            "desiredNumberScheduled": int(wanted),
+            "desiredNumberScheduled": int(should_run),
             "numberAvailable": available,
             "numberMisscheduled": 0,
             "numberReady": ready,
-            "numberUnavailable": int(wanted) - available,
+            "numberUnavailable": int(should_run) - available,
             "observedGeneration": obj["metadata"].get("generation", 1),
-            "updatedNumberScheduled": sum(_hash(pod) == digest for pod in active),
+            "updatedNumberScheduled": sum(_get_revision_hash(pod) == digest for pod in active),
         }
         pods.set_status(
             self._registry,
             RESOURCE,
             obj,
-            {key: value for key, value in status.items() if value or key in _ALWAYS},
+            {key: value for key, value in status.items() if value or key in _REQUIRED_STATUS_FIELDS},
         )
         return _MIN_READY_CHECK_S if available < ready else None
 
 
-_ALWAYS = ("currentNumberScheduled", "desiredNumberScheduled", "numberMisscheduled", "numberReady")
+_REQUIRED_STATUS_FIELDS = (
+    "currentNumberScheduled",
+    "desiredNumberScheduled",
+    "numberMisscheduled",
+    "numberReady",
+)
 """The status fields that are written even when they are zero."""
 
 
-def _hash(pod: Object) -> str:
+def _get_revision_hash(pod: Object) -> str:
     return str((pod["metadata"].get("labels") or {}).get(revisions.HASH_LABEL, ""))

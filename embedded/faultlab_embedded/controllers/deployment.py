@@ -11,24 +11,24 @@ from faultlab_embedded.controllers import adoption, pods
 from faultlab_embedded.controllers.replicaset import RESOURCE as REPLICA_SETS
 from faultlab_embedded.controllers.runtime import (
     Source,
-    controller_of,
-    own_key,
-    owner_reference,
+    build_owner_reference,
+    get_controller_of,
+    map_to_self,
 )
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.node.status import now
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
 RESOURCE = "deployments.apps"
 HASH_LABEL = "pod-template-hash"
-_DESIRED = "deployment.kubernetes.io/desired-replicas"
-_MOST = "deployment.kubernetes.io/max-replicas"
+_DESIRED_REPLICAS_ANNOTATION = "deployment.kubernetes.io/desired-replicas"
+_MAX_REPLICAS_ANNOTATION = "deployment.kubernetes.io/max-replicas"
 REVISION = "deployment.kubernetes.io/revision"
-_DEFAULT_HISTORY = 10
+_DEFAULT_HISTORY_LIMIT = 10
 
 
-class _State(NamedTuple):
+class _ConditionState(NamedTuple):
     """A condition without its type and times."""
 
     status: str
@@ -36,7 +36,7 @@ class _State(NamedTuple):
     message: str
 
 
-def absolute(value: int | str | None, total: int, default: str, *, up: bool) -> int:
+def resolve_int_or_percent(value: int | str | None, total: int, default: str, *, up: bool) -> int:
     """Resolves an integer or a percentage of `total` to a number, rounding up or down as `up` says."""
     text = str(default if value is None else value)
     if not text.endswith("%"):
@@ -48,7 +48,7 @@ def absolute(value: int | str | None, total: int, default: str, *, up: bool) -> 
 class DeploymentReconciler:
     """Rolls out Deployments, by RollingUpdate within maxSurge and maxUnavailable, or by Recreate."""
 
-    def __init__(self, registry: Registry, recorder: Recorder) -> None:
+    def __init__(self, registry: Registry, recorder: EventRecorder) -> None:
         self._registry = registry
         self._recorder = recorder
 
@@ -57,18 +57,18 @@ class DeploymentReconciler:
         gone).
         """
         return [
-            Source(RESOURCE, own_key),
-            Source(REPLICA_SETS, adoption.claim_keys(self._registry, RESOURCE, "Deployment")),
-            Source("pods", self._of_pod),
+            Source(RESOURCE, map_to_self),
+            Source(REPLICA_SETS, adoption.map_to_owner_or_adopters(self._registry, RESOURCE, "Deployment")),
+            Source("pods", self._map_pod_to_deployment),
         ]
 
-    def _of_pod(self, event: str, pod: Object) -> list[tuple[str, str]]:
-        owner = controller_of(pod)
+    def _map_pod_to_deployment(self, event: str, pod: Object) -> list[tuple[str, str]]:
+        owner = get_controller_of(pod)
         if event != "DELETED" or owner is None or owner["kind"] != "ReplicaSet":
             return []
         namespace = pod["metadata"]["namespace"]
         found = self._registry.find(REPLICA_SETS, namespace, owner["name"])
-        deployment = controller_of(found.decode()) if found else None
+        deployment = get_controller_of(found.decode()) if found else None
         return [(namespace, deployment["name"])] if deployment else []
 
     def reconcile(self, namespace: str, name: str) -> float | None:
@@ -81,9 +81,9 @@ class DeploymentReconciler:
             return None
         obj = found.decode()
         if "deletionTimestamp" not in obj["metadata"]:
-            adoption.settle(self._registry, REPLICA_SETS, obj)
-            digest = pods.template_hash(obj["spec"]["template"])
-            sets = self._sets(obj)
+            adoption.adopt_and_release(self._registry, REPLICA_SETS, obj)
+            digest = pods.hash_template(obj["spec"]["template"])
+            sets = self._list_replica_sets(obj)
             new = next(
                 (
                     replica_set
@@ -99,30 +99,32 @@ class DeploymentReconciler:
                 change = {"spec": {"minReadySeconds": min_ready_s}}
                 self._registry.patch(REPLICA_SETS, namespace, new["metadata"]["name"], change)
             self._scale(
-                obj, new, [replica_set for replica_set in sets if new is None or not _same(replica_set, new)]
+                obj,
+                new,
+                [replica_set for replica_set in sets if new is None or not _is_same_object(replica_set, new)],
             )
             self._prune(obj, new)
         return self._write_status(namespace, name)
 
-    def _sets(self, obj: Object) -> list[dict[str, Any]]:
+    def _list_replica_sets(self, obj: Object) -> list[dict[str, Any]]:
         uid = obj["metadata"]["uid"]
         replica_sets = self._registry.list(REPLICA_SETS, obj["metadata"]["namespace"])
         return [
             replica_set
             for replica_set in replica_sets
-            if (controller_of(replica_set) or {}).get("uid") == uid
+            if (get_controller_of(replica_set) or {}).get("uid") == uid
         ]
 
     def _create_set(self, obj: Object, digest: str, sets: Sequence[Object]) -> dict[str, Any]:
         meta, spec = obj["metadata"], obj["spec"]
-        revision = str(1 + max((_revision(replica_set) for replica_set in sets), default=0))
+        revision = str(1 + max((_get_revision(replica_set) for replica_set in sets), default=0))
         template = {**spec["template"]}
         template_meta = template.get("metadata") or {}
         labels = {**(template_meta.get("labels") or {}), HASH_LABEL: digest}
         template["metadata"] = {**template_meta, "labels": labels}
         selector = spec.get("selector") or {}
         match = {**(selector.get("matchLabels") or {}), HASH_LABEL: digest}
-        initial_replicas = _first_replicas(obj, sets)
+        initial_replicas = _get_initial_replicas(obj, sets)
         set_spec: dict[str, Any] = {
             "replicas": initial_replicas,
             "selector": {**selector, "matchLabels": match},
@@ -138,8 +140,8 @@ class DeploymentReconciler:
                     "name": f"{meta['name']}-{digest}",
                     "namespace": meta["namespace"],
                     "labels": labels,
-                    "annotations": {REVISION: revision, **_sizes(obj)},
-                    "ownerReferences": [owner_reference(obj)],
+                    "annotations": {REVISION: revision, **_build_size_annotations(obj)},
+                    "ownerReferences": [build_owner_reference(obj)],
                 },
                 "spec": {**set_spec, "template": template},
             },
@@ -153,10 +155,10 @@ class DeploymentReconciler:
     # Scaling
 
     def _scale(self, obj: Object, new: Object | None, old: Sequence[Object]) -> None:
-        desired = _replicas(obj)
+        desired = _get_replicas(obj)
         strategy = obj["spec"].get("strategy") or {}
         if new is None or obj["spec"].get("paused"):
-            active = new or max(old, key=_revision, default=None)
+            active = new or max(old, key=_get_revision, default=None)
             if active is not None:
                 self._set_replicas(obj, active, desired)
         elif strategy.get("type") == "Recreate":
@@ -164,31 +166,31 @@ class DeploymentReconciler:
         else:
             self._roll(obj, new, old, desired, strategy.get("rollingUpdate") or {})
 
-    def _recreate(self, obj: Object, new: Object, old: Sequence[Object], wanted: int) -> None:
+    def _recreate(self, obj: Object, new: Object, old: Sequence[Object], desired: int) -> None:
         for outdated in old:
             self._set_replicas(obj, outdated, 0)
-        if not any(pods.owned_pods(self._registry, outdated) for outdated in old):
-            self._set_replicas(obj, new, wanted)
+        if not any(pods.list_owned_pods(self._registry, outdated) for outdated in old):
+            self._set_replicas(obj, new, desired)
 
     def _roll(
-        self, obj: Object, new: Object, old: Sequence[Object], wanted: int, rolling: Mapping[str, Any]
+        self, obj: Object, new: Object, old: Sequence[Object], desired: int, rolling: Mapping[str, Any]
     ) -> None:
-        surge = _surge(obj)
-        unavailable = absolute(rolling.get("maxUnavailable"), wanted, "25%", up=False)
+        surge = _get_max_surge(obj)
+        unavailable = resolve_int_or_percent(rolling.get("maxUnavailable"), desired, "25%", up=False)
         if not surge and not unavailable:
             unavailable = 1
-        old_total = sum(_replicas(outdated) for outdated in old)
-        if _replicas(new) > wanted:
-            self._set_replicas(obj, new, wanted)
+        old_total = sum(_get_replicas(outdated) for outdated in old)
+        if _get_replicas(new) > desired:
+            self._set_replicas(obj, new, desired)
         else:
-            room = wanted + surge - old_total - _replicas(new)
-            self._set_replicas(obj, new, min(wanted, _replicas(new) + max(0, room)))
+            room = desired + surge - old_total - _get_replicas(new)
+            self._set_replicas(obj, new, min(desired, _get_replicas(new) + max(0, room)))
         # As in Kubernetes, unavailable old pods are removed first, but only as many as new pods make up for,
         # since they may still recover.
-        removable = old_total + _available(new) - (wanted - unavailable)
-        spare = sum(map(_available, (new, *old))) - (wanted - unavailable)
-        for outdated in sorted(old, key=_revision):
-            replicas, healthy = _replicas(outdated), _available(outdated)
+        removable = old_total + _count_available(new) - (desired - unavailable)
+        spare = sum(map(_count_available, (new, *old))) - (desired - unavailable)
+        for outdated in sorted(old, key=_get_revision):
+            replicas, healthy = _get_replicas(outdated), _count_available(outdated)
             unavailable_removed = max(0, min(replicas - healthy, removable))
             available_removed = max(0, min(healthy, spare))
             removable -= unavailable_removed + available_removed
@@ -196,11 +198,11 @@ class DeploymentReconciler:
             self._set_replicas(obj, outdated, replicas - unavailable_removed - available_removed)
 
     def _set_replicas(self, obj: Object, replica_set: Object, count: int) -> None:
-        before = _replicas(replica_set)
+        before = _get_replicas(replica_set)
         if before == count:
             return
         meta = replica_set["metadata"]
-        change = {"spec": {"replicas": count}, "metadata": {"annotations": _sizes(obj)}}
+        change = {"spec": {"replicas": count}, "metadata": {"annotations": _build_size_annotations(obj)}}
         self._registry.patch(REPLICA_SETS, meta["namespace"], meta["name"], change)
         self._record_scaled(obj, meta["name"], before, count)
 
@@ -212,14 +214,18 @@ class DeploymentReconciler:
     def _prune(self, obj: Object, new: Object | None) -> None:
         """Deletes the oldest empty ReplicaSets beyond `revisionHistoryLimit`."""
         limit = obj["spec"].get("revisionHistoryLimit")
-        limit = _DEFAULT_HISTORY if limit is None else int(limit)
-        old = [replica_set for replica_set in self._sets(obj) if new is None or not _same(replica_set, new)]
+        limit = _DEFAULT_HISTORY_LIMIT if limit is None else int(limit)
+        old = [
+            replica_set
+            for replica_set in self._list_replica_sets(obj)
+            if new is None or not _is_same_object(replica_set, new)
+        ]
         idle = [
             replica_set
             for replica_set in old
-            if not _replicas(replica_set) and not (replica_set.get("status") or {}).get("replicas")
+            if not _get_replicas(replica_set) and not (replica_set.get("status") or {}).get("replicas")
         ]
-        for replica_set in sorted(idle, key=_revision)[: max(0, len(idle) - limit)]:
+        for replica_set in sorted(idle, key=_get_revision)[: max(0, len(idle) - limit)]:
             meta = replica_set["metadata"]
             self._registry.delete(REPLICA_SETS, meta["namespace"], meta["name"])
 
@@ -230,8 +236,8 @@ class DeploymentReconciler:
         if found is None:
             return None
         obj = found.decode()
-        sets = self._sets(obj)
-        digest = pods.template_hash(obj["spec"]["template"])
+        sets = self._list_replica_sets(obj)
+        digest = pods.hash_template(obj["spec"]["template"])
         new = [
             replica_set for replica_set in sets if replica_set["metadata"]["labels"].get(HASH_LABEL) == digest
         ]
@@ -239,20 +245,20 @@ class DeploymentReconciler:
         for field in ("replicas", "readyReplicas", "availableReplicas"):
             counts[field] = _sum_status_field(sets, field)
         counts["updatedReplicas"] = _sum_status_field(new, "replicas")
-        desired_total = sum(_replicas(replica_set) for replica_set in sets)
+        desired_total = sum(_get_replicas(replica_set) for replica_set in sets)
         counts["unavailableReplicas"] = max(0, desired_total - counts["availableReplicas"])
         status: dict[str, Any] = {key: value for key, value in counts.items() if value}
         status["observedGeneration"] = obj["metadata"].get("generation", 1)
-        status["conditions"] = _conditions(obj, counts, new)
+        status["conditions"] = _build_conditions(obj, counts, new)
         pods.set_status(self._registry, RESOURCE, obj, status)
-        return _progress_left_s(obj, status["conditions"][-1])
+        return _seconds_to_progress_deadline(obj, status["conditions"][-1])
 
 
 def _sum_status_field(sets: Sequence[Object], field: str) -> int:
     return sum(int((replica_set.get("status") or {}).get(field) or 0) for replica_set in sets)
 
 
-def _progress_left_s(obj: Object, progressing: Object) -> float | None:
+def _seconds_to_progress_deadline(obj: Object, progressing: Object) -> float | None:
     """Returns the seconds until a rollout's progress deadline, or None if no rollout is under way."""
     if progressing.get("reason") != "ReplicaSetUpdated":
         return None
@@ -268,7 +274,7 @@ def _has_progressed(before: Object, counts: Mapping[str, int]) -> bool:
     return more or old_pods < before.get("replicas", 0) - before.get("updatedReplicas", 0)
 
 
-def _conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Object]) -> list[dict[str, Any]]:
+def _build_conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Object]) -> list[dict[str, Any]]:
     """Returns the conditions Available and Progressing. `new` has the template's ReplicaSet, if any."""
     status = obj.get("status") or {}
     before = {condition["type"]: condition for condition in status.get("conditions") or ()}
@@ -279,28 +285,34 @@ def _conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Object]) -
     same_rollout = last.get("message", "").startswith(subject)
     has_progressed = not same_rollout or _has_progressed(status, counts)
     if obj["spec"].get("paused"):
-        progress = _State("Unknown", "DeploymentPaused", "Deployment is paused")
+        progress = _ConditionState("Unknown", "DeploymentPaused", "Deployment is paused")
     elif _is_rolled_out(obj, counts, last if same_rollout else {}):
-        progress = _State("True", "NewReplicaSetAvailable", f"{subject} has successfully progressed.")
+        progress = _ConditionState(
+            "True", "NewReplicaSetAvailable", f"{subject} has successfully progressed."
+        )
     elif not has_progressed and _is_overdue(obj, last):
-        progress = _State("False", "ProgressDeadlineExceeded", f"{subject} has timed out progressing.")
+        progress = _ConditionState(
+            "False", "ProgressDeadlineExceeded", f"{subject} has timed out progressing."
+        )
     else:
-        progress = _State("True", "ReplicaSetUpdated", f"{subject} is progressing.")
+        progress = _ConditionState("True", "ReplicaSetUpdated", f"{subject} is progressing.")
     # The deadline counts from lastUpdateTime, so each step of a rollout renews that.
     renew = has_progressed and progress.reason == "ReplicaSetUpdated"
     return [
-        _condition("Available", _availability(obj, counts), before.get("Available", {})),
-        _condition("Progressing", progress, last, renew=renew),
+        _build_condition("Available", _get_availability(obj, counts), before.get("Available", {})),
+        _build_condition("Progressing", progress, last, renew=renew),
     ]
 
 
-def _availability(obj: Object, counts: Mapping[str, int]) -> _State:
-    desired = _replicas(obj)
+def _get_availability(obj: Object, counts: Mapping[str, int]) -> _ConditionState:
+    desired = _get_replicas(obj)
     rolling = (obj["spec"].get("strategy") or {}).get("rollingUpdate") or {}
-    max_unavailable = absolute(rolling.get("maxUnavailable"), desired, "25%", up=False)
+    max_unavailable = resolve_int_or_percent(rolling.get("maxUnavailable"), desired, "25%", up=False)
     if counts["availableReplicas"] >= desired - max_unavailable:
-        return _State("True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
-    return _State("False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.")
+        return _ConditionState("True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
+    return _ConditionState(
+        "False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability."
+    )
 
 
 def _is_rolled_out(obj: Object, counts: Mapping[str, int], progressing: Object) -> bool:
@@ -310,15 +322,17 @@ def _is_rolled_out(obj: Object, counts: Mapping[str, int], progressing: Object) 
     # A rollout that has ended does not begin again because one of its pods fails.
     if progressing.get("reason") == "NewReplicaSetAvailable":
         return True
-    return counts["replicas"] == counts["availableReplicas"] == _replicas(obj)
+    return counts["replicas"] == counts["availableReplicas"] == _get_replicas(obj)
 
 
 def _is_overdue(obj: Object, progressing: Object) -> bool:
-    left_s = _progress_left_s(obj, progressing)
+    left_s = _seconds_to_progress_deadline(obj, progressing)
     return progressing.get("reason") == "ProgressDeadlineExceeded" or (left_s is not None and left_s <= 0)
 
 
-def _condition(kind: str, state: _State, old: Object, *, renew: bool = False) -> dict[str, Any]:
+def _build_condition(
+    kind: str, state: _ConditionState, old: Object, *, renew: bool = False
+) -> dict[str, Any]:
     """Returns a condition. It keeps the times of the `old` one until its status or its reason changes."""
     same_status = old.get("status") == state.status
     same_reason = old.get("reason") == state.reason
@@ -332,45 +346,50 @@ def _condition(kind: str, state: _State, old: Object, *, renew: bool = False) ->
     }
 
 
-def _surge(obj: Object) -> int:
+def _get_max_surge(obj: Object) -> int:
     """Returns how many pods a rolling update may run beyond the desired replicas (maxSurge)."""
     strategy = obj["spec"].get("strategy") or {}
     if strategy.get("type") == "Recreate":
         return 0
     rolling = strategy.get("rollingUpdate") or {}
-    return absolute(rolling.get("maxSurge"), _replicas(obj), "25%", up=True)
+    return resolve_int_or_percent(rolling.get("maxSurge"), _get_replicas(obj), "25%", up=True)
 
 
-def _sizes(obj: Object) -> dict[str, str]:
+def _build_size_annotations(obj: Object) -> dict[str, str]:
     """Returns the ReplicaSet annotations that Kubernetes uses for proportional scaling."""
-    desired = _replicas(obj)
-    return {_DESIRED: str(desired), _MOST: str(desired + _surge(obj))}
+    desired = _get_replicas(obj)
+    return {
+        _DESIRED_REPLICAS_ANNOTATION: str(desired),
+        _MAX_REPLICAS_ANNOTATION: str(desired + _get_max_surge(obj)),
+    }
 
 
-def _first_replicas(obj: Object, sets: Sequence[Object]) -> int:
+def _get_initial_replicas(obj: Object, sets: Sequence[Object]) -> int:
     """Returns the initial size of a new ReplicaSet; Recreate waits for the old pods to go."""
-    desired, existing = _replicas(obj), sum(map(_replicas, sets))
+    desired, existing = _get_replicas(obj), sum(map(_get_replicas, sets))
     if (obj["spec"].get("strategy") or {}).get("type") == "Recreate" and sets:
         return 0
-    return max(0, min(desired, desired + _surge(obj) - existing))
+    return max(0, min(desired, desired + _get_max_surge(obj) - existing))
 
 
-def _replicas(obj: Object) -> int:
+def _get_replicas(obj: Object) -> int:
     desired = obj["spec"].get("replicas")
     return 1 if desired is None else int(desired)
 
 
-def _available(replica_set: Object) -> int:
+def _count_available(replica_set: Object) -> int:
     """Returns a ReplicaSet's available replicas, capped at its desired replicas.
 
     Just after a scale-down, the status still counts pods that are about to be deleted.
     """
-    return min(_replicas(replica_set), int((replica_set.get("status") or {}).get("availableReplicas") or 0))
+    return min(
+        _get_replicas(replica_set), int((replica_set.get("status") or {}).get("availableReplicas") or 0)
+    )
 
 
-def _revision(replica_set: Object) -> int:
+def _get_revision(replica_set: Object) -> int:
     return int((replica_set["metadata"].get("annotations") or {}).get(REVISION) or 0)
 
 
-def _same(first: Object, second: Object) -> bool:
+def _is_same_object(first: Object, second: Object) -> bool:
     return bool(first["metadata"]["uid"] == second["metadata"]["uid"])

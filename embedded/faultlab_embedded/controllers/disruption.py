@@ -6,15 +6,15 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from faultlab_embedded.controllers import pods
-from faultlab_embedded.controllers.deployment import absolute
-from faultlab_embedded.controllers.runtime import Key, Source, controller_of, own_key
+from faultlab_embedded.controllers.deployment import resolve_int_or_percent
+from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of, map_to_self
 from faultlab_embedded.node.status import now
 from faultlab_embedded.store.registry import Registry
-from faultlab_embedded.store.selectors import match_labels
+from faultlab_embedded.store.selectors import compile_label_selector
 
 Object = Mapping[str, Any]
 RESOURCE = "poddisruptionbudgets.policy"
-_SCALED = {
+_SCALABLE_RESOURCES = {
     "StatefulSet": "statefulsets.apps",
     "ReplicaSet": "replicasets.apps",
     "Deployment": "deployments.apps",
@@ -29,9 +29,9 @@ class DisruptionReconciler:
 
     def sources(self) -> list[Source]:
         """Returns the watches on budgets and on pods, which enqueue all budgets of their namespace."""
-        return [Source(RESOURCE, own_key), Source("pods", self._of_pod)]
+        return [Source(RESOURCE, map_to_self), Source("pods", self._map_pod_to_budgets)]
 
-    def _of_pod(self, _event: str, pod: Object) -> Iterable[Key]:
+    def _map_pod_to_budgets(self, _event: str, pod: Object) -> Iterable[Key]:
         namespace = pod["metadata"]["namespace"]
         for budget in self._registry.list(RESOURCE, namespace):
             yield (namespace, budget["metadata"]["name"])
@@ -42,14 +42,14 @@ class DisruptionReconciler:
         if found is None:
             return
         obj = found.decode()
-        selects = match_labels(obj["spec"].get("selector"))
+        selects = compile_label_selector(obj["spec"].get("selector"))
         selected = [
             pod
             for pod in self._registry.list("pods", namespace)
             if selects(pod["metadata"].get("labels") or {}) and not pods.is_finished(pod)
         ]
         healthy = sum(pods.is_ready(pod) for pod in selected)
-        expected, desired = self._pod_counts(obj, selected)
+        expected, desired = self._count_pods(obj, selected)
         allowed = max(0, healthy - desired) if expected else 0
         status = {
             "currentHealthy": healthy,
@@ -57,48 +57,52 @@ class DisruptionReconciler:
             "disruptionsAllowed": allowed,
             "expectedPods": expected,
             "observedGeneration": obj["metadata"].get("generation", 1),
-            "conditions": [_condition(obj, allowed > 0)],
+            "conditions": [_build_condition(obj, allowed > 0)],
         }
         pods.set_status(self._registry, RESOURCE, obj, status)
 
-    def _pod_counts(self, obj: Object, chosen: list[dict[str, Any]]) -> tuple[int, int]:
+    def _count_pods(self, obj: Object, selected: list[dict[str, Any]]) -> tuple[int, int]:
         """Returns the budget's (expectedPods, desiredHealthy)."""
         spec = obj["spec"]
         if spec.get("maxUnavailable") is not None:
-            expected = self._scale(chosen)
-            return expected, max(0, expected - absolute(spec["maxUnavailable"], expected, "0", up=True))
+            expected = self._sum_desired_replicas(selected)
+            return expected, max(
+                0, expected - resolve_int_or_percent(spec["maxUnavailable"], expected, "0", up=True)
+            )
         minimum = spec.get("minAvailable")
         is_percentage = isinstance(minimum, str) and minimum.endswith("%")
-        expected = self._scale(chosen) if is_percentage else len(chosen)
-        return expected, absolute(minimum, expected, "1", up=True)
+        expected = self._sum_desired_replicas(selected) if is_percentage else len(selected)
+        return expected, resolve_int_or_percent(minimum, expected, "1", up=True)
 
-    def _scale(self, chosen: list[dict[str, Any]]) -> int:
+    def _sum_desired_replicas(self, selected: list[dict[str, Any]]) -> int:
         """Sums the desired replicas of the pods' controllers. A pod without a controller counts as one."""
         replicas: dict[str, int] = {}
-        for pod in chosen:
-            workload = self._workload(pod)
+        for pod in selected:
+            workload = self._find_workload(pod)
             desired = None if workload is pod else workload["spec"].get("replicas")
             replicas[workload["metadata"]["uid"]] = 1 if desired is None else int(desired)
         return sum(replicas.values())
 
-    def _workload(self, obj: Object) -> Object:
+    def _find_workload(self, obj: Object) -> Object:
         """Returns the outermost scalable controller of an object, or the object itself if it has none.
 
         A pod's ReplicaSet would not do: during a rollout, a Deployment's sets add up to more than its
         replicas.
         """
-        for _ in _SCALED:
-            owner = controller_of(obj)
-            if owner is None or owner["kind"] not in _SCALED:
+        for _ in _SCALABLE_RESOURCES:
+            owner = get_controller_of(obj)
+            if owner is None or owner["kind"] not in _SCALABLE_RESOURCES:
                 break
-            found = self._registry.find(_SCALED[owner["kind"]], obj["metadata"]["namespace"], owner["name"])
+            found = self._registry.find(
+                _SCALABLE_RESOURCES[owner["kind"]], obj["metadata"]["namespace"], owner["name"]
+            )
             if found is None:
                 break
             obj = found.decode()
         return obj
 
 
-def _condition(obj: Object, allowed: bool) -> dict[str, Any]:
+def _build_condition(obj: Object, allowed: bool) -> dict[str, Any]:
     status = "True" if allowed else "False"
     old: Object = next(iter((obj.get("status") or {}).get("conditions") or ()), {})
     is_unchanged = old.get("status") == status

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from faultlab_embedded.controllers import pods
-from faultlab_embedded.controllers.runtime import Key, Source, own_key, owner_reference
-from faultlab_embedded.kinds.podspec import service_port
+from faultlab_embedded.controllers.runtime import Key, Source, build_owner_reference, map_to_self
+from faultlab_embedded.kinds.podspec import resolve_service_port
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
@@ -23,12 +23,12 @@ class EndpointsReconciler:
     def sources(self) -> list[Source]:
         """Returns the watches on Services, Endpoints and pods, which enqueue their Services."""
         return [
-            Source("services", own_key),
-            Source("endpoints", own_key),
-            Source("pods", self._services_of_namespace),
+            Source("services", map_to_self),
+            Source("endpoints", map_to_self),
+            Source("pods", self._map_pod_to_services),
         ]
 
-    def _services_of_namespace(self, _event: str, pod: Object) -> Iterable[Key]:
+    def _map_pod_to_services(self, _event: str, pod: Object) -> Iterable[Key]:
         namespace = pod["metadata"]["namespace"]
         labels = pod["metadata"].get("labels") or {}
         for service in self._registry.list("services", namespace):
@@ -41,19 +41,19 @@ class EndpointsReconciler:
         service = self._registry.find("services", namespace, name)
         found = self._registry.find("endpoints", namespace, name)
         if service is None:
-            if found is not None and _is_ours(found.decode()):
+            if found is not None and _is_managed(found.decode()):
                 self._registry.delete("endpoints", namespace, name)
             return
         service_obj = service.decode()
         if not service_obj["spec"].get("selector"):
             return
-        subsets = self._subsets(service_obj)
+        subsets = self._build_subsets(service_obj)
         if found is None:
-            self._registry.create("endpoints", _endpoints(service_obj, subsets))
+            self._registry.create("endpoints", _build_endpoints(service_obj, subsets))
         elif (found.decode().get("subsets") or []) != subsets:
             self._registry.patch("endpoints", namespace, name, {"subsets": subsets})
 
-    def _subsets(self, service: Object) -> list[dict[str, Any]]:
+    def _build_subsets(self, service: Object) -> list[dict[str, Any]]:
         spec = service["spec"]
         publish_not_ready = bool(spec.get("publishNotReadyAddresses"))
         selector = ",".join(f"{key}={value}" for key, value in sorted(spec["selector"].items()))
@@ -62,16 +62,18 @@ class EndpointsReconciler:
             address = (pod.get("status") or {}).get("podIP")
             if not address or pods.is_finished(pod) or (pods.is_terminating(pod) and not publish_not_ready):
                 continue
-            ports = [resolved for port in spec.get("ports") or () if (resolved := service_port(port, pod))]
+            ports = [
+                resolved for port in spec.get("ports") or () if (resolved := resolve_service_port(port, pod))
+            ]
             if spec.get("ports") and not ports:
                 continue
             subset = subsets.setdefault(json.dumps(ports), {"ports": ports} if ports else {})
             kind = "addresses" if publish_not_ready or pods.is_ready(pod) else "notReadyAddresses"
-            subset.setdefault(kind, []).append(_address(pod, address, service["metadata"]["name"]))
+            subset.setdefault(kind, []).append(_build_address(pod, address, service["metadata"]["name"]))
         return list(subsets.values())
 
 
-def _address(pod: Object, address: str, service: str) -> dict[str, Any]:
+def _build_address(pod: Object, address: str, service: str) -> dict[str, Any]:
     meta, spec = pod["metadata"], pod["spec"]
     target = {"kind": "Pod", "name": meta["name"], "namespace": meta["namespace"], "uid": meta["uid"]}
     entry: dict[str, Any] = {"ip": address, "nodeName": spec.get("nodeName", ""), "targetRef": target}
@@ -80,12 +82,12 @@ def _address(pod: Object, address: str, service: str) -> dict[str, Any]:
     return entry
 
 
-def _is_ours(endpoints: Object) -> bool:
+def _is_managed(endpoints: Object) -> bool:
     labels = endpoints["metadata"].get("labels") or {}
     return labels.get("endpoints.kubernetes.io/managed-by") == "endpoint-controller"
 
 
-def _endpoints(service: Object, subsets: list[dict[str, Any]]) -> dict[str, Any]:
+def _build_endpoints(service: Object, subsets: list[dict[str, Any]]) -> dict[str, Any]:
     meta = service["metadata"]
     labels = {
         **(meta.get("labels") or {}),
@@ -100,7 +102,7 @@ def _endpoints(service: Object, subsets: list[dict[str, Any]]) -> dict[str, Any]
             "name": meta["name"],
             "namespace": meta["namespace"],
             "labels": labels,
-            "ownerReferences": [owner_reference(service)],
+            "ownerReferences": [build_owner_reference(service)],
         },
         "subsets": subsets,
     }

@@ -14,27 +14,27 @@ from faultlab_embedded.store.registry import Registry
 Object = Mapping[str, Any]
 LIFETIME = timedelta(hours=1)
 MAX_EVENTS = 5000
-_SWEEP_S = 30.0
+_SWEEP_INTERVAL_S = 30.0
 
 
 async def sweep_events(registry: Registry) -> None:
     """Removes old events periodically until cancelled."""
     while True:
         sweep_once(registry, datetime.now(UTC))
-        await asyncio.sleep(_SWEEP_S)
+        await asyncio.sleep(_SWEEP_INTERVAL_S)
 
 
 def sweep_once(registry: Registry, at: datetime) -> None:
     """Deletes the Events that are older than LIFETIME at time `at`, and the oldest beyond MAX_EVENTS."""
     cutoff = (at - LIFETIME).strftime("%Y-%m-%dT%H:%M:%SZ")
-    events = sorted(registry.list("events"), key=_last_seen)
-    expired_count = sum(_last_seen(event) < cutoff for event in events)
+    events = sorted(registry.list("events"), key=_get_last_timestamp)
+    expired_count = sum(_get_last_timestamp(event) < cutoff for event in events)
     for event in events[: max(expired_count, len(events) - MAX_EVENTS)]:
         with suppress(ApiError):
             registry.delete("events", event["metadata"]["namespace"], event["metadata"]["name"])
 
 
-def _last_seen(event: Object) -> str:
+def _get_last_timestamp(event: Object) -> str:
     """Returns when an Event last occurred, as text that sorts by time.
 
     Series and events.k8s.io Events keep that time in different fields.

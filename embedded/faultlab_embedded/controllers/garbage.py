@@ -16,7 +16,7 @@ ORPHAN = "orphan"
 
 
 @dataclass(frozen=True, slots=True)
-class _Node:
+class _GraphNode:
     resource: str
     namespace: str
     name: str
@@ -28,7 +28,7 @@ class GarbageCollector:
 
     def __init__(self, registry: Registry) -> None:
         self._registry = registry
-        self._nodes: dict[str, _Node] = {}
+        self._nodes: dict[str, _GraphNode] = {}
         self._dependents: dict[str, set[str]] = {}
 
     def sources(self) -> list[Source]:
@@ -64,24 +64,26 @@ class GarbageCollector:
             return [("", other) for other in affected]
         owners = frozenset(reference["uid"] for reference in meta.get("ownerReferences") or ())
         try:
-            resource = self._registry.catalog.of_kind(obj["apiVersion"], obj["kind"]).key
+            resource = self._registry.catalog.get_by_kind(obj["apiVersion"], obj["kind"]).key
         except NotFound:
             return []
-        self._nodes[uid] = _Node(resource, meta.get("namespace", ""), meta["name"], owners)
+        self._nodes[uid] = _GraphNode(resource, meta.get("namespace", ""), meta["name"], owners)
         for owner in owners:
             self._dependents.setdefault(owner, set()).add(uid)
         return [("", uid)]
 
-    def _check_owners(self, node: _Node, obj: Object) -> None:
+    def _check_owners(self, node: _GraphNode, obj: Object) -> None:
         """Deletes an object whose owners are all gone or waiting for it, and otherwise drops dangling
         references.
         """
         references = obj["metadata"]["ownerReferences"]
-        present = [reference for reference in references if self._owner_state(node, reference) != "absent"]
+        present = [
+            reference for reference in references if self._get_owner_state(node, reference) != "absent"
+        ]
         if not present:
             self._registry.delete(node.resource, node.namespace, node.name)
         elif all(
-            self._owner_state(node, reference) == "waiting" and reference.get("blockOwnerDeletion")
+            self._get_owner_state(node, reference) == "waiting" and reference.get("blockOwnerDeletion")
             for reference in present
         ):
             propagation = "Foreground" if self._dependents.get(obj["metadata"]["uid"]) else "Background"
@@ -90,10 +92,10 @@ class GarbageCollector:
             change = {"metadata": {"ownerReferences": present}}
             self._registry.patch(node.resource, node.namespace, node.name, change)
 
-    def _owner_state(self, node: _Node, reference: Object) -> str:
+    def _get_owner_state(self, node: _GraphNode, reference: Object) -> str:
         """Returns `present`, `absent`, or `waiting` (in foreground deletion, waiting for its dependents)."""
         try:
-            kind = self._registry.catalog.of_kind(reference["apiVersion"], reference["kind"])
+            kind = self._registry.catalog.get_by_kind(reference["apiVersion"], reference["kind"])
         except NotFound:
             return "absent"
         found = self._registry.find(kind.key, node.namespace or None, reference["name"])
@@ -134,7 +136,7 @@ class GarbageCollector:
             change = {"metadata": {"ownerReferences": kept or None}}
             self._registry.patch(node.resource, node.namespace, node.name, change)
 
-    def _drop_finalizer(self, node: _Node, finalizer: str) -> None:
+    def _drop_finalizer(self, node: _GraphNode, finalizer: str) -> None:
         def remove_finalizer(obj: dict[str, Any]) -> dict[str, Any]:
             meta = obj["metadata"]
             meta["finalizers"] = [name for name in meta.get("finalizers") or () if name != finalizer]

@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from faultlab_embedded.controllers import pods
-from faultlab_embedded.controllers.job_pods import Tally, restarts, waits_for_termination
-from faultlab_embedded.controllers.runtime import Key, Source, controller_of, own_key
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.controllers.job_pods import JobTally, count_restarts, waits_for_termination
+from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of, map_to_self
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.node.status import now
 from faultlab_embedded.store.registry import Registry
 
@@ -18,11 +18,11 @@ RESOURCE = "jobs.batch"
 _FIRST_BACKOFF_S = 10.0
 _MAX_BACKOFF_S = 360.0
 _DEFAULT_BACKOFF_LIMIT = 6
-_OWN_NAME = "kubernetes.io/job-controller"
+_CONTROLLER_NAME = "kubernetes.io/job-controller"
 """This controller's name. A Job whose `managedBy` names another controller is ignored."""
 
 
-class _Ending(NamedTuple):
+class _JobOutcome(NamedTuple):
     """The terminal condition of a Job."""
 
     kind: str
@@ -36,22 +36,22 @@ class JobReconciler:
     them.
     """
 
-    def __init__(self, registry: Registry, recorder: Recorder) -> None:
+    def __init__(self, registry: Registry, recorder: EventRecorder) -> None:
         self._registry = registry
         self._recorder = recorder
-        self._tallies: dict[Key, Tally] = {}
+        self._tallies: dict[Key, JobTally] = {}
 
     def sources(self) -> list[Source]:
         """Returns the watches on Jobs and their pods."""
-        return [Source(RESOURCE, own_key), Source("pods", self._of_pod)]
+        return [Source(RESOURCE, map_to_self), Source("pods", self._map_pod_to_job)]
 
-    def _of_pod(self, event: str, pod: Object) -> list[Key]:
-        owner = controller_of(pod)
+    def _map_pod_to_job(self, event: str, pod: Object) -> list[Key]:
+        owner = get_controller_of(pod)
         if owner is None or owner["kind"] != "Job":
             return []
         key = (pod["metadata"]["namespace"], owner["name"])
         if event == "DELETED" and key in self._tallies and self._tallies[key].uid == owner["uid"]:
-            self._tallies[key].saw(pod)
+            self._tallies[key].observe(pod)
         return [key]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
@@ -66,14 +66,17 @@ class JobReconciler:
         obj = found.decode()
         if "deletionTimestamp" in obj["metadata"]:
             return None
-        if finished_at := _finished_at(obj):
+        if finished_at := _get_finish_time(obj):
             return self._expire(obj, finished_at)
         spec = obj["spec"]
-        if spec.get("completionMode") == "Indexed" or spec.get("managedBy", _OWN_NAME) != _OWN_NAME:
+        if (
+            spec.get("completionMode") == "Indexed"
+            or spec.get("managedBy", _CONTROLLER_NAME) != _CONTROLLER_NAME
+        ):
             return None
-        owned = pods.owned_pods(self._registry, obj)
+        owned = pods.list_owned_pods(self._registry, obj)
         if tally is None or tally.uid != found.uid:
-            tally = Tally.resumed(obj, owned)
+            tally = JobTally.from_job(obj, owned)
         self._tallies[namespace, name] = tally
         tally.count(obj, owned)
         return self._advance(obj, owned, tally)
@@ -92,7 +95,7 @@ class JobReconciler:
         self._registry.delete(RESOURCE, obj["metadata"]["namespace"], obj["metadata"]["name"])
         return None
 
-    def _advance(self, obj: Object, held: Sequence[Object], tally: Tally) -> float | None:
+    def _advance(self, obj: Object, owned: Sequence[Object], tally: JobTally) -> float | None:
         """Deletes and creates pods, and writes the status.
 
         Returns the seconds until the back-off or the deadline expires, or None if there is neither.
@@ -100,16 +103,16 @@ class JobReconciler:
         suspended = bool(obj["spec"].get("suspend"))
         # The deadline counts from the start time, which a suspended Job does not have.
         start_time = None if suspended else (obj.get("status") or {}).get("startTime") or now()
-        active: list[Object] = [pod for pod in held if pods.is_active(pod)]
-        outcome = _ending(obj, tally, active, start_time)
+        active: list[Object] = [pod for pod in owned if pods.is_active(pod)]
+        outcome = _decide_outcome(obj, tally, active, start_time)
         if outcome and outcome.kind == "Failed":
             tally.failed += len(active)
-        allowed = 0 if outcome or suspended else _parallelism(obj)
+        allowed = 0 if outcome or suspended else _get_parallelism(obj)
         active, surplus = active[:allowed], active[allowed:]
         for pod in surplus:
             self._delete(obj, pod, tally)
-        terminating = _count_terminating(held) + len(surplus)
-        backoff_left = _backoff_left(tally)
+        terminating = _count_terminating(owned) + len(surplus)
+        backoff_left = _seconds_of_backoff_left(tally)
         if allowed and backoff_left is None:
             occupied = len(active) + (terminating if waits_for_termination(obj) else 0)
             active += self._create_missing(obj, occupied, tally.succeeded)
@@ -117,42 +120,42 @@ class JobReconciler:
             "ready": sum(map(pods.is_ready, active)),
             "terminating": terminating,
             "uncountedTerminatedPods": {},
-            **self._optional_status(obj, len(active), tally, start_time, outcome),
+            **self._build_optional_status(obj, len(active), tally, start_time, outcome),
         }
         pods.set_status(self._registry, RESOURCE, obj, status)
-        waits = (backoff_left, _deadline_left(obj, start_time))
+        waits = (backoff_left, _seconds_to_deadline(obj, start_time))
         return min((seconds for seconds in waits if seconds is not None), default=None)
 
-    def _delete(self, obj: Object, pod: Object, tally: Tally) -> None:
+    def _delete(self, obj: Object, pod: Object, tally: JobTally) -> None:
         tally.dismiss(pod)
         self._registry.delete("pods", pod["metadata"]["namespace"], pod["metadata"]["name"])
         self._recorder.normal(obj, "SuccessfulDelete", f"Deleted pod: {pod['metadata']['name']}")
 
-    def _optional_status(
-        self, obj: Object, active: int, tally: Tally, start_time: str | None, ending: _Ending | None
+    def _build_optional_status(
+        self, obj: Object, active: int, tally: JobTally, start_time: str | None, outcome: _JobOutcome | None
     ) -> dict[str, Any]:
         """Returns the fields of the status that Kubernetes leaves out while they are empty or zero."""
         fields = {
             "startTime": start_time,
-            "completionTime": now() if ending and ending.kind == "Complete" else None,
-            "conditions": self._conditions(obj, ending),
+            "completionTime": now() if outcome and outcome.kind == "Complete" else None,
+            "conditions": self._update_conditions(obj, outcome),
             "active": active,
             "succeeded": tally.succeeded,
             "failed": tally.failed,
         }
         return {key: value for key, value in fields.items() if value}
 
-    def _conditions(self, obj: Object, ending: _Ending | None) -> list[Object]:
+    def _update_conditions(self, obj: Object, outcome: _JobOutcome | None) -> list[Object]:
         """Returns the Job's updated conditions, and records each change as an Event."""
         conditions = {
             condition["type"]: condition for condition in (obj.get("status") or {}).get("conditions") or ()
         }
         suspended = bool(obj["spec"].get("suspend"))
-        if ending:
-            kind, reason, message = ending
+        if outcome:
+            kind, reason, message = outcome
             interim_type = "SuccessCriteriaMet" if kind == "Complete" else "FailureTarget"
             conditions |= {
-                condition_type: _condition(condition_type, reason, message)
+                condition_type: _build_condition(condition_type, reason, message)
                 for condition_type in (interim_type, kind)
             }
             record = self._recorder.normal if kind == "Complete" else self._recorder.warning
@@ -160,13 +163,15 @@ class JobReconciler:
         elif suspended != (conditions.get("Suspended", {}).get("status") == "True"):
             change = "Suspended" if suspended else "Resumed"
             message = f"Job {change.lower()}"
-            conditions["Suspended"] = _condition("Suspended", f"Job{change}", message, true=suspended)
+            conditions["Suspended"] = _build_condition(
+                "Suspended", f"Job{change}", message, is_true=suspended
+            )
             self._recorder.normal(obj, change, message)
         return list(conditions.values())
 
     def _create_missing(self, obj: Object, active: int, succeeded: int) -> list[dict[str, Any]]:
         spec = obj["spec"]
-        parallelism = _parallelism(obj)
+        parallelism = _get_parallelism(obj)
         completions = spec.get("completions")
         if completions is not None:
             room = int(completions) - succeeded - active
@@ -188,58 +193,60 @@ class JobReconciler:
         return created
 
 
-def _parallelism(obj: Object) -> int:
+def _get_parallelism(obj: Object) -> int:
     return int(obj["spec"].get("parallelism", 1))
 
 
-def _count_terminating(held: Sequence[Object]) -> int:
-    return sum(pods.is_terminating(pod) and not pods.is_finished(pod) for pod in held)
+def _count_terminating(owned: Sequence[Object]) -> int:
+    return sum(pods.is_terminating(pod) and not pods.is_finished(pod) for pod in owned)
 
 
-def _ending(obj: Object, tally: Tally, active: Sequence[Object], start_time: str | None) -> _Ending | None:
+def _decide_outcome(
+    obj: Object, tally: JobTally, active: Sequence[Object], start_time: str | None
+) -> _JobOutcome | None:
     """Returns the Job's terminal condition, or None if the Job continues."""
     spec = obj["spec"]
     limit = int(spec.get("backoffLimit", _DEFAULT_BACKOFF_LIMIT))
     completions = spec.get("completions")
-    if tally.fatal:
-        return _Ending("Failed", "PodFailurePolicy", tally.fatal)
+    if tally.fail_job_message:
+        return _JobOutcome("Failed", "PodFailurePolicy", tally.fail_job_message)
     # With OnFailure a pod does not fail. Its containers are restarted, and those restarts count.
     retried = spec["template"]["spec"].get("restartPolicy") == "OnFailure"
-    if tally.failed > limit or (retried and sum(map(restarts, active)) >= max(1, limit)):
-        return _Ending("Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+    if tally.failed > limit or (retried and sum(map(count_restarts, active)) >= max(1, limit)):
+        return _JobOutcome("Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
     if not active and tally.succeeded >= (1 if completions is None else int(completions)):
-        return _Ending("Complete", "CompletionsReached", "Reached expected number of succeeded pods")
-    remaining_s = _deadline_left(obj, start_time)
+        return _JobOutcome("Complete", "CompletionsReached", "Reached expected number of succeeded pods")
+    remaining_s = _seconds_to_deadline(obj, start_time)
     if remaining_s is not None and remaining_s <= 0:
-        return _Ending("Failed", "DeadlineExceeded", "Job was active longer than specified deadline")
+        return _JobOutcome("Failed", "DeadlineExceeded", "Job was active longer than specified deadline")
     return None
 
 
-def _condition(kind: str, reason: str, message: str, *, true: bool = True) -> dict[str, Any]:
+def _build_condition(kind: str, reason: str, message: str, *, is_true: bool = True) -> dict[str, Any]:
     times = {"lastProbeTime": now(), "lastTransitionTime": now()}
-    return {"type": kind, "status": str(true), "reason": reason, "message": message, **times}
+    return {"type": kind, "status": str(is_true), "reason": reason, "message": message, **times}
 
 
-def _time(text: str) -> datetime:
+def _parse_time(text: str) -> datetime:
     return datetime.fromisoformat(text.replace("Z", "+00:00"))
 
 
-def _finished_at(obj: Object) -> datetime | None:
+def _get_finish_time(obj: Object) -> datetime | None:
     for condition in (obj.get("status") or {}).get("conditions") or ():
         if condition["type"] in ("Complete", "Failed") and condition["status"] == "True":
-            return _time(condition["lastTransitionTime"])
+            return _parse_time(condition["lastTransitionTime"])
     return None
 
 
-def _deadline_left(obj: Object, start_time: str | None) -> float | None:
+def _seconds_to_deadline(obj: Object, start_time: str | None) -> float | None:
     """Returns the seconds until activeDeadlineSeconds expires, or None if no deadline is running."""
     deadline = obj["spec"].get("activeDeadlineSeconds")
     if deadline is None or start_time is None:
         return None
-    return float(deadline) - (datetime.now(UTC) - _time(start_time)).total_seconds()
+    return float(deadline) - (datetime.now(UTC) - _parse_time(start_time)).total_seconds()
 
 
-def _backoff_left(tally: Tally) -> float | None:
+def _seconds_of_backoff_left(tally: JobTally) -> float | None:
     """Returns the seconds until the next pod may be created, or None if it may be created now.
 
     The back-off is 10 s after the first failure, and doubles up to 6 minutes.

@@ -13,7 +13,7 @@ Object = Mapping[str, Any]
 
 
 @dataclass(slots=True)
-class Tally:
+class JobTally:
     """Counts each pod of one Job once, even if the pod is deleted afterwards."""
 
     uid: str
@@ -21,61 +21,63 @@ class Tally:
     failed: int = 0
     failures_in_a_row: int = 0
     last_failure: datetime | None = None
-    fatal: str = ""
+    fail_job_message: str = ""
     """Why a FailJob rule ends the Job; empty if none has matched."""
-    _open: dict[str, Object] = field(default_factory=dict)
+    _uncounted: dict[str, Object] = field(default_factory=dict)
     """The pods that are not counted yet, by uid, as last seen."""
-    _settled: set[str] = field(default_factory=set)
+    _counted: set[str] = field(default_factory=set)
     """The uids of the pods that are already counted, or must not be counted."""
 
     @classmethod
-    def resumed(cls, job: Object, held: Iterable[Object]) -> Tally:
+    def from_job(cls, job: Object, owned: Iterable[Object]) -> JobTally:
         """Creates a Job's tally, restoring the counts from its status after a restart of the world."""
         tally, status = cls(job["metadata"]["uid"]), job.get("status") or {}
-        tally.count(job, held)
+        tally.count(job, owned)
         tally.succeeded = max(tally.succeeded, int(status.get("succeeded") or 0))
         tally.failed = max(tally.failed, int(status.get("failed") or 0))
         return tally
 
-    def saw(self, pod: Object) -> None:
+    def observe(self, pod: Object) -> None:
         """Notes a pod's latest state, which may be its last."""
-        if pod["metadata"]["uid"] not in self._settled:
-            self._open[pod["metadata"]["uid"]] = pod
+        if pod["metadata"]["uid"] not in self._counted:
+            self._uncounted[pod["metadata"]["uid"]] = pod
 
     def dismiss(self, pod: Object) -> None:
         """Excludes a pod from further counting, for example because the controller itself deletes it."""
-        self._open.pop(pod["metadata"]["uid"], None)
-        self._settled.add(pod["metadata"]["uid"])
+        self._uncounted.pop(pod["metadata"]["uid"], None)
+        self._counted.add(pod["metadata"]["uid"])
 
-    def count(self, job: Object, held: Iterable[Object]) -> None:
+    def count(self, job: Object, owned: Iterable[Object]) -> None:
         """Counts the pods that have finished or vanished since the last call.
 
         `owned` are those that exist.
         """
         present: set[str] = set()
-        for pod in held:
+        for pod in owned:
             present.add(pod["metadata"]["uid"])
-            self.saw(pod)
-        for uid, pod in list(self._open.items()):
+            self.observe(pod)
+        for uid, pod in list(self._uncounted.items()):
             given_up = pods.is_terminating(pod) and not waits_for_termination(job)
-            if pods.phase(pod) == "Succeeded":
+            if pods.get_phase(pod) == "Succeeded":
                 self.succeeded += 1
                 self.failures_in_a_row = 0
-            elif pods.phase(pod) == "Failed" or given_up or uid not in present:
+            elif pods.get_phase(pod) == "Failed" or given_up or uid not in present:
                 self._count_failure(job, pod)
             else:
                 continue
             self.dismiss(pod)
 
     def _count_failure(self, job: Object, pod: Object) -> None:
-        action, message = judge_failure(job["spec"].get("podFailurePolicy") or {}, pod)
+        action, message = match_failure_policy(job["spec"].get("podFailurePolicy") or {}, pod)
         if action == "FailJob":
-            self.fatal = self.fatal or message
+            self.fail_job_message = self.fail_job_message or message
         if action != "Ignore":
             self.failed += 1
         self.failures_in_a_row += 1
         finish_times = [
-            terminated["finishedAt"] for _, terminated in _terminations(pod) if terminated.get("finishedAt")
+            terminated["finishedAt"]
+            for _, terminated in _list_terminations(pod)
+            if terminated.get("finishedAt")
         ]
         if finish_times:
             self.last_failure = datetime.fromisoformat(max(finish_times))
@@ -86,31 +88,31 @@ def waits_for_termination(job: Object) -> bool:
     return job["spec"].get("podReplacementPolicy") == "Failed" or "podFailurePolicy" in job["spec"]
 
 
-def judge_failure(policy: Object, pod: Object) -> tuple[str, str]:
+def match_failure_policy(policy: Object, pod: Object) -> tuple[str, str]:
     """Returns (action, message) of the first rule that matches a failed pod, else ("Count", "")."""
     for index, rule in enumerate(policy.get("rules") or ()):
-        if match := _exit_code_match(rule.get("onExitCodes"), pod) or _condition_match(rule, pod):
+        if match := _match_exit_codes(rule.get("onExitCodes"), pod) or _match_conditions(rule, pod):
             return rule["action"], f"{match} matching {rule['action']} rule at index {index}"
     return "Count", ""
 
 
-def restarts(pod: Object) -> int:
+def count_restarts(pod: Object) -> int:
     """Returns the total restart count of the pod's containers."""
-    return sum(status.get("restartCount", 0) for status in _statuses(pod))
+    return sum(status.get("restartCount", 0) for status in _get_container_statuses(pod))
 
 
-def _exit_code_match(requirement: Object | None, pod: Object) -> str:
+def _match_exit_codes(requirement: Object | None, pod: Object) -> str:
     """Describes the container that matches a rule's onExitCodes, or returns "" if none does."""
-    for name, terminated in _terminations(pod):
+    for name, terminated in _list_terminations(pod):
         code = terminated.get("exitCode")
         if not requirement or not code or requirement.get("containerName") not in (None, name):
             continue
         if (code in (requirement.get("values") or ())) == (requirement.get("operator") == "In"):
-            return f"Container {name} for pod {_full_name(pod)} failed with exit code {code}"
+            return f"Container {name} for pod {_format_full_name(pod)} failed with exit code {code}"
     return ""
 
 
-def _condition_match(rule: Object, pod: Object) -> str:
+def _match_conditions(rule: Object, pod: Object) -> str:
     """Describes the pod condition that matches a rule's onPodConditions, or returns "" if none does."""
     conditions = {
         (condition["type"], condition["status"])
@@ -118,20 +120,20 @@ def _condition_match(rule: Object, pod: Object) -> str:
     }
     for pattern in rule.get("onPodConditions") or ():
         if (pattern.get("type"), pattern.get("status")) in conditions:
-            return f"Pod {_full_name(pod)} has condition {pattern['type']}"
+            return f"Pod {_format_full_name(pod)} has condition {pattern['type']}"
     return ""
 
 
-def _statuses(pod: Object) -> list[Object]:
+def _get_container_statuses(pod: Object) -> list[Object]:
     status = pod.get("status") or {}
     return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
 
 
-def _terminations(pod: Object) -> list[tuple[str, Object]]:
+def _list_terminations(pod: Object) -> list[tuple[str, Object]]:
     """Returns the (name, terminated state) of each terminated container."""
-    states = [(status["name"], status.get("state") or {}) for status in _statuses(pod)]
+    states = [(status["name"], status.get("state") or {}) for status in _get_container_statuses(pod)]
     return [(name, state["terminated"]) for name, state in states if "terminated" in state]
 
 
-def _full_name(pod: Object) -> str:
+def _format_full_name(pod: Object) -> str:
     return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"

@@ -20,9 +20,9 @@ from faultlab_embedded.controllers.replicaset import ReplicaSetReconciler
 from faultlab_embedded.controllers.runtime import Controller
 from faultlab_embedded.controllers.slices import SliceReconciler
 from faultlab_embedded.controllers.statefulset import StatefulSetReconciler
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.registry import Registry
-from faultlab_embedded.support.events import WATCHED, UnsupportedReconciler
+from faultlab_embedded.support.events import RESOURCES_WITH_UNSUPPORTED_FIELDS, UnsupportedReconciler
 
 log = logging.getLogger(__name__)
 
@@ -43,16 +43,16 @@ class ControllerManager:
             "slices": SliceReconciler(registry),
             "garbage": GarbageCollector(registry),
             "accounts": AccountsReconciler(registry, self._ca_pem),
-            "statefulset": StatefulSetReconciler(registry, Recorder(registry, "statefulset-controller")),
-            "replicaset": ReplicaSetReconciler(registry, Recorder(registry, "replicaset-controller")),
-            "deployment": DeploymentReconciler(registry, Recorder(registry, "deployment-controller")),
-            "daemonset": DaemonSetReconciler(registry, Recorder(registry, "daemonset-controller")),
-            "job": JobReconciler(registry, Recorder(registry, "job-controller")),
+            "statefulset": StatefulSetReconciler(registry, EventRecorder(registry, "statefulset-controller")),
+            "replicaset": ReplicaSetReconciler(registry, EventRecorder(registry, "replicaset-controller")),
+            "deployment": DeploymentReconciler(registry, EventRecorder(registry, "deployment-controller")),
+            "daemonset": DaemonSetReconciler(registry, EventRecorder(registry, "daemonset-controller")),
+            "job": JobReconciler(registry, EventRecorder(registry, "job-controller")),
             "disruption": DisruptionReconciler(registry),
             "protection": ProtectionReconciler(registry),
         }
-        recorder = Recorder(registry, "embedded-world")
-        for resource in WATCHED:
+        recorder = EventRecorder(registry, "embedded-world")
+        for resource in RESOURCES_WITH_UNSUPPORTED_FIELDS:
             reconcilers[f"unsupported {resource}"] = UnsupportedReconciler(registry, recorder, resource)
         for name, reconciler in reconcilers.items():
             controller = Controller(registry, name, reconciler, reconciler.sources())

@@ -8,20 +8,20 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from faultlab_embedded.controllers.runtime import controller_of, owner_reference
+from faultlab_embedded.controllers.runtime import build_owner_reference, get_controller_of
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
 
 
-def owned_pods(registry: Registry, owner: Object) -> list[dict[str, Any]]:
+def list_owned_pods(registry: Registry, owner: Object) -> list[dict[str, Any]]:
     """Returns the pods that `owner` controls, sorted by name."""
     uid = owner["metadata"]["uid"]
     pods = registry.list("pods", owner["metadata"]["namespace"])
-    return [pod for pod in pods if (controller_of(pod) or {}).get("uid") == uid]
+    return [pod for pod in pods if (get_controller_of(pod) or {}).get("uid") == uid]
 
 
-def condition(pod: Object, kind: str) -> bool:
+def has_condition(pod: Object, kind: str) -> bool:
     """Returns whether the pod's condition of type `kind` is True."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
     return any(
@@ -36,7 +36,7 @@ def is_terminating(pod: Object) -> bool:
 
 def is_ready(pod: Object) -> bool:
     """Returns whether the pod is Ready and not being deleted."""
-    return condition(pod, "Ready") and not is_terminating(pod)
+    return has_condition(pod, "Ready") and not is_terminating(pod)
 
 
 def is_available(pod: Object, min_ready_s: float) -> bool:
@@ -52,14 +52,14 @@ def is_available(pod: Object, min_ready_s: float) -> bool:
     return (datetime.now(UTC) - ready_since).total_seconds() >= min_ready_s
 
 
-def phase(pod: Object) -> str:
+def get_phase(pod: Object) -> str:
     """Returns the pod's phase, which is Pending until the node reports another."""
     return str((pod.get("status") or {}).get("phase") or "Pending")
 
 
 def is_finished(pod: Object) -> bool:
     """Returns whether the pod has reached the phase Succeeded or Failed."""
-    return phase(pod) in ("Succeeded", "Failed")
+    return get_phase(pod) in ("Succeeded", "Failed")
 
 
 def is_active(pod: Object) -> bool:
@@ -67,7 +67,7 @@ def is_active(pod: Object) -> bool:
     return not is_finished(pod) and not is_terminating(pod)
 
 
-def template_hash(template: Object, salt: int = 0) -> str:
+def hash_template(template: Object, salt: int = 0) -> str:
     """Returns a 10-character hash of a pod template. `salt` separates two templates that collide."""
     text = json.dumps(template, sort_keys=True, separators=(",", ":")) + (str(salt) if salt else "")
     digest = hashlib.sha256(text.encode()).hexdigest()
@@ -81,7 +81,7 @@ def from_template(owner: Object, template: Object, labels: Mapping[str, str]) ->
     metadata: dict[str, Any] = {
         "namespace": owner["metadata"]["namespace"],
         "labels": {**(meta.get("labels") or {}), **labels},
-        "ownerReferences": [owner_reference(owner)],
+        "ownerReferences": [build_owner_reference(owner)],
     }
     if meta.get("annotations"):
         metadata["annotations"] = dict(meta["annotations"])

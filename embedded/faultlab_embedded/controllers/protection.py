@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from faultlab_embedded.controllers.runtime import Key, Source, own_key
+from faultlab_embedded.controllers.runtime import Key, Source, map_to_self
 from faultlab_embedded.kinds.core import CLAIM_PROTECTION
 from faultlab_embedded.store.registry import Registry
 
@@ -21,7 +21,7 @@ class ProtectionReconciler:
 
     def sources(self) -> list[Source]:
         """Returns the watches on claims and on the pods that use them."""
-        return [Source(RESOURCE, own_key), Source("pods", _claims_of)]
+        return [Source(RESOURCE, map_to_self), Source("pods", _map_pod_to_claims)]
 
     def reconcile(self, namespace: str, name: str) -> None:
         """Reconciles one claim."""
@@ -33,13 +33,15 @@ class ProtectionReconciler:
         if "deletionTimestamp" not in meta or CLAIM_PROTECTION not in finalizers:
             return
         pods = self._registry.list("pods", namespace)
-        if any(pod["spec"].get("nodeName") and (namespace, name) in _claims_of("", pod) for pod in pods):
+        if any(
+            pod["spec"].get("nodeName") and (namespace, name) in _map_pod_to_claims("", pod) for pod in pods
+        ):
             return
         remaining = [finalizer for finalizer in finalizers if finalizer != CLAIM_PROTECTION]
         self._registry.patch(RESOURCE, namespace, name, {"metadata": {"finalizers": remaining or None}})
 
 
-def _claims_of(_event: str, pod: Object) -> Iterable[Key]:
+def _map_pod_to_claims(_event: str, pod: Object) -> Iterable[Key]:
     namespace = pod["metadata"]["namespace"]
     volumes = [volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes") or ()]
     return [(namespace, claim["claimName"]) for claim in volumes if claim]

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods
-from faultlab_embedded.controllers.runtime import Source, own_key
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.controllers.runtime import Source, map_to_self
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
 
@@ -19,14 +19,14 @@ _MIN_READY_CHECK_S = 1.0
 class ReplicaSetReconciler:
     """Creates and deletes pods to match a ReplicaSet's replicas. The least useful pods are deleted first."""
 
-    def __init__(self, registry: Registry, recorder: Recorder) -> None:
+    def __init__(self, registry: Registry, recorder: EventRecorder) -> None:
         self._registry = registry
         self._recorder = recorder
 
     def sources(self) -> list[Source]:
         """Returns the watches on ReplicaSets and on the pods that they own or may adopt."""
-        map_pod = adoption.claim_keys(self._registry, RESOURCE, "ReplicaSet")
-        return [Source(RESOURCE, own_key), Source("pods", map_pod)]
+        map_pod = adoption.map_to_owner_or_adopters(self._registry, RESOURCE, "ReplicaSet")
+        return [Source(RESOURCE, map_to_self), Source("pods", map_pod)]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
         """Reconciles one ReplicaSet. Returns a requeue delay while a pod is ready but not yet available."""
@@ -36,11 +36,11 @@ class ReplicaSetReconciler:
         obj = found.decode()
         desired = 1 if obj["spec"].get("replicas") is None else int(obj["spec"]["replicas"])
         if "deletionTimestamp" not in obj["metadata"]:
-            adoption.settle(self._registry, "pods", obj)
-            active = [pod for pod in pods.owned_pods(self._registry, obj) if pods.is_active(pod)]
+            adoption.adopt_and_release(self._registry, "pods", obj)
+            active = [pod for pod in pods.list_owned_pods(self._registry, obj) if pods.is_active(pod)]
             for _ in range(desired - len(active)):
                 self._create(obj)
-            for pod in sorted(active, key=_usefulness)[: max(0, len(active) - desired)]:
+            for pod in sorted(active, key=_rank_for_deletion)[: max(0, len(active) - desired)]:
                 self._delete(obj, pod)
         return self._write_status(namespace, name)
 
@@ -65,7 +65,7 @@ class ReplicaSetReconciler:
             return None
         obj = found.decode()
         min_ready_s = float(obj["spec"].get("minReadySeconds") or 0)
-        active = [pod for pod in pods.owned_pods(self._registry, obj) if pods.is_active(pod)]
+        active = [pod for pod in pods.list_owned_pods(self._registry, obj) if pods.is_active(pod)]
         ready = [pod for pod in active if pods.is_ready(pod)]
         available = [pod for pod in ready if pods.is_available(pod, min_ready_s)]
         labels = ((obj["spec"]["template"].get("metadata") or {}).get("labels") or {}).items()
@@ -85,9 +85,9 @@ class ReplicaSetReconciler:
         return _MIN_READY_CHECK_S if len(available) < len(ready) else None
 
 
-def _usefulness(pod: Object) -> tuple[bool, int, bool, str]:
+def _rank_for_deletion(pod: Object) -> tuple[bool, int, bool, str]:
     """Returns a sort key that puts the best pods to delete first: unscheduled, pending, unready, newest."""
-    rank = {"Pending": 0, "Unknown": 1}.get(pods.phase(pod), 2)
+    rank = {"Pending": 0, "Unknown": 1}.get(pods.get_phase(pod), 2)
     # Inverting each character of the timestamp makes newer pods sort first.
     created = "".join(
         chr(0x7F - ord(character)) for character in pod["metadata"].get("creationTimestamp") or ""

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from faultlab_embedded.controllers.pods import template_hash
-from faultlab_embedded.controllers.runtime import controller_of, owner_reference
+from faultlab_embedded.controllers.pods import hash_template
+from faultlab_embedded.controllers.runtime import build_owner_reference, get_controller_of
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
 RESOURCE = "controllerrevisions.apps"
 HASH_LABEL = "controller-revision-hash"
-_OWN_HASH_LABEL = "controller.kubernetes.io/hash"
+_STATEFUL_SET_HASH_LABEL = "controller.kubernetes.io/hash"
 """The hash label of a StatefulSet's revisions. A DaemonSet's revisions use the same label as its pods."""
 _DEFAULT_LIMIT = 10
 
@@ -23,10 +23,10 @@ def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool)
     Returns (revision name, value of the pods' hash label).
     """
     template = owner["spec"]["template"]
-    digest = template_hash(template)
+    digest = hash_template(template)
     name = f"{owner['metadata']['name']}-{digest}"
     namespace = owner["metadata"]["namespace"]
-    history = revisions(registry, owner)
+    history = list_revisions(registry, owner)
     newest = max((int(revision.get("revision") or 0) for revision in history), default=0)
     existing = next((revision for revision in history if revision["metadata"]["name"] == name), None)
     if existing is None:
@@ -40,14 +40,14 @@ def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool)
                     "namespace": namespace,
                     "labels": {
                         **((template.get("metadata") or {}).get("labels") or {}),
-                        _OWN_HASH_LABEL if hash_label_is_name else HASH_LABEL: digest,
+                        _STATEFUL_SET_HASH_LABEL if hash_label_is_name else HASH_LABEL: digest,
                     },
                     **(
                         {"annotations": owner_annotations}
                         if (owner_annotations := owner["metadata"].get("annotations"))
                         else {}
                     ),
-                    "ownerReferences": [owner_reference(owner)],
+                    "ownerReferences": [build_owner_reference(owner)],
                 },
                 # As a strategic merge patch, which `kubectl rollout undo` sends back.
                 "data": {"spec": {"template": {"$patch": "replace", **template}}},
@@ -59,14 +59,14 @@ def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool)
     return name, name if hash_label_is_name else digest
 
 
-def revisions(registry: Registry, owner: Object) -> list[dict[str, Any]]:
+def list_revisions(registry: Registry, owner: Object) -> list[dict[str, Any]]:
     """Returns all ControllerRevisions that the owner controls."""
     uid = owner["metadata"]["uid"]
     in_namespace = registry.list(RESOURCE, owner["metadata"]["namespace"])
-    return [revision for revision in in_namespace if (controller_of(revision) or {}).get("uid") == uid]
+    return [revision for revision in in_namespace if (get_controller_of(revision) or {}).get("uid") == uid]
 
 
-def template_of(registry: Registry, owner: Object, name: str) -> Object:
+def get_template(registry: Registry, owner: Object, name: str) -> Object:
     """Returns the pod template of a revision, or the owner's current template if the revision is gone."""
     found = registry.find(RESOURCE, owner["metadata"]["namespace"], name)
     template: Object = (
@@ -79,7 +79,7 @@ def prune(registry: Registry, owner: Object, in_use: set[str]) -> None:
     """Deletes the oldest revisions beyond `revisionHistoryLimit`, except those named in `in_use`."""
     limit = owner["spec"].get("revisionHistoryLimit")
     unused = [
-        revision for revision in revisions(registry, owner) if revision["metadata"]["name"] not in in_use
+        revision for revision in list_revisions(registry, owner) if revision["metadata"]["name"] not in in_use
     ]
     unused.sort(key=lambda revision: int(revision.get("revision") or 0))
     excess = len(unused) - (_DEFAULT_LIMIT if limit is None else int(limit))

@@ -50,14 +50,14 @@ class WorkQueue:
         self._ready: dict[Key, None] = {}
         self._timers: dict[Key, asyncio.TimerHandle] = {}
         self._failures: dict[Key, int] = {}
-        self._woken = asyncio.Event()
+        self._has_keys = asyncio.Event()
 
     def add(self, key: Key) -> None:
         """Enqueues a key now, cancelling any delayed add of that key."""
         if timer := self._timers.pop(key, None):
             timer.cancel()
         self._ready[key] = None
-        self._woken.set()
+        self._has_keys.set()
 
     def add_after(self, key: Key, seconds: float) -> None:
         """Enqueues a key after a delay, unless it is already queued or is added earlier."""
@@ -67,11 +67,11 @@ class WorkQueue:
             timer.cancel()
         self._timers[key] = asyncio.get_running_loop().call_later(seconds, self.add, key)
 
-    def succeeded(self, key: Key) -> None:
+    def forget(self, key: Key) -> None:
         """Resets the key's failure count after a successful reconcile."""
         self._failures.pop(key, None)
 
-    def failed(self, key: Key) -> bool:
+    def retry_with_backoff(self, key: Key) -> bool:
         """Requeues the key with exponential back-off. Returns False instead once MAX_RETRIES is exceeded."""
         count = self._failures[key] = self._failures.get(key, 0) + 1
         if count > MAX_RETRIES:
@@ -83,8 +83,8 @@ class WorkQueue:
     async def get(self) -> Key:
         """Waits for the next key and removes it from the queue."""
         while not self._ready:
-            self._woken.clear()
-            await self._woken.wait()
+            self._has_keys.clear()
+            await self._has_keys.wait()
         key = next(iter(self._ready))
         del self._ready[key]
         return key
@@ -128,29 +128,29 @@ class Controller:
             try:
                 requeue_after_s = self._reconciler.reconcile(*key)
             except ApiError as error:
-                if not self._queue.failed(key):
+                if not self._queue.retry_with_backoff(key):
                     log.warning("%s %s/%s given up for now: %s", self._name, *key, error)
             except Exception:
                 log.exception("%s %s/%s", self._name, *key)
-                self._queue.failed(key)
+                self._queue.retry_with_backoff(key)
             else:
-                self._queue.succeeded(key)
+                self._queue.forget(key)
                 if requeue_after_s is not None:
                     self._queue.add_after(key, requeue_after_s)
             await asyncio.sleep(0)
 
 
-def own_key(_event: str, obj: Object) -> Iterable[Key]:
+def map_to_self(_event: str, obj: Object) -> Iterable[Key]:
     """Maps an event to the key of the object itself."""
     meta = obj["metadata"]
     return [(meta.get("namespace", ""), meta["name"])]
 
 
-def controller_key(kind: str) -> Callable[[str, Object], Iterable[Key]]:
+def map_to_controller(kind: str) -> Callable[[str, Object], Iterable[Key]]:
     """Returns a key function that maps an object to its controller, if that is of this `kind`."""
 
     def keys(_event: str, obj: Object) -> Iterable[Key]:
-        owner = controller_of(obj)
+        owner = get_controller_of(obj)
         if owner is not None and owner["kind"] == kind:
             return [(obj["metadata"].get("namespace", ""), owner["name"])]
         return []
@@ -158,7 +158,7 @@ def controller_key(kind: str) -> Callable[[str, Object], Iterable[Key]]:
     return keys
 
 
-def controller_of(obj: Object) -> Object | None:
+def get_controller_of(obj: Object) -> Object | None:
     """Returns the owner reference with `controller: true`, or None."""
     for owner in obj["metadata"].get("ownerReferences") or ():
         if owner.get("controller"):
@@ -167,7 +167,7 @@ def controller_of(obj: Object) -> Object | None:
     return None
 
 
-def owner_reference(owner: Object) -> dict[str, Any]:
+def build_owner_reference(owner: Object) -> dict[str, Any]:
     """Builds the owner reference for a child of `owner`."""
     return {
         "apiVersion": owner["apiVersion"],

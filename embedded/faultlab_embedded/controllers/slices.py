@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from faultlab_embedded.controllers import pods
-from faultlab_embedded.controllers.runtime import Key, Source, own_key, owner_reference
+from faultlab_embedded.controllers.runtime import Key, Source, build_owner_reference, map_to_self
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
@@ -22,16 +22,24 @@ class SliceReconciler:
 
     def sources(self) -> list[Source]:
         """Returns the watches on Endpoints, slices, and pods, whose readiness the Endpoints may not show."""
-        return [Source("endpoints", own_key), Source(RESOURCE, self._own), Source("pods", self._publishers)]
+        return [
+            Source("endpoints", map_to_self),
+            Source(RESOURCE, self._map_slice_to_self),
+            Source("pods", self._map_pod_to_services),
+        ]
 
-    def _publishers(self, _event: str, pod: Object) -> Iterable[Key]:
+    def _map_pod_to_services(self, _event: str, pod: Object) -> Iterable[Key]:
         namespace = pod["metadata"]["namespace"]
         for service in self._registry.list("services", namespace):
             if _publishes_unready(service):
                 yield (namespace, service["metadata"]["name"])
 
-    def _own(self, event: str, piece: Object) -> Iterable[Key]:
-        return own_key(event, piece) if SERVICE_LABEL in (piece["metadata"].get("labels") or {}) else []
+    def _map_slice_to_self(self, event: str, endpoint_slice: Object) -> Iterable[Key]:
+        return (
+            map_to_self(event, endpoint_slice)
+            if SERVICE_LABEL in (endpoint_slice["metadata"].get("labels") or {})
+            else []
+        )
 
     def reconcile(self, namespace: str, name: str) -> None:
         """Updates the slice if it differs.
@@ -42,12 +50,12 @@ class SliceReconciler:
         if found is None:
             return
         endpoints = found.decode()
-        entries = _entries(endpoints)
+        entries = _build_slice_endpoints(endpoints)
         service = self._registry.find("services", namespace, name)
         if service is not None and _publishes_unready(service.decode()):
             for entry in entries:
-                entry["conditions"] |= self._state_of_pod(namespace, entry)
-        desired = {"endpoints": entries, "ports": _ports(endpoints)}
+                entry["conditions"] |= self._get_pod_conditions(namespace, entry)
+        desired = {"endpoints": entries, "ports": _build_slice_ports(endpoints)}
         family = "IPv6" if any(":" in entry["addresses"][0] for entry in entries) else "IPv4"
         old = self._registry.find(RESOURCE, namespace, name)
         if old is not None and entries and old.decode()["addressType"] != family:
@@ -64,7 +72,7 @@ class SliceReconciler:
                         "name": name,
                         "namespace": namespace,
                         "labels": {SERVICE_LABEL: name},
-                        "ownerReferences": [owner_reference(endpoints)],
+                        "ownerReferences": [build_owner_reference(endpoints)],
                     },
                     "addressType": family,
                     **desired,
@@ -73,12 +81,12 @@ class SliceReconciler:
         elif any(old.decode().get(key) != value for key, value in desired.items()):
             self._registry.patch(RESOURCE, namespace, name, desired)
 
-    def _state_of_pod(self, namespace: str, entry: Object) -> dict[str, bool]:
+    def _get_pod_conditions(self, namespace: str, entry: Object) -> dict[str, bool]:
         found = self._registry.find("pods", namespace, entry.get("targetRef", {}).get("name", ""))
         if found is None:
             return {"serving": False}
         pod = found.decode()
-        return {"serving": pods.condition(pod, "Ready"), "terminating": pods.is_terminating(pod)}
+        return {"serving": pods.has_condition(pod, "Ready"), "terminating": pods.is_terminating(pod)}
 
 
 def _publishes_unready(service: Object) -> bool:
@@ -89,7 +97,7 @@ def _publishes_unready(service: Object) -> bool:
     return bool(service["spec"].get("selector") and service["spec"].get("publishNotReadyAddresses"))
 
 
-def _entries(endpoints: Object) -> list[dict[str, Any]]:
+def _build_slice_endpoints(endpoints: Object) -> list[dict[str, Any]]:
     entries: list[dict[str, Any]] = []
     for subset in endpoints.get("subsets") or ():
         for key, ready in (("addresses", True), ("notReadyAddresses", False)):
@@ -105,7 +113,7 @@ def _entries(endpoints: Object) -> list[dict[str, Any]]:
     return entries
 
 
-def _ports(endpoints: Object) -> list[dict[str, Any]]:
+def _build_slice_ports(endpoints: Object) -> list[dict[str, Any]]:
     """Returns the ports of the first subset, in the form that an EndpointSlice has."""
     for subset in endpoints.get("subsets") or ():
         return [{"name": "", **port} for port in subset.get("ports") or ()]

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods, revisions
-from faultlab_embedded.controllers.claims import claim_names, settle_owner, wanted_owner
-from faultlab_embedded.controllers.runtime import Source, own_key, owner_reference
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.controllers.claims import choose_claim_owner, get_claim_names, reconcile_claim_owners
+from faultlab_embedded.controllers.runtime import Source, build_owner_reference, map_to_self
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError, Conflict
 from faultlab_embedded.store.registry import Registry
 
@@ -22,15 +22,15 @@ _MIN_READY_CHECK_S = 1.0
 
 
 @dataclass(frozen=True, slots=True)
-class _Set:
+class _StatefulSetSnapshot:
     """A snapshot of a StatefulSet and its pods."""
 
     obj: Object
     pods: dict[int, dict[str, Any]]
     """The set's pods by ordinal."""
-    current: str
+    current_revision: str
     """The name of the current revision."""
-    update: str
+    update_revision: str
     """The name of the update revision."""
 
     @property
@@ -51,7 +51,7 @@ class _Set:
         return 1 if desired is None else int(desired)
 
     @property
-    def wanted(self) -> range:
+    def desired_ordinals(self) -> range:
         return range(self.start, self.start + self.replicas)
 
     @property
@@ -78,14 +78,14 @@ class StatefulSetReconciler:
     Updates always replace one pod at a time, the highest ordinal first.
     """
 
-    def __init__(self, registry: Registry, recorder: Recorder) -> None:
+    def __init__(self, registry: Registry, recorder: EventRecorder) -> None:
         self._registry = registry
         self._recorder = recorder
 
     def sources(self) -> list[Source]:
         """Returns the watches on StatefulSets and on the pods that they own or may adopt."""
-        map_pod = adoption.claim_keys(self._registry, RESOURCE, "StatefulSet")
-        return [Source(RESOURCE, own_key), Source("pods", map_pod)]
+        map_pod = adoption.map_to_owner_or_adopters(self._registry, RESOURCE, "StatefulSet")
+        return [Source(RESOURCE, map_to_self), Source("pods", map_pod)]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
         """Creates, deletes and replaces pods to match the spec, and writes the status.
@@ -98,35 +98,39 @@ class StatefulSetReconciler:
         obj = found.decode()
         if "deletionTimestamp" in obj["metadata"]:
             return None
-        adoption.settle(self._registry, revisions.RESOURCE, obj)
-        adoption.settle(self._registry, "pods", obj, lambda pod: _ordinal(obj, pod) is not None)
-        snapshot = self._snapshot(obj)
+        adoption.adopt_and_release(self._registry, revisions.RESOURCE, obj)
+        adoption.adopt_and_release(
+            self._registry, "pods", obj, lambda pod: _parse_ordinal(obj, pod) is not None
+        )
+        snapshot = self._take_snapshot(obj)
         try:
-            self._step(snapshot)
+            self._sync_pods(snapshot)
         finally:
-            self._write_status(self._snapshot(obj))
+            self._write_status(self._take_snapshot(obj))
         awaits_min_ready = snapshot.min_ready_s and any(
             pods.is_ready(pod) and not pods.is_available(pod, snapshot.min_ready_s)
             for pod in snapshot.pods.values()
         )
         return _MIN_READY_CHECK_S if awaits_min_ready else None
 
-    def _snapshot(self, obj: Object) -> _Set:
+    def _take_snapshot(self, obj: Object) -> _StatefulSetSnapshot:
         update, _ = revisions.update_revision(self._registry, obj, hash_label_is_name=True)
         current = (obj.get("status") or {}).get("currentRevision") or update
         by_ordinal: dict[int, dict[str, Any]] = {}
-        for pod in pods.owned_pods(self._registry, obj):
-            ordinal = _ordinal(obj, pod["metadata"]["name"])
+        for pod in pods.list_owned_pods(self._registry, obj):
+            ordinal = _parse_ordinal(obj, pod["metadata"]["name"])
             if ordinal is not None:
                 by_ordinal[ordinal] = pod
-        return _Set(obj, by_ordinal, current, update)
+        return _StatefulSetSnapshot(obj, by_ordinal, current, update)
 
     # Pods
 
-    def _step(self, snapshot: _Set) -> None:
+    def _sync_pods(self, snapshot: _StatefulSetSnapshot) -> None:
         for ordinal, existing in snapshot.pods.items():
-            settle_owner(self._registry, snapshot.obj, ordinal, existing, ordinal not in snapshot.wanted)
-        for ordinal in snapshot.wanted:
+            reconcile_claim_owners(
+                self._registry, snapshot.obj, ordinal, existing, ordinal not in snapshot.desired_ordinals
+            )
+        for ordinal in snapshot.desired_ordinals:
             pod = snapshot.pods.get(ordinal)
             if pod is None:
                 self._create(snapshot, ordinal)
@@ -139,7 +143,7 @@ class StatefulSetReconciler:
             if not healthy and not snapshot.parallel:
                 return
         surplus = sorted(
-            (ordinal for ordinal in snapshot.pods if ordinal not in snapshot.wanted), reverse=True
+            (ordinal for ordinal in snapshot.pods if ordinal not in snapshot.desired_ordinals), reverse=True
         )
         for ordinal in surplus:
             if not pods.is_terminating(snapshot.pods[ordinal]):
@@ -149,23 +153,23 @@ class StatefulSetReconciler:
         if snapshot.strategy == "RollingUpdate":
             self._roll(snapshot)
 
-    def _roll(self, snapshot: _Set) -> None:
+    def _roll(self, snapshot: _StatefulSetSnapshot) -> None:
         """Replaces the outdated pod with the highest ordinal, once all pods above it are available."""
-        for ordinal in reversed(snapshot.wanted):
+        for ordinal in reversed(snapshot.desired_ordinals):
             pod = snapshot.pods.get(ordinal)
             if pod is None or ordinal < snapshot.start + snapshot.partition:
                 return
-            if _revision(pod) != snapshot.update and not pods.is_terminating(pod):
+            if _get_revision(pod) != snapshot.update_revision and not pods.is_terminating(pod):
                 self._delete(snapshot, pod)
                 return
             if not pods.is_available(pod, snapshot.min_ready_s):
                 return
 
-    def _create(self, snapshot: _Set, number: int) -> None:
-        name = f"{snapshot.name}-{number}"
+    def _create(self, snapshot: _StatefulSetSnapshot, ordinal: int) -> None:
+        name = f"{snapshot.name}-{ordinal}"
         try:
-            claims = self._make_claims(snapshot, number)
-            self._registry.create("pods", self._pod(snapshot, number, claims))
+            claims = self._ensure_claims(snapshot, ordinal)
+            self._registry.create("pods", self._build_pod(snapshot, ordinal, claims))
         except ApiError as error:
             text = f"create Pod {name} in StatefulSet {snapshot.name} failed error: {error}"
             self._recorder.warning(snapshot.obj, "FailedCreate", text)
@@ -173,22 +177,24 @@ class StatefulSetReconciler:
         text = f"create Pod {name} in StatefulSet {snapshot.name} successful"
         self._recorder.normal(snapshot.obj, "SuccessfulCreate", text)
 
-    def _delete(self, snapshot: _Set, pod: Object) -> None:
+    def _delete(self, snapshot: _StatefulSetSnapshot, pod: Object) -> None:
         name = pod["metadata"]["name"]
         self._registry.delete("pods", snapshot.namespace, name)
         text = f"delete Pod {name} in StatefulSet {snapshot.name} successful"
         self._recorder.normal(snapshot.obj, "SuccessfulDelete", text)
 
-    def _pod(self, snapshot: _Set, number: int, claims: dict[str, str]) -> dict[str, Any]:
+    def _build_pod(
+        self, snapshot: _StatefulSetSnapshot, ordinal: int, claims: dict[str, str]
+    ) -> dict[str, Any]:
         keeps_old_revision = (
-            snapshot.strategy == "RollingUpdate" and number < snapshot.start + snapshot.partition
+            snapshot.strategy == "RollingUpdate" and ordinal < snapshot.start + snapshot.partition
         )
-        revision = snapshot.current if keeps_old_revision else snapshot.update
-        template = revisions.template_of(self._registry, snapshot.obj, revision)
-        name = f"{snapshot.name}-{number}"
+        revision = snapshot.current_revision if keeps_old_revision else snapshot.update_revision
+        template = revisions.get_template(self._registry, snapshot.obj, revision)
+        name = f"{snapshot.name}-{ordinal}"
         labels = {
             POD_NAME_LABEL: name,
-            POD_INDEX_LABEL: str(number),
+            POD_INDEX_LABEL: str(ordinal),
             revisions.HASH_LABEL: revision,
         }
         pod = pods.from_template(snapshot.obj, template, labels)
@@ -206,9 +212,9 @@ class StatefulSetReconciler:
             spec["volumes"] = volumes
         return pod
 
-    def _make_claims(self, snapshot: _Set, number: int) -> dict[str, str]:
+    def _ensure_claims(self, snapshot: _StatefulSetSnapshot, ordinal: int) -> dict[str, str]:
         """Creates one pod's missing claims. Returns the claim name for each volume name."""
-        claims = claim_names(snapshot.obj, number)
+        claims = get_claim_names(snapshot.obj, ordinal)
         match_labels = (snapshot.obj["spec"].get("selector") or {}).get("matchLabels") or {}
         for template in snapshot.obj["spec"].get("volumeClaimTemplates") or ():
             volume = template["metadata"]["name"]
@@ -222,30 +228,34 @@ class StatefulSetReconciler:
             meta: dict[str, Any] = {"name": name, "namespace": snapshot.namespace, "labels": labels}
             if annotations := template["metadata"].get("annotations"):
                 meta["annotations"] = annotations
-            if owner := wanted_owner(snapshot.obj, {}, scaled_away=False):
-                meta["ownerReferences"] = [owner_reference(owner)]
+            if owner := choose_claim_owner(snapshot.obj, {}, scaled_away=False):
+                meta["ownerReferences"] = [build_owner_reference(owner)]
             claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta}
             self._registry.create("persistentvolumeclaims", {**claim, "spec": template["spec"]})
         return claims
 
     # Status
 
-    def _write_status(self, snapshot: _Set) -> None:
+    def _write_status(self, snapshot: _StatefulSetSnapshot) -> None:
         owned = list(snapshot.pods.values())
-        ready = [pod for pod in owned if pods.condition(pod, "Ready")]
+        ready = [pod for pod in owned if pods.has_condition(pod, "Ready")]
         available = [pod for pod in owned if pods.is_available(pod, snapshot.min_ready_s)]
-        updated = [pod for pod in owned if _revision(pod) == snapshot.update and not pods.is_terminating(pod)]
-        current = snapshot.current
+        updated = [
+            pod
+            for pod in owned
+            if _get_revision(pod) == snapshot.update_revision and not pods.is_terminating(pod)
+        ]
+        current = snapshot.current_revision
         complete = len(updated) == snapshot.replicas == len(ready) == len(owned)
         if snapshot.strategy == "RollingUpdate" and complete:
-            current = snapshot.update
-        at_current = [pod for pod in owned if _revision(pod) == current and not pods.is_terminating(pod)]
+            current = snapshot.update_revision
+        at_current = [pod for pod in owned if _get_revision(pod) == current and not pods.is_terminating(pod)]
         status = {
             "observedGeneration": snapshot.obj["metadata"].get("generation", 1),
             "replicas": len(owned),
             "availableReplicas": len(available),
             "currentRevision": current,
-            "updateRevision": snapshot.update,
+            "updateRevision": snapshot.update_revision,
             "collisionCount": 0,
         }
         counts = {"readyReplicas": ready, "currentReplicas": at_current, "updatedReplicas": updated}
@@ -253,15 +263,15 @@ class StatefulSetReconciler:
         latest = self._registry.find(RESOURCE, snapshot.namespace, snapshot.name)
         if latest is not None and latest.uid == snapshot.obj["metadata"]["uid"]:
             pods.set_status(self._registry, RESOURCE, latest.decode(), status)
-        in_use = {_revision(pod) for pod in owned} | {current, snapshot.update}
+        in_use = {_get_revision(pod) for pod in owned} | {current, snapshot.update_revision}
         revisions.prune(self._registry, snapshot.obj, in_use)
 
 
-def _ordinal(obj: Object, pod: str) -> int | None:
+def _parse_ordinal(obj: Object, pod: str) -> int | None:
     """Returns the ordinal in a pod's name, or None if the set could not have created that name."""
     match = re.fullmatch(re.escape(obj["metadata"]["name"]) + r"-(\d+)", pod)
     return int(match.group(1)) if match else None
 
 
-def _revision(pod: Object) -> str:
+def _get_revision(pod: Object) -> str:
     return str((pod["metadata"].get("labels") or {}).get(revisions.HASH_LABEL, ""))

@@ -19,7 +19,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, suppre
 from pathlib import Path
 
 from faultlab_embedded.images.build import Build, Progress, Source, no_progress
-from faultlab_embedded.images.versions import Version, dotted, parse
+from faultlab_embedded.images.versions import Version, format_version, parse
 
 _SOURCES: tuple[Source, ...] = ("conda-forge", "go", "maven")
 _PARTIAL = ".faultlab-partial-"
@@ -34,19 +34,19 @@ class Cache:
         self.root = root
         self.index = root / ".faultlab-index"
 
-    def builds(self, program: str = "*") -> list[Build]:
+    def list_builds(self, program: str = "*") -> list[Build]:
         """Returns the cached builds of the programs that match a glob pattern, sorted."""
         builds: list[Build] = []
         for source in _SOURCES:
             for prefix in self.root.glob(f"{program}/[0-9]*-{source}"):
                 version = parse(prefix.name)
-                if prefix.name == f"{dotted(version)}-{source}":
+                if prefix.name == f"{format_version(version)}-{source}":
                     builds.append(Build(prefix.parent.name, version, source, prefix))
         return sorted(builds)
 
-    def prefix(self, program: str, version: Version, source: Source) -> Path:
+    def get_prefix(self, program: str, version: Version, source: Source) -> Path:
         """Returns the directory in which this build is, or would be, installed."""
-        return self.root / program / f"{dotted(version)}-{source}"
+        return self.root / program / f"{format_version(version)}-{source}"
 
     def add(
         self,
@@ -57,7 +57,7 @@ class Cache:
         progress: Progress = no_progress,
     ) -> Build:
         """Installs a build with `install`, unless it is already cached, and returns it. See `fill`."""
-        final = self.prefix(program, version, source)
+        final = self.get_prefix(program, version, source)
         self.fill(final, install, progress)
         return Build(program, version, source, final)
 
@@ -71,12 +71,12 @@ class Cache:
         """
         if final.exists():
             return
-        with self._writing(final.parent.name, progress) as scratch:
+        with self._lock_for_writing(final.parent.name, progress) as scratch:
             if not final.exists():
                 install(scratch / "prefix", final)
                 (scratch / "prefix").rename(final)
 
-    def folder_entries(self) -> list[Path]:
+    def list_folder_entries(self) -> list[Path]:
         """Returns the code and package directories of all images that were built from folders."""
         entries: list[Path] = []
         for kind in (CODE, PACKAGES):
@@ -86,9 +86,9 @@ class Cache:
     def remove(self, entry: Path) -> bool:
         """Removes a build's directory or a folder's entry. Returns False if a container is using it."""
         with (
-            self._writing(entry.parent.name) as scratch,
+            self._lock_for_writing(entry.parent.name) as scratch,
             suppress(BlockingIOError, FileNotFoundError),
-            _locked(entry, fcntl.LOCK_EX | fcntl.LOCK_NB),
+            _lock_directory(entry, fcntl.LOCK_EX | fcntl.LOCK_NB),
         ):
             entry.rename(scratch / "prefix")
         return not entry.exists()
@@ -96,45 +96,48 @@ class Cache:
     def remove_leftovers(self) -> None:
         """Removes the package index and the files of interrupted pulls."""
         for directory in {partial.parent for partial in self.root.glob(f"*/{_PARTIAL}*")}:
-            with suppress(BlockingIOError), _locked(directory, fcntl.LOCK_EX | fcntl.LOCK_NB):
+            with suppress(BlockingIOError), _lock_directory(directory, fcntl.LOCK_EX | fcntl.LOCK_NB):
                 _remove_partials(directory)
-        with suppress(BlockingIOError, FileNotFoundError), _locked(self.root, fcntl.LOCK_EX | fcntl.LOCK_NB):
+        with (
+            suppress(BlockingIOError, FileNotFoundError),
+            _lock_directory(self.root, fcntl.LOCK_EX | fcntl.LOCK_NB),
+        ):
             shutil.rmtree(self.index)
 
-    def using_index(self) -> AbstractContextManager[None]:
+    def lock_index(self) -> AbstractContextManager[None]:
         """Returns a context manager that protects the package index from being removed."""
         self.root.mkdir(parents=True, exist_ok=True)
-        return in_use(self.root)
+        return lock_in_use(self.root)
 
-    def recall(self, program: str, wanted: Version) -> Version | None:
+    def load_tag(self, program: str, requested: Version) -> Version | None:
         """Returns the version that `store_tag` recorded for a requested version, or None."""
         try:
-            return parse(self._tag_file(program, wanted).read_text(errors="replace"))
+            return parse(self._tag_file(program, requested).read_text(errors="replace"))
         except OSError:
             return None
 
-    def remember(self, program: str, wanted: Version, offered: Version) -> None:
+    def store_tag(self, program: str, requested: Version, offered: Version) -> None:
         """Records which version the channel offers for a requested version, for use without a network."""
-        file = self._tag_file(program, wanted)
+        file = self._tag_file(program, requested)
         file.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.NamedTemporaryFile("w", dir=file.parent, delete=False) as temporary:
-            temporary.write(dotted(offered))
+            temporary.write(format_version(offered))
         os.replace(temporary.name, file)
 
-    def _tag_file(self, program: str, wanted: Version) -> Path:
-        return self.root / program / "tags" / (dotted(wanted) or "latest")
+    def _tag_file(self, program: str, requested: Version) -> Path:
+        return self.root / program / "tags" / (format_version(requested) or "latest")
 
     @contextmanager
-    def _writing(self, program: str, progress: Progress = no_progress) -> Iterator[Path]:
+    def _lock_for_writing(self, program: str, progress: Progress = no_progress) -> Iterator[Path]:
         """Locks a program's directory for writing, and yields a temporary directory inside it."""
         directory = self.root / program
         directory.mkdir(parents=True, exist_ok=True)
         with ExitStack() as lock:
             try:
-                lock.enter_context(_locked(directory, fcntl.LOCK_EX | fcntl.LOCK_NB))
+                lock.enter_context(_lock_directory(directory, fcntl.LOCK_EX | fcntl.LOCK_NB))
             except BlockingIOError:
                 progress(f"waiting for another pull of {program.removeprefix('.faultlab-')}", 0, 0)
-                lock.enter_context(_locked(directory, fcntl.LOCK_EX))
+                lock.enter_context(_lock_directory(directory, fcntl.LOCK_EX))
             _remove_partials(directory)
             try:
                 yield Path(tempfile.mkdtemp(prefix=_PARTIAL, dir=directory))
@@ -142,20 +145,20 @@ class Cache:
                 _remove_partials(directory)
 
 
-def in_use(directory: Path) -> AbstractContextManager[None]:
+def lock_in_use(directory: Path) -> AbstractContextManager[None]:
     """Returns a context manager that protects a cache directory from pruning.
 
     Raises OSError if it is gone.
     """
-    return _locked(directory, fcntl.LOCK_SH)
+    return _lock_directory(directory, fcntl.LOCK_SH)
 
 
-def size_bytes(entry: Path) -> int:
+def measure_size_bytes(entry: Path) -> int:
     return sum(file.lstat().st_size for file in entry.rglob("*"))
 
 
 @contextmanager
-def _locked(directory: Path, mode: int) -> Iterator[None]:
+def _lock_directory(directory: Path, mode: int) -> Iterator[None]:
     fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(fd, mode)

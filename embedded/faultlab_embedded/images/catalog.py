@@ -18,13 +18,13 @@ _BUILT_IN = Path(__file__).with_name("catalog.yaml")
 Name = Annotated[str, msgspec.Meta(pattern=r"^\w[\w.+-]*$")]
 AbsolutePath = Annotated[str, msgspec.Meta(pattern=r"^(/(?!\.\.?(/|$))[^/]+)+$")]
 FullVersion = Annotated[str, msgspec.Meta(pattern=r"^\d{1,9}(\.\d{1,9}){0,5}$")]
-Words = Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]
+NonEmptyStrings = Annotated[tuple[str, ...], msgspec.Meta(min_length=1)]
 
 
 class Variant(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Settings for the tags that match one of the shell patterns `tags`."""
 
-    tags: Words
+    tags: NonEmptyStrings
     env: dict[str, str] = {}
     files: dict[AbsolutePath, str] = {}
 
@@ -57,13 +57,13 @@ class Maven(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     """One entry of the table. docs/images.md explains the fields."""
 
-    images: Words
-    command: Words
+    images: NonEmptyStrings
+    command: NonEmptyStrings
     name: str = ""
     """The entry's key."""
 
     package: Name | None = None
-    path: Words = ("bin",)
+    path: NonEmptyStrings = ("bin",)
     go_modules: dict[Name, str] = {}
     maven: Maven | None = None
     installed_in: tuple[AbsolutePath, ...] = ()
@@ -118,13 +118,13 @@ def _read(file: Path) -> Mapping[str, Program]:
         entries = msgspec.convert(yaml.safe_load(file.read_bytes()) or {}, dict[Name, object])
         for name, entry in entries.items():
             where = f"{file}, entry {name}"
-            programs[name] = _located(msgspec.convert(entry, Program), name, file.parent)
+            programs[name] = _resolve_paths(msgspec.convert(entry, Program), name, file.parent)
     except (OSError, ValueError, RecursionError, yaml.YAMLError, msgspec.ValidationError) as error:
         raise ImageError(f"invalid image table {where}: {' '.join(str(error).split())}") from error
     return programs
 
 
-def _located(program: Program, name: str, folder: Path) -> Program:
+def _resolve_paths(program: Program, name: str, folder: Path) -> Program:
     """Returns the program with its name set, and with its relative paths resolved against `folder`."""
     maven = program.maven
     if maven:

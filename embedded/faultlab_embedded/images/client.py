@@ -10,13 +10,13 @@ from dataclasses import dataclass
 
 from faultlab_embedded.images.errors import ImageError, UnknownImage
 from faultlab_embedded.images.image import Image
-from faultlab_embedded.images.requirements import Wanted
+from faultlab_embedded.images.requirements import PackageRequest
 
 _MAX_REPLY_BYTES = 1 << 24
 
 
 @dataclass
-class _Answer:
+class _SharedResult:
     value: Image | ImageError | None = None
 
 
@@ -29,22 +29,24 @@ class ImageClient:
 
     def __init__(self, fd: int) -> None:
         self._service = socket.socket(fileno=fd)
-        self._turns: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
-        self._waiting: dict[str, _Answer] = {}
+        self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._waiting: dict[str, _SharedResult] = {}
 
     async def resolve(self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None]) -> Image:
         """Resolves an image name through the service; see `Resolver.resolve`. Raises ImageError."""
-        return await self._in_turn(name, json.dumps({"name": name, "volumes": volumes}), on_pulling)
+        return await self._request_serially(name, json.dumps({"name": name, "volumes": volumes}), on_pulling)
 
-    async def install(self, wanted: Wanted, on_pulling: Callable[[], None]) -> str:
+    async def install(self, packages: PackageRequest, on_pulling: Callable[[], None]) -> str:
         """Installs a container's packages, and returns their directory. Raises ImageError."""
-        request = json.dumps({"packages": wanted})
-        return (await self._in_turn(" ".join(wanted.requirements), request, on_pulling)).cache_entry
+        request = json.dumps({"packages": packages})
+        return (
+            await self._request_serially(" ".join(packages.requirements), request, on_pulling)
+        ).cache_entry
 
-    async def _in_turn(self, name: str, request: str, on_pulling: Callable[[], None]) -> Image:
+    async def _request_serially(self, name: str, request: str, on_pulling: Callable[[], None]) -> Image:
         """Sends a request under the lock for `name`, and shares the result with equal waiting requests."""
-        result = self._waiting.setdefault(request, _Answer())
-        async with self._turns[name]:
+        result = self._waiting.setdefault(request, _SharedResult())
+        async with self._locks[name]:
             if result.value is None:
                 self._waiting.pop(request, None)
                 try:

@@ -12,7 +12,7 @@ from rattler.networking import RetryMiddleware
 
 from faultlab_embedded.images.build import Progress
 from faultlab_embedded.images.errors import ImageError
-from faultlab_embedded.images.versions import Version, dotted, parse
+from faultlab_embedded.images.versions import Version, format_version, parse
 
 _INDEX_TIMEOUT_S = 120
 _INSTALL_TIMEOUT_S = 1800
@@ -20,7 +20,7 @@ _DELIVERY_TIMEOUT_S = 5
 T = TypeVar("T")
 
 
-class _Loop(asyncio.SelectorEventLoop):
+class _RattlerEventLoop(asyncio.SelectorEventLoop):
     """An event loop that closes only after rattler's threads have finished delivering their results.
 
     Such a thread releases the GIL while it wakes the loop. If Python exits before the thread has the GIL
@@ -63,11 +63,11 @@ class Channel:
 
     def install(self, package: str, version: Version, progress: Progress, staging: Path, final: Path) -> None:
         """Installs the package and its dependencies in `staging`, to be run from `final`."""
-        label = f"{package} {dotted(version)}"
+        label = f"{package} {format_version(version)}"
         progress(f"resolving {label}", 0, 0)
         solving = rattler.solve(
             [self._url],
-            [f"{package} =={dotted(version)}"],
+            [f"{package} =={format_version(version)}"],
             gateway=self._gateway,
             virtual_packages=rattler.VirtualPackage.detect(),
         )
@@ -84,13 +84,13 @@ class Channel:
         )
         self._run(installing, f"fetch {label}", _INSTALL_TIMEOUT_S)
 
-    def _run(self, work: Coroutine[Any, Any, T], what: str, timeout_s: int) -> T:
+    def _run(self, work: Coroutine[Any, Any, T], action: str, timeout_s: int) -> T:
         try:
-            with asyncio.Runner(loop_factory=_Loop) as runner:
+            with asyncio.Runner(loop_factory=_RattlerEventLoop) as runner:
                 return runner.run(asyncio.wait_for(work, timeout_s))
         except Exception as error:  # rattler's exceptions have no other common base.
             cause = f"timed out after {timeout_s} s" if isinstance(error, TimeoutError) else str(error)
-            message = f"cannot {what} at {self._url}: {' '.join(cause.split())}"
+            message = f"cannot {action} at {self._url}: {' '.join(cause.split())}"
             raise ImageError(re.sub(r"(?<=://)[^/\s]*@", "", message)) from error  # Drops passwords.
 
 

@@ -60,7 +60,7 @@ class Image:
         }
         return cls(**restored)
 
-    def argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
+    def build_argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
         """Returns a container's command line. Raises ValueError if nothing names a program."""
         if command:
             argv = [*command, *args]
@@ -72,15 +72,15 @@ class Image:
             argv = [*self.entrypoint, *self.command, *args]
         else:
             raise ValueError(f"image {self.pattern!r} has no default command; set `command` in the container")
-        return [self.local_program(argv[0]), *argv[1:], *self._appended_to(argv)]
+        return [self.resolve_program(argv[0]), *argv[1:], *self._get_appended_options(argv)]
 
-    def _appended_to(self, argv: Sequence[str]) -> tuple[str, ...]:
+    def _get_appended_options(self, argv: Sequence[str]) -> tuple[str, ...]:
         is_default_program = self.command and os.path.basename(argv[0]) == self.command[0]
         if not is_default_program or any(word in _INFO_OPTIONS or word in self.appended[:1] for word in argv):
             return ()
         return self.appended
 
-    def local_program(self, program: str) -> str:
+    def resolve_program(self, program: str) -> str:
         """Maps a path in the real image (`/usr/local/bin/etcd`) to this image's program of that name.
 
         This holds even if the machine has another version at that path.

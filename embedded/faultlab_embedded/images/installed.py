@@ -17,11 +17,11 @@ from faultlab_embedded.images.image import STANDARD_PATH
 from faultlab_embedded.images.versions import Version, parse
 
 _VERSION_TIMEOUT_S = 30.0
-_DATA_DEPTH = 4
+_MAX_DATA_DEPTH = 4
 """Data directories are searched for down to this many levels below a volume's root."""
 
 
-def on_path(program: Program, search_path: str) -> list[Build]:
+def find_on_path(program: Program, search_path: str) -> list[Build]:
     """Returns the builds in the distribution's directories and on the PATH, in that order."""
     directories: list[str] = []
     for pattern in program.installed_in:
@@ -32,22 +32,22 @@ def on_path(program: Program, search_path: str) -> list[Build]:
         for directory in search_path.split(os.pathsep)
         if directory and not directory.endswith("/shims")
     ]
-    if _wheel_directories(program):  # The wheel also puts its programs into the environment.
+    if _find_wheel_directories(program):  # The wheel also puts its programs into the environment.
         directories = [directory for directory in directories if directory != os.path.join(sys.prefix, "bin")]
-    return _builds(program, "PATH", map(Path, directories))
+    return _probe_builds(program, "PATH", map(Path, directories))
 
 
-def in_wheel(program: Program) -> list[Build]:
+def find_in_wheel(program: Program) -> list[Build]:
     """Returns the program's builds in the Python wheel that its table entry names, if that is installed."""
-    return _builds(program, "wheel", _wheel_directories(program))
+    return _probe_builds(program, "wheel", _find_wheel_directories(program))
 
 
-def data_version(program: Program, volumes: Iterable[str]) -> Version:
+def read_data_version(program: Program, volumes: Iterable[str]) -> Version:
     """Returns the newest version that wrote data in `volumes`; empty if none did. Raises OSError."""
     marker = program.data_version
     if marker is None:
         return ()
-    patterns = ["*/" * depth + marker.file for depth in range(_DATA_DEPTH + 1)]
+    patterns = ["*/" * depth + marker.file for depth in range(_MAX_DATA_DEPTH + 1)]
     versions: set[bytes] = set()
     for file in _glob_volumes(volumes, patterns):
         if file.is_file() and file.stat().st_size:
@@ -62,28 +62,30 @@ def _glob_volumes(volumes: Iterable[str], patterns: Sequence[str]) -> Iterator[P
             yield from Path(volume).glob(pattern)
 
 
-def _wheel_directories(program: Program) -> list[Path]:
+def _find_wheel_directories(program: Program) -> list[Path]:
     package, _, directory = program.wheel.partition("/")
     spec = importlib.util.find_spec(package) if package.isidentifier() else None
     return [Path(location, directory) for location in spec.submodule_search_locations or ()] if spec else []
 
 
-def _builds(program: Program, source: Source, directories: Iterable[Path]) -> list[Build]:
+def _probe_builds(program: Program, source: Source, directories: Iterable[Path]) -> list[Build]:
     name = program.command[0]
     homes = dict.fromkeys(
-        _home(directory / name) for directory in directories if os.access(directory / name, os.X_OK)
+        _find_tools_directory(directory / name)
+        for directory in directories
+        if os.access(directory / name, os.X_OK)
     )
-    builds = (Build(program.name, _version(program, home), source, home) for home in homes)
+    builds = (Build(program.name, _probe_version(program, home), source, home) for home in homes)
     return [build for build in builds if build.version]
 
 
-def _home(executable: Path) -> Path:
+def _find_tools_directory(executable: Path) -> Path:
     """Returns the directory with the program's other tools, following a symbolic link to the executable."""
     target = executable.resolve().with_name(executable.name)
     return (target if target.exists() and target.samefile(executable) else executable).parent
 
 
-def _version(program: Program, directory: Path) -> Version:
+def _probe_version(program: Program, directory: Path) -> Version:
     """Runs the program in an environment as bare as a container's to get its version; () if that fails."""
     name, *arguments = program.version_command or (program.command[0], "--version")
     try:

@@ -50,7 +50,7 @@ def read_jars(file: Path) -> list[Jar]:
     return list(jars.values())
 
 
-def record(jars: list[Jar], prefix: Path) -> None:
+def record_jars(jars: list[Jar], prefix: Path) -> None:
     """Writes the list of installed jars into an installation prefix. Raises OSError."""
     (prefix / _RECORD).write_text("".join(f"{jar.sha256}  {jar.path}\n" for jar in jars))
 

@@ -14,7 +14,7 @@ from xml.etree import ElementTree
 
 from faultlab_embedded.images.build import Progress
 from faultlab_embedded.images.errors import ImageError
-from faultlab_embedded.images.jars import LIBS, Jar, record
+from faultlab_embedded.images.jars import LIBS, Jar, record_jars
 
 CENTRAL = "https://repo.maven.apache.org/maven2"
 MAX_JAR_BYTES = 256 << 20
@@ -24,7 +24,7 @@ _CHUNK_BYTES = 1 << 16
 _ADVICE = "check the network, or set FAULTLAB_MAVEN_MIRROR to a mirror of Maven Central"
 
 
-class Repository:
+class MavenRepository:
     """A Maven repository, whose URL may contain a login. Errors never show that login."""
 
     def __init__(self, url: str) -> None:
@@ -33,12 +33,12 @@ class Repository:
         self._url = f"{scheme}://{location}"
         self._login = unquote(login)
 
-    def install(self, what: str, jars: list[Jar], progress: Progress, prefix: Path) -> None:
+    def install(self, label: str, jars: list[Jar], progress: Progress, prefix: Path) -> None:
         """Puts the jars into `prefix`/LIBS. Raises ImageError, or OSError if it cannot write."""
         (prefix / LIBS).mkdir(parents=True)
         deadline = time.monotonic() + _INSTALL_TIMEOUT_S
         for jar in jars:
-            progress(f"fetching the jars of {what}", 0, 0)
+            progress(f"fetching the jars of {label}", 0, 0)
             data = self._download(jar, deadline)
             if (digest := hashlib.sha256(data).hexdigest()) != jar.sha256:
                 raise ImageError(
@@ -46,7 +46,7 @@ class Repository:
                     f"not the pinned {jar.sha256}, so nothing was installed"
                 )
             (prefix / LIBS / jar.name).write_bytes(data)
-        record(jars, prefix)
+        record_jars(jars, prefix)
 
     def _download(self, jar: Jar, deadline: float) -> bytearray:
         failure, data = f"cannot fetch {jar.name} from {self._url}", bytearray()
@@ -72,7 +72,7 @@ class Repository:
         return data
 
 
-def configured_url(settings_file: Path) -> str:
+def read_configured_url(settings_file: Path) -> str:
     """Returns the mirror of Central in Maven's settings.xml, with its login, or else Central itself.
 
     Raises ImageError.
@@ -85,20 +85,24 @@ def configured_url(settings_file: Path) -> str:
         raise ImageError(f"cannot read {settings_file} ({error}): set FAULTLAB_MAVEN_MIRROR") from error
     mirrors = settings.findall("{*}mirrors/{*}mirror")
     # Maven prefers a mirror of exactly this repository to an earlier one with a pattern.
-    for mirror in sorted(mirrors, key=lambda candidate: _text(candidate, "mirrorOf") != "central"):
-        patterns = {pattern.strip() for pattern in _text(mirror, "mirrorOf").split(",")}
+    for mirror in sorted(mirrors, key=lambda candidate: _get_child_text(candidate, "mirrorOf") != "central"):
+        patterns = {pattern.strip() for pattern in _get_child_text(mirror, "mirrorOf").split(",")}
         if "!central" in patterns or not patterns & {"central", "*", "external:*"}:
             continue
-        url = _text(mirror, "url")
+        url = _get_child_text(mirror, "url")
         for server in settings.findall("{*}servers/{*}server"):
-            if _text(server, "id") == _text(mirror, "id") and _text(server, "username"):
-                login = quote(f"{_text(server, 'username')}:{_text(server, 'password')}", safe=":")
+            if _get_child_text(server, "id") == _get_child_text(mirror, "id") and _get_child_text(
+                server, "username"
+            ):
+                login = quote(
+                    f"{_get_child_text(server, 'username')}:{_get_child_text(server, 'password')}", safe=":"
+                )
                 return url.replace("://", f"://{login}@", 1)
         return url
     return CENTRAL
 
 
-def _text(element: ElementTree.Element, child: str) -> str:
+def _get_child_text(element: ElementTree.Element, child: str) -> str:
     """Returns a child's text, with each `${env.NAME}` replaced as Maven does."""
     text = element.findtext(f"{{*}}{child}", "").strip()
     return re.sub(r"\$\{env\.(\w+)\}", lambda match: os.environ.get(match[1], match[0]), text)

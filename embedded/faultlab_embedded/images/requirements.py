@@ -23,10 +23,10 @@ REQUEST = "FAULTLAB_REQUIREMENTS"
 INSTALLED = "FAULTLAB_INSTALLED"
 NOT_INSTALLED = "FAULTLAB_NOT_INSTALLED"
 _TIMEOUT_S = 600
-_LONGEST_REASON = 600
+_MAX_REASON_LENGTH = 600
 
 
-class Wanted(NamedTuple):
+class PackageRequest(NamedTuple):
     """A container's request for packages. Equal requests share a folder."""
 
     installer: Sequence[str]
@@ -35,7 +35,7 @@ class Wanted(NamedTuple):
     variables: Mapping[str, str]
 
 
-def wanted_by(installer: Sequence[str], env: Mapping[str, str]) -> Wanted | None:
+def parse_package_request(installer: Sequence[str], env: Mapping[str, str]) -> PackageRequest | None:
     """Parses the package request in a container's variables. Returns None if it is absent or malformed."""
     try:
         request = json.loads(env[REQUEST])
@@ -43,31 +43,31 @@ def wanted_by(installer: Sequence[str], env: Mapping[str, str]) -> Wanted | None
     except (LookupError, ValueError, TypeError):
         return None
     pip_variables = {name: str(value) for name, value in variables.items() if name.startswith("PIP_")}
-    return Wanted(installer, requirements, pip_variables) if installer and requirements else None
+    return PackageRequest(installer, requirements, pip_variables) if installer and requirements else None
 
 
-def install(cache: Cache, wanted: Wanted, progress: Progress) -> Path:
+def install(cache: Cache, request: PackageRequest, progress: Progress) -> Path:
     """Installs the packages unless they are cached, and returns their folder. Raises ImageError."""
 
     def fill(staging: Path, _final: Path) -> None:
         progress("pip install", 0, 0)
         env = dict(os.environ)
-        if "PIP_INDEX_URL" in wanted.variables:
+        if "PIP_INDEX_URL" in request.variables:
             # An index in the user's own settings must not supply a private package's namesake.
             env |= {"PIP_EXTRA_INDEX_URL": " ", "PIP_FIND_LINKS": " ", "PIP_NO_INDEX": "0"}
         result = subprocess.run(
-            [*wanted.installer, str(staging), *wanted.requirements],
+            [*request.installer, str(staging), *request.requirements],
             cwd=staging.parent,
-            env=env | dict(wanted.variables),
+            env=env | dict(request.variables),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             timeout=_TIMEOUT_S,
         )
         if result.returncode:
             reason = re.sub(r"(?<=://)\S*@", "", " ".join(result.stderr.decode(errors="replace").split()))
-            raise ImageError(reason[-_LONGEST_REASON:])
+            raise ImageError(reason[-_MAX_REASON_LENGTH:])
 
-    name = hashlib.sha256(json.dumps(wanted, sort_keys=True).encode()).hexdigest()[:32]
+    name = hashlib.sha256(json.dumps(request, sort_keys=True).encode()).hexdigest()[:32]
     folder = cache.root / PACKAGES / name
     try:
         cache.fill(folder, fill, progress)

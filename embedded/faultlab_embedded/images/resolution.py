@@ -9,7 +9,7 @@ from faultlab_embedded.images.catalog import Program
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.images.jars import LIBS
-from faultlab_embedded.images.versions import dotted, tag_of
+from faultlab_embedded.images.versions import format_version, get_tag
 
 _ORIGINS = {"conda-forge": "conda-forge", "go": "its Go module", "maven": "Maven Central"}
 
@@ -29,7 +29,7 @@ class Resolution(NamedTuple):
     def description(self) -> str:
         """The program, version and origin, such as `redis 7.2.11 from conda-forge`."""
         origin = _ORIGINS.get(self.build.source, self.build.directory)
-        summary = f"{self.program.name} {dotted(self.build.version)} from {origin}"
+        summary = f"{self.program.name} {format_version(self.build.version)} from {origin}"
         return f"{summary}, on {self.java.description}" if self.java else summary
 
     @property
@@ -45,7 +45,7 @@ class Resolution(NamedTuple):
         subdirectories = {"conda-forge": self.program.path, "go": ("bin",)}.get(self.build.source, ("",))
         return [str(self.build.directory / subdirectory) for subdirectory in subdirectories]
 
-    def executable(self, name: str = "") -> str:
+    def find_executable(self, name: str = "") -> str:
         """Returns the path of the server, or of the tool `name`. Raises ImageError."""
         name = name or self.program.command[0]
         found = shutil.which(name, path=":".join(self.directories))
@@ -53,14 +53,14 @@ class Resolution(NamedTuple):
             raise ImageError(f"{self.description} has no executable {name}")
         return found
 
-    def image(self) -> Image:
+    def to_image(self) -> Image:
         program, build = self.program, self.build
         env, files = {"IMAGE_BIN": self.directories[0], **program.env}, dict(program.files)
         for variant in program.variants:
-            if any(fnmatchcase(tag_of(self.name), pattern) for pattern in variant.tags):
+            if any(fnmatchcase(get_tag(self.name), pattern) for pattern in variant.tags):
                 env |= variant.env
                 files |= variant.files
-        version, major = dotted(build.version), str(build.version[0])
+        version, major = format_version(build.version), str(build.version[0])
         scripts = (program.scripts,) if program.scripts else ()
         mounts = dict(program.mounts)
         if program.maven:

@@ -19,10 +19,18 @@ from faultlab_embedded.images.build import Build, Progress, no_progress
 from faultlab_embedded.images.cache import Cache
 from faultlab_embedded.images.catalog import Maven, Program
 from faultlab_embedded.images.errors import ImageError, UnknownImage
-from faultlab_embedded.images.folders.registry import Registry
+from faultlab_embedded.images.folders.registry import FolderRegistry
 from faultlab_embedded.images.resolution import Resolution
 from faultlab_embedded.images.settings import ImageSettings
-from faultlab_embedded.images.versions import Version, dotted, fits, nearest, normalize, parse, tag_of
+from faultlab_embedded.images.versions import (
+    Version,
+    find_nearest,
+    format_version,
+    get_tag,
+    matches_prefix,
+    normalize,
+    parse,
+)
 
 _JAVA = "openjdk"
 """The image that runs jars."""
@@ -34,36 +42,38 @@ class _Search:
 
     name: str
     program: Program
-    wanted: Version
+    requested: Version
     """The version in the tag, which may be a prefix or empty."""
-    oldest: Version
+    min_version: Version
     """The version that wrote the container's data, which no older build may open."""
     builds: list[Build]
     problems: list[str] = field(default_factory=list)
 
-    def best(self) -> Build | None:
+    def choose_best(self) -> Build | None:
         """Returns the best usable build so far: a fitting one on the PATH, else the nearest version."""
-        usable = [build for build in self.builds if build.version >= self.oldest]
+        usable = [build for build in self.builds if build.version >= self.min_version]
         for build in usable:
-            if build.source == "PATH" and self.wanted and fits(build.version, self.wanted):
+            if build.source == "PATH" and self.requested and matches_prefix(build.version, self.requested):
                 return build
-        version = nearest((build.version for build in usable), self.wanted)
+        version = find_nearest((build.version for build in usable), self.requested)
         return next((build for build in usable if build.version == version), None)
 
     def is_satisfied(self) -> bool:
         """Returns whether a build fits the tag. Only the channel knows what fits `latest`."""
-        best = self.best()
-        return best is not None and bool(self.wanted) and fits(best.version, self.wanted)
+        best = self.choose_best()
+        return best is not None and bool(self.requested) and matches_prefix(best.version, self.requested)
 
     def is_improved_by(self, offered: Version) -> bool:
         """Returns whether the offered version is usable, and nearer to the tag than the best build so far."""
-        if not offered or offered < self.oldest:
+        if not offered or offered < self.min_version:
             return False
-        best = self.best()
-        return best is None or nearest((best.version, offered), self.wanted) != best.version
+        best = self.choose_best()
+        return best is None or find_nearest((best.version, offered), self.requested) != best.version
 
     def can_be_built(self) -> bool:
-        return bool(self.program.go_modules) and len(self.wanted) == 3 and self.wanted >= self.oldest
+        return (
+            bool(self.program.go_modules) and len(self.requested) == 3 and self.requested >= self.min_version
+        )
 
     def has_to_be_built(self) -> bool:
         """Returns whether Go is the only source, so that even a first use is worth minutes of building."""
@@ -77,9 +87,9 @@ class Resolver:
         self.settings = settings or ImageSettings.from_environment()
         self.programs = catalog.load(Path(self.settings.table))
         self.cache = Cache(Path(self.settings.cache))
-        self.folders = Registry(self.settings.folders)
+        self.folders = FolderRegistry(self.settings.folders)
 
-    def program(self, name: str) -> Program:
+    def find_program(self, name: str) -> Program:
         """Returns the table's entry for an image name. Raises UnknownImage."""
         for program in self.programs:
             if any(fnmatchcase(normalize(name), normalize(f"{image}:*")) for image in program.images):
@@ -95,27 +105,34 @@ class Resolver:
             f"add it to {self.settings.table}, or use one of {known}"
         )
 
-    def builds(self, program: Program) -> list[Build]:
+    def list_builds(self, program: Program) -> list[Build]:
         """Returns the program's builds on the PATH and in the cache."""
         if program.maven:
             listings = program.maven.listings
             return [
                 build
-                for build in self.cache.builds(program.name)
+                for build in self.cache.list_builds(program.name)
                 if build.version in listings
                 and not jars.is_outdated(build.directory, listings[build.version])
             ]
-        return [*installed.on_path(program, self.settings.search_path), *self.cache.builds(program.name)]
+        return [
+            *installed.find_on_path(program, self.settings.search_path),
+            *self.cache.list_builds(program.name),
+        ]
 
-    def present(self, name: str) -> Resolution | None:
+    def resolve_offline(self, name: str) -> Resolution | None:
         """Returns what `resolve` would, or None if that needs the network."""
-        search = self._begin(name, ())
-        if self._needs_channel(search) or (search.has_to_be_built() and self._go()) or not search.best():
+        search = self._start_search(name, ())
+        if (
+            self._needs_channel(search)
+            or (search.has_to_be_built() and self._find_go())
+            or not search.choose_best()
+        ):
             return None
         resolution = self._conclude(search)
         if resolution.program.maven is None:
             return resolution
-        java = self._present_java(resolution.program.maven.java)
+        java = self._find_installed_java(resolution.program.maven.java)
         return resolution._replace(java=java) if java else None
 
     def resolve(self, name: str, progress: Progress = no_progress, volumes: Sequence[str] = ()) -> Resolution:
@@ -123,48 +140,48 @@ class Resolver:
 
         `progress` is called only if the network is used.
         """
-        search = self._begin(name, volumes)
+        search = self._start_search(name, volumes)
         if self._needs_channel(search):
             self._fetch(search, progress)
-        if search.has_to_be_built() and (compiler := self._go()):
+        if search.has_to_be_built() and (compiler := self._find_go()):
             self._build(search, compiler, progress)
-        return self._with_java(self._conclude(search), progress)
+        return self._add_java(self._conclude(search), progress)
 
     def pull(self, name: str, progress: Progress = no_progress, *, build: bool = True) -> Resolution:
         """Resolves like `resolve`, but retries an unavailable version, and may spend minutes building it.
 
         Without `build`, it takes the nearest version instead.
         """
-        search = self._begin(name, ())
+        search = self._start_search(name, ())
         may_build = build and search.can_be_built()
-        compiler = self._go() if may_build else None
+        compiler = self._find_go() if may_build else None
         if compiler and not search.is_satisfied():
             self._fetch(search, progress, only_fitting=True)
             if not search.is_satisfied():
                 self._build(search, compiler, progress)
         if not search.is_satisfied():
             self._fetch(search, progress)
-        return self._with_java(self._conclude(search), progress)
+        return self._add_java(self._conclude(search), progress)
 
-    def _go(self) -> str | None:
+    def _find_go(self) -> str | None:
         return shutil.which("go", path=self.settings.search_path)
 
-    def _begin(self, name: str, volumes: Sequence[str]) -> _Search:
-        program = self.program(name)
+    def _start_search(self, name: str, volumes: Sequence[str]) -> _Search:
+        program = self.find_program(name)
         try:
-            oldest = installed.data_version(program, volumes)
-            return _Search(name, program, parse(tag_of(name)), oldest, self.builds(program))
+            oldest = installed.read_data_version(program, volumes)
+            return _Search(name, program, parse(get_tag(name)), oldest, self.list_builds(program))
         except OSError as error:
             raise ImageError(f"cannot resolve {name}: {error}") from error
 
     def _needs_channel(self, search: _Search) -> bool:
         if maven := search.program.maven:
-            pinned = nearest(maven.listings, search.wanted) or ()
+            pinned = find_nearest(maven.listings, search.requested) or ()
             return not search.is_satisfied() and search.is_improved_by(pinned)
         if search.is_satisfied() or search.program.package is None:
             return False
-        offered = self.cache.recall(search.program.name, search.wanted)
-        return offered is None or search.best() is None or search.is_improved_by(offered)
+        offered = self.cache.load_tag(search.program.name, search.requested)
+        return offered is None or search.choose_best() is None or search.is_improved_by(offered)
 
     def _fetch(self, search: _Search, progress: Progress, *, only_fitting: bool = False) -> None:
         name, package = search.program.name, search.program.package
@@ -176,11 +193,13 @@ class Resolver:
         try:
             from faultlab_embedded.images.conda import Channel  # Large, and needed only on first use.
 
-            with self.cache.using_index():
+            with self.cache.lock_index():
                 channel = Channel(self.settings.channel, self.cache.index)
-                offered = nearest(channel.versions(package), search.wanted) or ()
-                self.cache.remember(name, search.wanted, offered)
-                if search.is_improved_by(offered) and (fits(offered, search.wanted) or not only_fitting):
+                offered = find_nearest(channel.versions(package), search.requested) or ()
+                self.cache.store_tag(name, search.requested, offered)
+                if search.is_improved_by(offered) and (
+                    matches_prefix(offered, search.requested) or not only_fitting
+                ):
                     install = partial(channel.install, package, offered, progress)
                     search.builds.append(self.cache.add(name, offered, "conda-forge", install, progress))
         except ImageError as error:
@@ -193,12 +212,14 @@ class Resolver:
     def _fetch_jars(self, search: _Search, pins: Maven, progress: Progress) -> None:
         from faultlab_embedded.images import maven  # Needed only on first use.
 
-        name, version = search.program.name, nearest(pins.listings, search.wanted) or ()
-        label, prefix = f"{name} {dotted(version)}", self.cache.prefix(name, version, "maven")
+        name, version = search.program.name, find_nearest(pins.listings, search.requested) or ()
+        label, prefix = f"{name} {format_version(version)}", self.cache.get_prefix(name, version, "maven")
 
         def install(staging: Path, _final: Path) -> None:
-            url = self.settings.maven_mirror or maven.configured_url(Path.home() / ".m2" / "settings.xml")
-            maven.Repository(url).install(label, pinned_jars, progress, staging)
+            url = self.settings.maven_mirror or maven.read_configured_url(
+                Path.home() / ".m2" / "settings.xml"
+            )
+            maven.MavenRepository(url).install(label, pinned_jars, progress, staging)
 
         try:
             pinned_jars = jars.read_jars(pins.listings[version])
@@ -210,67 +231,70 @@ class Resolver:
         except OSError as error:
             search.problems.append(f"cannot write the image cache ({error}): set FAULTLAB_IMAGE_CACHE")
 
-    def _present_java(self, oldest: int) -> Resolution | None:
-        program = self.program(_JAVA)
-        usable = (build for build in self.builds(program) if build.version >= (oldest,))
+    def _find_installed_java(self, min_major: int) -> Resolution | None:
+        program = self.find_program(_JAVA)
+        usable = (build for build in self.list_builds(program) if build.version >= (min_major,))
         return next((Resolution(_JAVA, program, build) for build in usable), None)
 
-    def _with_java(self, found: Resolution, progress: Progress) -> Resolution:
+    def _add_java(self, resolution: Resolution, progress: Progress) -> Resolution:
         """Adds a Java runtime if the build consists of jars.
 
         Fetches Java if the machine has none that fits.
         """
-        if found.program.maven is None:
-            return found
-        min_major = found.program.maven.java
-        if java := self._present_java(min_major):
-            return found._replace(java=java)
-        search = self._begin(f"{_JAVA}:{min_major}", ())
+        if resolution.program.maven is None:
+            return resolution
+        min_major = resolution.program.maven.java
+        if java := self._find_installed_java(min_major):
+            return resolution._replace(java=java)
+        search = self._start_search(f"{_JAVA}:{min_major}", ())
         self._fetch(search, progress)
-        if java := self._present_java(min_major):
-            return found._replace(java=java)
+        if java := self._find_installed_java(min_major):
+            return resolution._replace(java=java)
         raise ImageError(
-            f"{found.name} needs Java {min_major} or later ({_explain(search)}): "
+            f"{resolution.name} needs Java {min_major} or later ({_explain_unavailable(search)}): "
             "install it, such as Debian's default-jre-headless or Fedora's java-latest-openjdk-headless, "
             "and put `java` on the PATH"
         )
 
     def _build(self, search: _Search, compiler: str, progress: Progress) -> None:
-        program, version = search.program, dotted(search.wanted)
+        program, version = search.program, format_version(search.requested)
 
         def install(staging: Path, _final: Path) -> None:
             progress(f"building {program.name} {version} with Go, which can take minutes", 0, 0)
             go.build(compiler, program.go_modules, f"v{version}", staging)
 
         try:
-            search.builds.append(self.cache.add(program.name, search.wanted, "go", install, progress))
+            search.builds.append(self.cache.add(program.name, search.requested, "go", install, progress))
         except (ImageError, OSError) as error:
             search.problems.append(str(error))
 
     def _conclude(self, search: _Search) -> Resolution:
         """Returns the resolution for the best build, explaining any substitution. Raises if there is none."""
         program = search.program
-        if search.best() is None:
-            search.builds += installed.in_wheel(program)
-        build = search.best()
+        if search.choose_best() is None:
+            search.builds += installed.find_in_wheel(program)
+        build = search.choose_best()
         if build is None:
-            raise ImageError(f"no {program.name} is available for {search.name}: {_explain(search)}")
-        if search.is_satisfied() or not (search.wanted or search.problems):
+            raise ImageError(
+                f"no {program.name} is available for {search.name}: {_explain_unavailable(search)}"
+            )
+        if search.is_satisfied() or not (search.requested or search.problems):
             return Resolution(search.name, program, build)
-        runs = (
-            f"{program.name} {dotted(build.version)}, not {dotted(search.wanted) or 'necessarily the latest'}"
+        runs = f"{program.name} {format_version(build.version)}, not {format_version(search.requested) or 'necessarily the latest'}"
+        return Resolution(
+            search.name, program, build, f"{search.name} runs {runs}: {_explain_unavailable(search)}"
         )
-        return Resolution(search.name, program, build, f"{search.name} runs {runs}: {_explain(search)}")
 
 
-def _explain(search: _Search) -> str:
+def _explain_unavailable(search: _Search) -> str:
     """Explains why the tag's version is unavailable, and how to get it."""
     program, reasons = search.program, list(dict.fromkeys(search.problems))
-    if search.oldest:
+    if search.min_version:
         reasons.insert(
-            0, f"{program.name} {dotted(search.oldest)} wrote its data, so no older version may open it"
+            0,
+            f"{program.name} {format_version(search.min_version)} wrote its data, so no older version may open it",
         )
-    if not search.problems and search.wanted >= search.oldest[: len(search.wanted)]:
+    if not search.problems and search.requested >= search.min_version[: len(search.requested)]:
         where = "neither on the PATH nor on conda-forge" if program.package else "not on the PATH"
         if program.maven:
             where = f"not pinned: the image table lists the jars of {', '.join(program.maven.jars)}"

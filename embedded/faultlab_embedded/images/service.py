@@ -54,15 +54,15 @@ def _serve(server: socket.socket, settings: ImageSettings) -> None:
         if not request:
             break
         with socket.socket(fileno=fds[0]) as replies:
-            _fork(_worker(request, replies, settings), (server.fileno(),))
+            _fork(_make_worker(request, replies, settings), (server.fileno(),))
     os.killpg(os.getpid(), signal.SIGKILL)  # The cache tolerates interrupted pulls.
 
 
-def _worker(request: bytes, replies: socket.socket, settings: ImageSettings) -> Callable[[], None]:
+def _make_worker(request: bytes, replies: socket.socket, settings: ImageSettings) -> Callable[[], None]:
     # Imported on the first request, and before the fork: most worlds send none, the others send many.
     from faultlab_embedded.images.folders import builder
     from faultlab_embedded.images.image import Image
-    from faultlab_embedded.images.requirements import Wanted, install
+    from faultlab_embedded.images.requirements import PackageRequest, install
     from faultlab_embedded.images.resolver import Resolver
 
     def reply(**message: object) -> None:
@@ -76,12 +76,14 @@ def _worker(request: bytes, replies: socket.socket, settings: ImageSettings) -> 
         try:
             resolver = Resolver(settings)
             if "packages" in fields:
-                installed = install(resolver.cache, Wanted(*fields["packages"]), lambda *_: announce_once())
+                installed = install(
+                    resolver.cache, PackageRequest(*fields["packages"]), lambda *_: announce_once()
+                )
                 image = Image("", (), cache_entry=str(installed))
             elif folder := resolver.folders.find(fields["name"]):
-                image = builder.build(settings, fields["name"], folder, lambda *_: announce_once()).image()
+                image = builder.build(settings, fields["name"], folder, lambda *_: announce_once()).to_image()
             else:
-                image = resolver.resolve(progress=lambda *_: announce_once(), **fields).image()
+                image = resolver.resolve(progress=lambda *_: announce_once(), **fields).to_image()
             reply(image=asdict(image))
         except ImageError as error:
             reply(error=str(error), unknown=isinstance(error, UnknownImage))

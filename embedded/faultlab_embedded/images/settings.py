@@ -33,18 +33,18 @@ class ImageSettings:
         mirror = os.environ.get("FAULTLAB_CONDA_MIRROR") or CONDA_FORGE
         maven_mirror = os.environ.get("FAULTLAB_MAVEN_MIRROR", "")
         return cls(
-            cache=_path("FAULTLAB_IMAGE_CACHE", "XDG_CACHE_HOME", "~/.cache", "images"),
-            table=_path("FAULTLAB_IMAGE_TABLE", "XDG_CONFIG_HOME", "~/.config", "images.yaml"),
-            channel=_url(mirror),
+            cache=_resolve_path("FAULTLAB_IMAGE_CACHE", "XDG_CACHE_HOME", "~/.cache", "images"),
+            table=_resolve_path("FAULTLAB_IMAGE_TABLE", "XDG_CONFIG_HOME", "~/.config", "images.yaml"),
+            channel=_to_url(mirror),
             search_path=os.pathsep.join(map(os.path.abspath, os.get_exec_path())),
-            maven_mirror=maven_mirror and _url(maven_mirror),
+            maven_mirror=maven_mirror and _to_url(maven_mirror),
         )
 
 
-def _url(url_or_directory: str) -> str:
+def _to_url(url_or_directory: str) -> str:
     return url_or_directory if "://" in url_or_directory else Path(url_or_directory).absolute().as_uri()
 
 
-def _path(variable: str, base_variable: str, default_base: str, name: str) -> str:
+def _resolve_path(variable: str, base_variable: str, default_base: str, name: str) -> str:
     base = os.environ.get(base_variable) or os.path.expanduser(default_base)
     return os.path.abspath(os.environ.get(variable) or os.path.join(base, "faultlab", name))

@@ -19,7 +19,7 @@ def normalize(name: str) -> str:
     return name if ":" in name.rpartition("/")[2] else f"{name}:latest"
 
 
-def tag_of(name: str) -> str:
+def get_tag(name: str) -> str:
     return normalize(name).rpartition(":")[2]
 
 
@@ -29,22 +29,22 @@ def parse(text: str) -> Version:
     return tuple(map(int, match[1].split("."))) if match else ()
 
 
-def dotted(version: Version) -> str:
+def format_version(version: Version) -> str:
     return ".".join(map(str, version))
 
 
-def fits(version: Version, wanted: Version) -> bool:
+def matches_prefix(version: Version, requested: Version) -> bool:
     """Returns whether the version starts with the requested prefix, padding it with zeros."""
-    return (*version, 0, 0)[: len(wanted)] == wanted
+    return (*version, 0, 0)[: len(requested)] == requested
 
 
-def nearest(versions: Iterable[Version], wanted: Version) -> Version | None:
+def find_nearest(versions: Iterable[Version], requested: Version) -> Version | None:
     """Returns the newest version that fits, else the last release of the closest series."""
 
     def closeness(version: Version) -> tuple[int, int, Version]:
-        for index, (actual, expected) in enumerate(zip((*version, 0, 0), wanted, strict=False)):
+        for index, (actual, expected) in enumerate(zip((*version, 0, 0), requested, strict=False)):
             if actual != expected:
                 return index, -abs(actual - expected), version
-        return len(wanted), 0, version
+        return len(requested), 0, version
 
     return max(versions, key=closeness, default=None)

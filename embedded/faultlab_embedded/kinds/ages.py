@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 
-def human_duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Formats a duration like apimachinery's `duration.HumanDuration`: `45s`, `3m12s`, `5h`, `2d3h`."""
     total = int(seconds)
     if total < -1:
@@ -34,9 +34,9 @@ def human_duration(seconds: float) -> str:
     return f"{years}y"
 
 
-def since(timestamp: Any) -> str:
+def format_age(timestamp: Any) -> str:
     """Formats the time since a timestamp, or returns `<unknown>` if there is no timestamp."""
     if not timestamp:
         return "<unknown>"
     then = datetime.fromisoformat(str(timestamp).replace("Z", "+00:00"))
-    return human_duration((datetime.now(UTC) - then).total_seconds())
+    return format_duration((datetime.now(UTC) - then).total_seconds())

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from faultlab_embedded.schema.builtin import schema_of
-from faultlab_embedded.schema.decoding import canonical, type_error
+from faultlab_embedded.schema.builtin import get_schema
+from faultlab_embedded.schema.decoding import canonicalize, find_type_error
 from faultlab_embedded.schema.structural import prune
 from faultlab_embedded.store.errors import FieldError, Undecodable
 from faultlab_embedded.store.strategy import Object, Schema, Strategy
@@ -15,7 +15,7 @@ class BuiltinStrategy(Strategy):
     """The strategy of a built-in kind, decoded by its schema. Kinds override `default` and `check`."""
 
     def __init__(self, group: str, version: str, kind: str) -> None:
-        schema = schema_of(group, version, kind)
+        schema = get_schema(group, version, kind)
         assert schema is not None, (
             f"{kind} of {group} is not in builtin.json: run faultlab_embedded.schema.generate"
         )
@@ -24,11 +24,11 @@ class BuiltinStrategy(Strategy):
         self._version = version
 
     def decode(self, obj: Object) -> list[str]:
-        problem = type_error(obj, self.schema)
+        problem = find_type_error(obj, self.schema)
         if problem is not None:
             raise Undecodable(self._kind, self._version, self._kind, problem)
         unknown = prune(obj, self.schema)
-        canonical(obj, self.schema)
+        canonicalize(obj, self.schema)
         return unknown
 
     def validate(self, obj: Object, old: Object | None, subresource: str | None) -> Sequence[FieldError]:

@@ -40,13 +40,13 @@ _STRATEGIES: dict[str, type[BuiltinStrategy]] = {
     "StorageClass": policies.StorageClassStrategy,
 }
 _NAME_RULES: dict[str, Callable[[str, str], list[FieldError]]] = {
-    "ClusterRole": names.path_segment,
-    "ClusterRoleBinding": names.path_segment,
-    "Namespace": names.label,
-    "Role": names.path_segment,
-    "RoleBinding": names.path_segment,
-    "Service": names.service_name,
-    "StatefulSet": names.label,  # its pods are named NAME-ORDINAL and carry that as a label
+    "ClusterRole": names.check_path_segment,
+    "ClusterRoleBinding": names.check_path_segment,
+    "Namespace": names.check_dns_label,
+    "Role": names.check_path_segment,
+    "RoleBinding": names.check_path_segment,
+    "Service": names.check_service_name,
+    "StatefulSet": names.check_dns_label,  # its pods are named NAME-ORDINAL and carry that as a label
 }
 
 
@@ -55,7 +55,7 @@ _SELECTABLE = {
     "involvedObject.apiVersion involvedObject.resourceVersion involvedObject.fieldPath reason "
     "reportingComponent source type",
     "jobs": "status.successful",
-    "namespaces": "status.phase",
+    "namespaces": "status.compute_phase",
     "nodes": "spec.unschedulable",
     "pods": "spec.nodeName spec.restartPolicy spec.schedulerName spec.serviceAccountName spec.hostNetwork "
     "status.phase status.podIP status.nominatedNodeName",
@@ -70,57 +70,61 @@ _IN_ALL = frozenset(("pods", "services", "statefulsets", "deployments", "replica
 """The resources that `kubectl get all` shows."""
 
 
-def builtin_catalog() -> Catalog:
+def build_builtin_catalog() -> Catalog:
     """Builds a catalog of all built-in resources."""
     catalog = Catalog()
-    for resource in (*_core(), *_workloads(), *_others()):
+    for resource in (*_iter_core_resources(), *_iter_workload_resources(), *_iter_other_resources()):
         catalog.add(resource)
     return catalog
 
 
-def _core() -> Iterator[Resource]:
-    namespaces = _resource("v1", "namespaces", "Namespace", "ns", namespaced=False, status=True)
+def _iter_core_resources() -> Iterator[Resource]:
+    namespaces = _make_resource("v1", "namespaces", "Namespace", "ns", namespaced=False, status=True)
     yield replace(namespaces, collection_deletes=False)
-    yield _resource("v1", "nodes", "Node", "no", namespaced=False, status=True)
+    yield _make_resource("v1", "nodes", "Node", "no", namespaced=False, status=True)
     pod_subresources = ("log", "proxy", "eviction", "exec", "attach", "portforward")
-    yield _resource("v1", "pods", "Pod", "po", status=True, generation=True, subresources=pod_subresources)
-    yield _resource("v1", "services", "Service", "svc", status=True, subresources=("proxy",))
-    yield replace(_resource("v1", "endpoints", "Endpoints", "ep"), warning=_ENDPOINTS_WARNING)
-    yield _resource("v1", "configmaps", "ConfigMap", "cm")
-    yield _resource("v1", "secrets", "Secret")
-    yield _resource("v1", "events", "Event", "ev")
-    yield _resource("v1", "persistentvolumeclaims", "PersistentVolumeClaim", "pvc", status=True)
-    yield _resource("v1", "serviceaccounts", "ServiceAccount", "sa")
+    yield _make_resource(
+        "v1", "pods", "Pod", "po", status=True, generation=True, subresources=pod_subresources
+    )
+    yield _make_resource("v1", "services", "Service", "svc", status=True, subresources=("proxy",))
+    yield replace(_make_resource("v1", "endpoints", "Endpoints", "ep"), warning=_ENDPOINTS_WARNING)
+    yield _make_resource("v1", "configmaps", "ConfigMap", "cm")
+    yield _make_resource("v1", "secrets", "Secret")
+    yield _make_resource("v1", "events", "Event", "ev")
+    yield _make_resource("v1", "persistentvolumeclaims", "PersistentVolumeClaim", "pvc", status=True)
+    yield _make_resource("v1", "serviceaccounts", "ServiceAccount", "sa")
 
 
-def _workloads() -> Iterator[Resource]:
+def _iter_workload_resources() -> Iterator[Resource]:
     for plural, kind, short in (
         ("statefulsets", "StatefulSet", "sts"),
         ("deployments", "Deployment", "deploy"),
         ("replicasets", "ReplicaSet", "rs"),
     ):
-        yield _resource("apps/v1", plural, kind, short, status=True, generation=True, scale=ScalePaths())
-    yield _resource("apps/v1", "daemonsets", "DaemonSet", "ds", status=True, generation=True)
-    yield _resource("apps/v1", "controllerrevisions", "ControllerRevision")
-    yield _resource("batch/v1", "jobs", "Job", status=True, generation=True)
+        yield _make_resource("apps/v1", plural, kind, short, status=True, generation=True, scale=ScalePaths())
+    yield _make_resource("apps/v1", "daemonsets", "DaemonSet", "ds", status=True, generation=True)
+    yield _make_resource("apps/v1", "controllerrevisions", "ControllerRevision")
+    yield _make_resource("batch/v1", "jobs", "Job", status=True, generation=True)
 
 
-def _others() -> Iterator[Resource]:
-    yield _resource("coordination.k8s.io/v1", "leases", "Lease")
-    yield _resource("discovery.k8s.io/v1", "endpointslices", "EndpointSlice", generation=True)
+def _iter_other_resources() -> Iterator[Resource]:
+    yield _make_resource("coordination.k8s.io/v1", "leases", "Lease")
+    yield _make_resource("discovery.k8s.io/v1", "endpointslices", "EndpointSlice", generation=True)
     view = EventView()
-    yield _resource("events.k8s.io/v1", "events", "Event", "ev", stored_as="events", conversion=view)
-    yield _resource(
+    yield _make_resource("events.k8s.io/v1", "events", "Event", "ev", stored_as="events", conversion=view)
+    yield _make_resource(
         "policy/v1", "poddisruptionbudgets", "PodDisruptionBudget", "pdb", status=True, generation=True
     )
-    yield _resource("storage.k8s.io/v1", "storageclasses", "StorageClass", "sc", namespaced=False)
-    yield _resource("networking.k8s.io/v1", "networkpolicies", "NetworkPolicy", "netpol", generation=True)
+    yield _make_resource("storage.k8s.io/v1", "storageclasses", "StorageClass", "sc", namespaced=False)
+    yield _make_resource(
+        "networking.k8s.io/v1", "networkpolicies", "NetworkPolicy", "netpol", generation=True
+    )
     rbac = "rbac.authorization.k8s.io/v1"
-    yield _resource(rbac, "roles", "Role")
-    yield _resource(rbac, "rolebindings", "RoleBinding")
-    yield _resource(rbac, "clusterroles", "ClusterRole", namespaced=False)
-    yield _resource(rbac, "clusterrolebindings", "ClusterRoleBinding", namespaced=False)
-    yield _resource(
+    yield _make_resource(rbac, "roles", "Role")
+    yield _make_resource(rbac, "rolebindings", "RoleBinding")
+    yield _make_resource(rbac, "clusterroles", "ClusterRole", namespaced=False)
+    yield _make_resource(rbac, "clusterrolebindings", "ClusterRoleBinding", namespaced=False)
+    yield _make_resource(
         "apiextensions.k8s.io/v1",
         "customresourcedefinitions",
         "CustomResourceDefinition",
@@ -133,7 +137,7 @@ def _others() -> Iterator[Resource]:
     )
 
 
-def _resource(
+def _make_resource(
     api_version: str,
     plural: str,
     kind: str,
@@ -164,7 +168,7 @@ def _resource(
         generation=generation,
         returns_deleted=plural in _RETURNING_DELETED,
         selectable=frozenset(_SELECTABLE.get(plural, "").split()),
-        name_rule=_NAME_RULES.get(kind, names.subdomain),
+        name_rule=_NAME_RULES.get(kind, names.check_dns_subdomain),
         stored_as=stored_as,
         conversion=conversion,
         strategies={version: _STRATEGIES.get(kind, BuiltinStrategy)(group, version, kind)},

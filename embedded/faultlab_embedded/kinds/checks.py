@@ -8,56 +8,58 @@ from typing import Any
 
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import BadRequest, FieldError
-from faultlab_embedded.store.selectors import match_labels
+from faultlab_embedded.store.selectors import compile_label_selector
 from faultlab_embedded.store.strategy import Object
 
 _CONFIG_KEY = re.compile(r"[-._a-zA-Z0-9]+")
-_MOST_OF_PORT_NAME = 15
+_MAX_PORT_NAME_LENGTH = 15
 _PORT_CHARS = re.compile(r"[-a-z0-9]+")
-_SMALL_LETTER = re.compile(r"[a-z]")
+_LOWER_CASE_LETTER = re.compile(r"[a-z]")
 
 
-def at_least(field: str, value: Any, least: int = 0) -> list[FieldError]:
+def check_at_least(field: str, value: Any, minimum: int = 0) -> list[FieldError]:
     """Checks that a number, if given, is not below `minimum`."""
-    if value is None or value >= least:
+    if value is None or value >= minimum:
         return []
-    if least == 0:
+    if minimum == 0:
         return [FieldError.invalid(field, value, "must be greater than or equal to 0")]
-    return [FieldError.invalid(field, value, f"must be greater than or equal to {least}")]
+    return [FieldError.invalid(field, value, f"must be greater than or equal to {minimum}")]
 
 
-def one_of(field: str, value: Any, options: Sequence[str], *, required: bool = False) -> list[FieldError]:
+def check_one_of(
+    field: str, value: Any, options: Sequence[str], *, required: bool = False
+) -> list[FieldError]:
     """Checks that a value is one of the options."""
     if value in (None, ""):
         return [FieldError.required(field)] if required else []
     return [] if value in options else [FieldError.not_supported(field, value, options)]
 
 
-def port_number(field: str, value: Any) -> list[FieldError]:
+def check_port_number(field: str, value: Any) -> list[FieldError]:
     """Checks that a port number is valid."""
     if isinstance(value, int) and 1 <= value <= 65535:
         return []
     return [FieldError.invalid(field, value, "must be between 1 and 65535, inclusive")]
 
 
-def port_name(field: str, value: str) -> list[FieldError]:
+def check_port_name(field: str, value: str) -> list[FieldError]:
     """Checks that a port's name is an IANA service name."""
     violations = {
-        "must be no more than 15 characters": len(value) > _MOST_OF_PORT_NAME,
+        "must be no more than 15 characters": len(value) > _MAX_PORT_NAME_LENGTH,
         "must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)": not _PORT_CHARS.fullmatch(
             value
         ),
-        "must contain at least one letter (a-z)": not _SMALL_LETTER.search(value),
+        "must contain at least one letter (a-z)": not _LOWER_CASE_LETTER.search(value),
         "must not contain consecutive hyphens": "--" in value,
         "must not begin or end with a hyphen": value.startswith("-") or value.endswith("-"),
     }
     return [FieldError.invalid(field, value, text) for text, is_violated in violations.items() if is_violated]
 
 
-def percentage(field: str, value: object, *, most: int | None = 100) -> list[FieldError]:
+def check_int_or_percent(field: str, value: object, *, maximum: int | None = 100) -> list[FieldError]:
     """Checks that a value is a non-negative integer, or a percentage of at most `maximum`."""
     if isinstance(value, int):
-        return at_least(field, value)
+        return check_at_least(field, value)
     text = str(value)
     if not (text.endswith("%") and text[:-1].isdigit()):
         detail = (
@@ -65,12 +67,12 @@ def percentage(field: str, value: object, *, most: int | None = 100) -> list[Fie
             " regex used for validation is '[0-9]+%')"
         )
         return [FieldError.invalid(field, text, detail)]
-    if most is not None and int(text[:-1]) > most:
-        return [FieldError.invalid(field, text, f"must not be greater than {most}%")]
+    if maximum is not None and int(text[:-1]) > maximum:
+        return [FieldError.invalid(field, text, f"must not be greater than {maximum}%")]
     return []
 
 
-def config_keys(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
+def check_config_keys(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
     """Checks that the keys of a ConfigMap or Secret are valid."""
     text = (
         "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or "
@@ -88,7 +90,7 @@ def config_keys(field: str, values: Mapping[str, Any] | None) -> list[FieldError
     return errors
 
 
-def duplicates(field: str, items: Iterable[Object], key: str) -> list[FieldError]:
+def check_unique(field: str, items: Iterable[Object], key: str) -> list[FieldError]:
     """Checks that no two items have the same `key`."""
     errors: list[FieldError] = []
     seen: set[Any] = set()
@@ -100,12 +102,12 @@ def duplicates(field: str, items: Iterable[Object], key: str) -> list[FieldError
     return errors
 
 
-def immutable(field: str, value: Any, old: Any) -> list[FieldError]:
+def check_immutable(field: str, value: Any, old: Any) -> list[FieldError]:
     """Checks that a field is unchanged."""
     return [] if value == old else [FieldError.invalid(field, value, "field is immutable")]
 
 
-def selector_and_template(spec: Object, kind: str, *, required: bool = True) -> list[FieldError]:
+def check_selector_and_template(spec: Object, kind: str, *, required: bool = True) -> list[FieldError]:
     """Checks that a workload's selector is present, well formed, and matches its own template.
 
     `kind` is the workload's name in the error about an empty selector. With `required`, a missing selector is
@@ -118,12 +120,12 @@ def selector_and_template(spec: Object, kind: str, *, required: bool = True) -> 
     )
     if selector is None:
         return [FieldError.required("spec.selector"), mismatch] if required else [mismatch]
-    errors = names.label_errors("spec.selector.matchLabels", selector.get("matchLabels"))
+    errors = names.check_labels("spec.selector.matchLabels", selector.get("matchLabels"))
     if not selector.get("matchLabels") and not selector.get("matchExpressions"):
         text = f"empty selector is invalid for {kind}"
         errors.append(FieldError.invalid("spec.selector", selector, text))
     try:
-        is_matching = match_labels(selector)(labels or {}) or not any(selector.values())
+        is_matching = compile_label_selector(selector)(labels or {}) or not any(selector.values())
     except (BadRequest, KeyError) as error:
         return [*errors, FieldError.invalid("spec.selector", selector, str(error))]
     if not errors and not is_matching:

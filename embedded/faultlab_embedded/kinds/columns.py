@@ -10,12 +10,12 @@ from typing import Any
 
 import msgspec
 
-from faultlab_embedded.kinds.ages import human_duration, since
-from faultlab_embedded.kinds.podcolumns import pod_ready, pod_restarts, pod_status
+from faultlab_embedded.kinds.ages import format_age, format_duration
+from faultlab_embedded.kinds.podcolumns import format_pod_ready, format_pod_restarts, format_pod_status
 from faultlab_embedded.schema.jsonpath import compile_path
 from faultlab_embedded.store.strategy import Object
 
-Value = Callable[[Object], Any]
+CellFunction = Callable[[Object], Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,13 +23,13 @@ class Column:
     """A Table column. A column with `priority` 1 is shown only with `-o wide`."""
 
     name: str
-    value: Value
+    value: CellFunction
     type: str = "string"
     priority: int = 0
     format: str = ""
     description: str = ""
 
-    def definition(self) -> Object:
+    def to_definition(self) -> Object:
         return {
             "name": self.name,
             "type": self.type,
@@ -39,12 +39,12 @@ class Column:
         }
 
 
-def custom_column(definition: Mapping[str, Any]) -> Column:
+def make_custom_column(definition: Mapping[str, Any]) -> Column:
     """Builds a column from an entry of a CRD's additionalPrinterColumns."""
     kind = definition["type"]
     return Column(
         definition["name"],
-        _path(definition["jsonPath"], _CONVERT.get(kind, str)),
+        _make_path_cell(definition["jsonPath"], _CONVERT.get(kind, str)),
         # Dates are shown as ages, which are text.
         type="date" if kind == "date" else kind,
         priority=definition.get("priority", 0),
@@ -54,30 +54,30 @@ def custom_column(definition: Mapping[str, Any]) -> Column:
     )
 
 
-def age_column(kind: str = "string") -> Column:
+def make_age_column(kind: str = "string") -> Column:
     """Builds the Age column. Custom resources give it the type `date`."""
-    return Column("Age", lambda obj: since(obj["metadata"].get("creationTimestamp")), type=kind)
+    return Column("Age", lambda obj: format_age(obj["metadata"].get("creationTimestamp")), type=kind)
 
 
 NAME = Column("Name", lambda obj: obj["metadata"]["name"], format="name", description="The object's name")
 
 
-def _text(value: Any) -> str:
+def _format_text(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     return value if isinstance(value, str) else msgspec.json.encode(value).decode()
 
 
 _CONVERT: dict[str, Callable[[Any], Any]] = {
-    "string": _text,
-    "date": since,
+    "string": _format_text,
+    "date": format_age,
     "integer": int,
     "number": float,
     "boolean": bool,
 }
 
 
-def _path(text: str, convert: Callable[[Any], Any] = _text) -> Value:
+def _make_path_cell(text: str, convert: Callable[[Any], Any] = _format_text) -> CellFunction:
     """Returns a cell function that converts the first match of a JSONPath, or gives None."""
     find = compile_path(text)
 
@@ -88,31 +88,31 @@ def _path(text: str, convert: Callable[[Any], Any] = _text) -> Value:
     return value
 
 
-def _int(path: str) -> Value:
+def _make_int_cell(path: str) -> CellFunction:
     """Returns a cell function that reads an integer at a JSONPath, 0 by default."""
     find = compile_path(path)
     return lambda obj: int((find(obj) or [0])[0] or 0)
 
 
-def _or_none(path: str) -> Value:
+def _make_list_cell(path: str) -> CellFunction:
     """Returns a cell function that joins all matches of a JSONPath, or gives `<none>`."""
     find = compile_path(path)
     return lambda obj: ",".join(map(str, find(obj))) or "<none>"
 
 
-def _count(path: str) -> Value:
+def _make_count_cell(path: str) -> CellFunction:
     """Returns a cell function that gives the length of the collection at a JSONPath."""
     find = compile_path(path)
     return lambda obj: len((find(obj) or [()])[0] or ())
 
 
-def _selector(obj: Object) -> str:
+def _format_selector(obj: Object) -> str:
     labels = (obj["spec"].get("selector") or {}).get("matchLabels") or {}
     return ",".join(f"{key}={value}" for key, value in sorted(labels.items())) or "<none>"
 
 
-def _containers(spec: Callable[[Object], Object]) -> tuple[Column, Column]:
-    def join_field(field: str) -> Value:
+def _make_container_columns(spec: Callable[[Object], Object]) -> tuple[Column, Column]:
+    def join_field(field: str) -> CellFunction:
         return lambda obj: ",".join(container[field] for container in spec(obj)["containers"])
 
     return Column("Containers", join_field("name"), priority=1), Column(
@@ -120,53 +120,53 @@ def _containers(spec: Callable[[Object], Object]) -> tuple[Column, Column]:
     )
 
 
-def _template(obj: Object) -> Object:
+def _get_template_spec(obj: Object) -> Object:
     spec: Object = obj["spec"]["template"]["spec"]
     return spec
 
 
-def _service_ports(obj: Object) -> str:
-    return ",".join(_service_port(port) for port in obj["spec"].get("ports") or []) or "<none>"
+def _format_service_ports(obj: Object) -> str:
+    return ",".join(_format_service_port(port) for port in obj["spec"].get("ports") or []) or "<none>"
 
 
-def _service_port(port: Object) -> str:
+def _format_service_port(port: Object) -> str:
     node = f":{port['nodePort']}" if port.get("nodePort") else ""
     return f"{port['port']}{node}/{port.get('protocol', 'TCP')}"
 
 
-def _plain_selector(obj: Object) -> str:
+def _format_service_selector(obj: Object) -> str:
     pairs = sorted((obj["spec"].get("selector") or {}).items())
     return ",".join(f"{key}={value}" for key, value in pairs) or "<none>"
 
 
-def _endpoints(obj: Object) -> str:
+def _format_endpoints(obj: Object) -> str:
     targets: list[str] = []
     for subset in obj.get("subsets") or []:
         for port in subset.get("ports") or [None]:
             for address in subset.get("addresses") or []:
                 target = f"{address['ip']}:{port['port']}" if port else address["ip"]
                 targets.append(target)
-    return _few(targets, "<none>")
+    return _abbreviate(targets, "<none>")
 
 
-def _few(values: list[str], none: str) -> str:
+def _abbreviate(values: list[str], placeholder: str) -> str:
     """Joins the first three values and counts the rest, or returns `placeholder` if there are none."""
     more = f" + {len(values) - 3} more..." if len(values) > 3 else ""
-    return ",".join(values[:3]) + more if values else none
+    return ",".join(values[:3]) + more if values else placeholder
 
 
-def _slice_ports(obj: Object) -> str:
-    return _few([str(port.get("port", "*")) for port in obj.get("ports") or []], "<unset>")
+def _format_slice_ports(obj: Object) -> str:
+    return _abbreviate([str(port.get("port", "*")) for port in obj.get("ports") or []], "<unset>")
 
 
-def _slice_endpoints(obj: Object) -> str:
+def _format_slice_endpoints(obj: Object) -> str:
     addresses: list[str] = []
     for endpoint in obj.get("endpoints") or []:
         addresses += endpoint["addresses"]
-    return _few(addresses, "<unset>")
+    return _abbreviate(addresses, "<unset>")
 
 
-def _node_status(obj: Object) -> str:
+def _format_node_status(obj: Object) -> str:
     conditions = obj.get("status", {}).get("conditions") or []
     ready = [condition["status"] for condition in conditions if condition["type"] == "Ready"]
     state = "Unknown"
@@ -175,23 +175,23 @@ def _node_status(obj: Object) -> str:
     return f"{state},SchedulingDisabled" if obj.get("spec", {}).get("unschedulable") else state
 
 
-def _node_roles(obj: Object) -> str:
+def _format_node_roles(obj: Object) -> str:
     prefix = "node-role.kubernetes.io/"
     labels = obj["metadata"].get("labels") or {}
     return ",".join(sorted(key.removeprefix(prefix) for key in labels if key.startswith(prefix))) or "<none>"
 
 
-def _event_last_seen(obj: Object) -> str:
+def _format_event_last_seen(obj: Object) -> str:
     series = obj.get("series") or {}
-    return since(series.get("lastObservedTime") or obj.get("lastTimestamp") or obj.get("eventTime"))
+    return format_age(series.get("lastObservedTime") or obj.get("lastTimestamp") or obj.get("eventTime"))
 
 
-def _event_object(obj: Object) -> str:
+def _format_event_object(obj: Object) -> str:
     involved = obj["involvedObject"]
     return f"{involved.get('kind', '').lower()}/{involved.get('name', '')}"
 
 
-def _completions(obj: Object) -> str:
+def _format_completions(obj: Object) -> str:
     spec, status = obj["spec"], obj.get("status", {})
     if spec.get("completions") is not None:
         return f"{status.get('succeeded', 0)}/{spec['completions']}"
@@ -199,24 +199,24 @@ def _completions(obj: Object) -> str:
     return f"{status.get('succeeded', 0)}/1" + (f" of {parallelism}" if parallelism > 1 else "")
 
 
-def _job_status(obj: Object) -> str:
+def _format_job_status(obj: Object) -> str:
     for condition in obj.get("status", {}).get("conditions") or []:
         if condition["status"] == "True" and condition["type"] in ("Complete", "Failed", "Suspended"):
             return str(condition["type"])
     return "Terminating" if "deletionTimestamp" in obj["metadata"] else "Running"
 
 
-def _job_duration(obj: Object) -> str:
+def _format_job_duration(obj: Object) -> str:
     status = obj.get("status", {})
     if not status.get("startTime"):
         return ""
     start = datetime.fromisoformat(status["startTime"].replace("Z", "+00:00"))
     end = status.get("completionTime")
     stop = datetime.fromisoformat(end.replace("Z", "+00:00")) if end else datetime.now(UTC)
-    return human_duration((stop - start).total_seconds())
+    return format_duration((stop - start).total_seconds())
 
 
-def _claim_status(obj: Object) -> str:
+def _format_claim_status(obj: Object) -> str:
     if "deletionTimestamp" in obj["metadata"]:
         return "Terminating"
     return str(obj.get("status", {}).get("phase", ""))
@@ -230,16 +230,16 @@ _ACCESS_MODES = {
 }
 
 
-def _access_modes(obj: Object) -> str:
+def _format_access_modes(obj: Object) -> str:
     return ",".join(_ACCESS_MODES.get(mode, mode) for mode in obj.get("status", {}).get("accessModes") or [])
 
 
-def _ready_of(wanted: str, ready: str) -> Value:
-    get_desired, get_ready = _int(wanted), _int(ready)
+def _make_ready_cell(desired_path: str, ready_path: str) -> CellFunction:
+    get_desired, get_ready = _make_int_cell(desired_path), _make_int_cell(ready_path)
     return lambda obj: f"{get_ready(obj)}/{get_desired(obj)}"
 
 
-def _subjects(kind: str) -> Value:
+def _make_subjects_cell(kind: str) -> CellFunction:
     """Returns a cell function that lists a binding's subjects of one kind; ServiceAccounts with namespace."""
 
     def value(obj: Object) -> str:
@@ -254,163 +254,172 @@ def _subjects(kind: str) -> Value:
     return value
 
 
-AGE = age_column()
-_CREATED_AT = Column("Created At", _path(".metadata.creationTimestamp"), type="date")
-_BINDING = (
+AGE = make_age_column()
+_CREATED_AT = Column("Created At", _make_path_cell(".metadata.creationTimestamp"), type="date")
+_BINDING_COLUMNS = (
     Column("Role", lambda obj: f"{obj['roleRef']['kind']}/{obj['roleRef']['name']}"),
     AGE,
-    Column("Users", _subjects("User"), priority=1),
-    Column("Groups", _subjects("Group"), priority=1),
-    Column("ServiceAccounts", _subjects("ServiceAccount"), priority=1),
+    Column("Users", _make_subjects_cell("User"), priority=1),
+    Column("Groups", _make_subjects_cell("Group"), priority=1),
+    Column("ServiceAccounts", _make_subjects_cell("ServiceAccount"), priority=1),
 )
-_POD_CONTAINERS = _containers(_template)
+_POD_CONTAINERS = _make_container_columns(_get_template_spec)
 _REPLICAS = ".spec.replicas"
 
 BUILTIN_COLUMNS: dict[str, Sequence[Column]] = {
     "pods": (
         NAME,
-        Column("Ready", pod_ready),
-        Column("Status", pod_status),
-        Column("Restarts", pod_restarts),
+        Column("Ready", format_pod_ready),
+        Column("Status", format_pod_status),
+        Column("Restarts", format_pod_restarts),
         AGE,
-        Column("IP", _or_none(".status.podIP"), priority=1),
-        Column("Node", _or_none(".spec.nodeName"), priority=1),
-        Column("Nominated Node", _or_none(".status.nominatedNodeName"), priority=1),
+        Column("IP", _make_list_cell(".status.podIP"), priority=1),
+        Column("Node", _make_list_cell(".spec.nodeName"), priority=1),
+        Column("Nominated Node", _make_list_cell(".status.nominatedNodeName"), priority=1),
         Column("Readiness Gates", lambda _: "<none>", priority=1),
     ),
     "services": (
         NAME,
-        Column("Type", _or_none(".spec.type")),
-        Column("Cluster-IP", _or_none(".spec.clusterIP")),
+        Column("Type", _make_list_cell(".spec.type")),
+        Column("Cluster-IP", _make_list_cell(".spec.clusterIP")),
         Column("External-IP", lambda obj: obj["spec"].get("externalName") or "<none>"),
-        Column("Port(s)", _service_ports),
+        Column("Port(s)", _format_service_ports),
         AGE,
-        Column("Selector", _plain_selector, priority=1),
+        Column("Selector", _format_service_selector, priority=1),
     ),
     "endpointslices.discovery.k8s.io": (
         NAME,
-        Column("AddressType", _path(".addressType")),
-        Column("Ports", _slice_ports),
-        Column("Endpoints", _slice_endpoints),
+        Column("AddressType", _make_path_cell(".addressType")),
+        Column("Ports", _format_slice_ports),
+        Column("Endpoints", _format_slice_endpoints),
         AGE,
     ),
-    "endpoints": (NAME, Column("Endpoints", _endpoints), AGE),
-    "configmaps": (NAME, Column("Data", _count(".data")), AGE),
+    "endpoints": (NAME, Column("Endpoints", _format_endpoints), AGE),
+    "configmaps": (NAME, Column("Data", _make_count_cell(".data")), AGE),
     "secrets": (
         NAME,
-        Column("Type", _or_none(".type")),
-        Column("Data", _count(".data")),
+        Column("Type", _make_list_cell(".type")),
+        Column("Data", _make_count_cell(".data")),
         AGE,
     ),
-    "namespaces": (NAME, Column("Status", _or_none(".status.phase")), AGE),
+    "namespaces": (NAME, Column("Status", _make_list_cell(".status.compute_phase")), AGE),
     "nodes": (
         NAME,
-        Column("Status", _node_status),
-        Column("Roles", _node_roles),
+        Column("Status", _format_node_status),
+        Column("Roles", _format_node_roles),
         AGE,
-        Column("Version", _or_none(".status.nodeInfo.kubeletVersion")),
-        Column("Internal-IP", _or_none('.status.addresses[?(@.type=="InternalIP")].address'), priority=1),
-        Column("External-IP", _or_none('.status.addresses[?(@.type=="ExternalIP")].address'), priority=1),
-        Column("OS-Image", _or_none(".status.nodeInfo.osImage"), priority=1),
-        Column("Kernel-Version", _or_none(".status.nodeInfo.kernelVersion"), priority=1),
-        Column("Container-Runtime", _or_none(".status.nodeInfo.containerRuntimeVersion"), priority=1),
+        Column("Version", _make_list_cell(".status.nodeInfo.kubeletVersion")),
+        Column(
+            "Internal-IP", _make_list_cell('.status.addresses[?(@.type=="InternalIP")].address'), priority=1
+        ),
+        Column(
+            "External-IP", _make_list_cell('.status.addresses[?(@.type=="ExternalIP")].address'), priority=1
+        ),
+        Column("OS-Image", _make_list_cell(".status.nodeInfo.osImage"), priority=1),
+        Column("Kernel-Version", _make_list_cell(".status.nodeInfo.kernelVersion"), priority=1),
+        Column("Container-Runtime", _make_list_cell(".status.nodeInfo.containerRuntimeVersion"), priority=1),
     ),
     "events": (
-        Column("Last Seen", _event_last_seen),
-        Column("Type", _path(".type")),
-        Column("Reason", _path(".reason")),
-        Column("Object", _event_object),
-        Column("Subobject", _path(".involvedObject.fieldPath"), priority=1),
-        Column("Source", _path(".source.component"), priority=1),
+        Column("Last Seen", _format_event_last_seen),
+        Column("Type", _make_path_cell(".type")),
+        Column("Reason", _make_path_cell(".reason")),
+        Column("Object", _format_event_object),
+        Column("Subobject", _make_path_cell(".involvedObject.fieldPath"), priority=1),
+        Column("Source", _make_path_cell(".source.component"), priority=1),
         Column("Message", lambda obj: str(obj.get("message", "")).strip()),
         Column(
-            "First Seen", lambda obj: since(obj.get("firstTimestamp") or obj.get("eventTime")), priority=1
+            "First Seen",
+            lambda obj: format_age(obj.get("firstTimestamp") or obj.get("eventTime")),
+            priority=1,
         ),
         Column("Count", lambda obj: obj.get("count") or 1, type="integer", priority=1),
         Column("Name", lambda obj: obj["metadata"]["name"], priority=1, format="name"),
     ),
     "persistentvolumeclaims": (
         NAME,
-        Column("Status", _claim_status),
-        Column("Volume", _path(".spec.volumeName")),
-        Column("Capacity", _path(".status.capacity.storage")),
-        Column("Access Modes", _access_modes),
-        Column("StorageClass", _path(".spec.storageClassName")),
+        Column("Status", _format_claim_status),
+        Column("Volume", _make_path_cell(".spec.volumeName")),
+        Column("Capacity", _make_path_cell(".status.capacity.storage")),
+        Column("Access Modes", _format_access_modes),
+        Column("StorageClass", _make_path_cell(".spec.storageClassName")),
         Column("VolumeAttributesClass", lambda _: "<unset>"),
         AGE,
-        Column("VolumeMode", _path(".spec.volumeMode"), priority=1),
+        Column("VolumeMode", _make_path_cell(".spec.volumeMode"), priority=1),
     ),
-    "serviceaccounts": (NAME, Column("Secrets", _count(".secrets")), AGE),
+    "serviceaccounts": (NAME, Column("Secrets", _make_count_cell(".secrets")), AGE),
     "statefulsets.apps": (
         NAME,
-        Column("Ready", _ready_of(_REPLICAS, ".status.readyReplicas")),
+        Column("Ready", _make_ready_cell(_REPLICAS, ".status.readyReplicas")),
         AGE,
         *_POD_CONTAINERS,
     ),
     "deployments.apps": (
         NAME,
-        Column("Ready", _ready_of(_REPLICAS, ".status.readyReplicas")),
-        Column("Up-to-date", _int(".status.updatedReplicas")),
-        Column("Available", _int(".status.availableReplicas")),
+        Column("Ready", _make_ready_cell(_REPLICAS, ".status.readyReplicas")),
+        Column("Up-to-date", _make_int_cell(".status.updatedReplicas")),
+        Column("Available", _make_int_cell(".status.availableReplicas")),
         AGE,
         *_POD_CONTAINERS,
-        Column("Selector", _selector, priority=1),
+        Column("Selector", _format_selector, priority=1),
     ),
     "replicasets.apps": (
         NAME,
-        Column("Desired", _int(_REPLICAS), type="integer"),
-        Column("Current", _int(".status.replicas"), type="integer"),
-        Column("Ready", _int(".status.readyReplicas"), type="integer"),
+        Column("Desired", _make_int_cell(_REPLICAS), type="integer"),
+        Column("Current", _make_int_cell(".status.replicas"), type="integer"),
+        Column("Ready", _make_int_cell(".status.readyReplicas"), type="integer"),
         AGE,
         *_POD_CONTAINERS,
-        Column("Selector", _selector, priority=1),
+        Column("Selector", _format_selector, priority=1),
     ),
     "daemonsets.apps": (
         NAME,
-        Column("Desired", _int(".status.desiredNumberScheduled"), type="integer"),
-        Column("Current", _int(".status.currentNumberScheduled"), type="integer"),
-        Column("Ready", _int(".status.numberReady"), type="integer"),
-        Column("Up-to-date", _int(".status.updatedNumberScheduled"), type="integer"),
-        Column("Available", _int(".status.numberAvailable"), type="integer"),
-        Column("Node Selector", _or_none(".spec.template.spec.nodeSelector")),
+        Column("Desired", _make_int_cell(".status.desiredNumberScheduled"), type="integer"),
+        Column("Current", _make_int_cell(".status.currentNumberScheduled"), type="integer"),
+        Column("Ready", _make_int_cell(".status.numberReady"), type="integer"),
+        Column("Up-to-date", _make_int_cell(".status.updatedNumberScheduled"), type="integer"),
+        Column("Available", _make_int_cell(".status.numberAvailable"), type="integer"),
+        Column("Node Selector", _make_list_cell(".spec.template.spec.nodeSelector")),
         AGE,
         *_POD_CONTAINERS,
-        Column("Selector", _selector, priority=1),
+        Column("Selector", _format_selector, priority=1),
     ),
     "controllerrevisions.apps": (
         NAME,
-        Column("Controller", _or_none(".metadata.ownerReferences[0].name")),
-        Column("Revision", _int(".revision")),
+        Column("Controller", _make_list_cell(".metadata.ownerReferences[0].name")),
+        Column("Revision", _make_int_cell(".revision")),
         AGE,
     ),
     "jobs.batch": (
         NAME,
-        Column("Status", _job_status),
-        Column("Completions", _completions),
-        Column("Duration", _job_duration),
+        Column("Status", _format_job_status),
+        Column("Completions", _format_completions),
+        Column("Duration", _format_job_duration),
         AGE,
         *_POD_CONTAINERS,
-        Column("Selector", _selector, priority=1),
+        Column("Selector", _format_selector, priority=1),
     ),
-    "leases.coordination.k8s.io": (NAME, Column("Holder", _path(".spec.holderIdentity")), AGE),
+    "leases.coordination.k8s.io": (NAME, Column("Holder", _make_path_cell(".spec.holderIdentity")), AGE),
     "poddisruptionbudgets.policy": (
         NAME,
         Column("Min Available", lambda obj: str(obj["spec"].get("minAvailable", "N/A"))),
         Column("Max Unavailable", lambda obj: str(obj["spec"].get("maxUnavailable", "N/A"))),
-        Column("Allowed Disruptions", _int(".status.disruptionsAllowed"), type="integer"),
+        Column("Allowed Disruptions", _make_int_cell(".status.disruptionsAllowed"), type="integer"),
         AGE,
     ),
     "storageclasses.storage.k8s.io": (
         NAME,
-        Column("Provisioner", _path(".provisioner")),
-        Column("ReclaimPolicy", _or_none(".reclaimPolicy")),
-        Column("VolumeBindingMode", _or_none(".volumeBindingMode")),
+        Column("Provisioner", _make_path_cell(".provisioner")),
+        Column("ReclaimPolicy", _make_list_cell(".reclaimPolicy")),
+        Column("VolumeBindingMode", _make_list_cell(".volumeBindingMode")),
         Column("AllowVolumeExpansion", lambda obj: bool(obj.get("allowVolumeExpansion"))),
         AGE,
     ),
     "networkpolicies.networking.k8s.io": (
         NAME,
-        Column("Pod-Selector", lambda obj: _selector({"spec": {"selector": obj["spec"].get("podSelector")}})),
+        Column(
+            "Pod-Selector",
+            lambda obj: _format_selector({"spec": {"selector": obj["spec"].get("podSelector")}}),
+        ),
         AGE,
     ),
     "roles.rbac.authorization.k8s.io": (
@@ -423,11 +432,11 @@ BUILTIN_COLUMNS: dict[str, Sequence[Column]] = {
     ),
     "rolebindings.rbac.authorization.k8s.io": (
         NAME,
-        *_BINDING,
+        *_BINDING_COLUMNS,
     ),
     "clusterrolebindings.rbac.authorization.k8s.io": (
         NAME,
-        *_BINDING,
+        *_BINDING_COLUMNS,
     ),
     "customresourcedefinitions.apiextensions.k8s.io": (
         NAME,

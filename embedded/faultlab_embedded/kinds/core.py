@@ -7,13 +7,20 @@ from collections.abc import Callable
 from typing import Any
 
 from faultlab_embedded.kinds.base import BuiltinStrategy
-from faultlab_embedded.kinds.checks import config_keys, duplicates, immutable, one_of, port_name, port_number
+from faultlab_embedded.kinds.checks import (
+    check_config_keys,
+    check_immutable,
+    check_one_of,
+    check_port_name,
+    check_port_number,
+    check_unique,
+)
 from faultlab_embedded.schema import quantity
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError, Forbidden
 from faultlab_embedded.store.strategy import Object
 
-_IMMORTAL = ("default", "kube-public", "kube-system")
+_UNDELETABLE_NAMESPACES = ("default", "kube-public", "kube-system")
 MAX_DATA_BYTES = 1024 * 1024
 CLAIM_PROTECTION = "kubernetes.io/pvc-protection"
 """The finalizer of claims.
@@ -35,7 +42,7 @@ class NamespaceStrategy(BuiltinStrategy):
 
     def check_delete(self, obj: Object) -> None:
         name = obj["metadata"]["name"]
-        if name in _IMMORTAL:
+        if name in _UNDELETABLE_NAMESPACES:
             raise Forbidden.of("namespaces", name, "this namespace may not be deleted")
 
     def prepare_delete(self, obj: Object) -> None:
@@ -71,17 +78,17 @@ class ServiceStrategy(BuiltinStrategy):
 
     def prepare_create(self, obj: Object) -> None:
         obj.setdefault("status", {"loadBalancer": {}})
-        self._give_address(obj, None)
+        self._assign_address(obj, None)
 
     def prepare_update(self, obj: Object, old: Object, subresource: str | None) -> None:
         del subresource
-        self._give_address(obj, old["spec"].get("clusterIP"))
+        self._assign_address(obj, old["spec"].get("clusterIP"))
 
-    def _give_address(self, obj: Object, had: str | None) -> None:
+    def _assign_address(self, obj: Object, previous: str | None) -> None:
         spec = obj["spec"]
         if spec["type"] == "ExternalName" or spec.get("clusterIP") or not spec.get("ports"):
             return
-        address = had or (self.allocate(obj) if self.allocate else None)
+        address = previous or (self.allocate(obj) if self.allocate else None)
         if address is not None:
             spec["clusterIP"], spec["clusterIPs"] = address, [address]
         if address not in (None, "None"):
@@ -90,42 +97,42 @@ class ServiceStrategy(BuiltinStrategy):
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         spec = obj["spec"]
         kinds = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
-        errors = one_of("spec.type", spec["type"], kinds)
+        errors = check_one_of("spec.type", spec["type"], kinds)
         if spec["type"] == "ExternalName" and not spec.get("externalName"):
             errors.append(FieldError.required("spec.externalName"))
-        errors += names.label_errors("spec.selector", spec.get("selector"))
+        errors += names.check_labels("spec.selector", spec.get("selector"))
         ports = spec.get("ports") or []
         if not ports and spec["type"] != "ExternalName" and not spec.get("clusterIP"):
             errors.append(FieldError.required("spec.ports"))
         elif spec["type"] != "ExternalName" and not spec.get("clusterIP"):
             errors.append(FieldError.required("spec.clusterIP", "all addresses for Services are in use"))
-        errors += one_of("spec.sessionAffinity", spec.get("sessionAffinity"), ("ClientIP", "None"))
-        errors += duplicates("spec.ports", ports, "name")
+        errors += check_one_of("spec.sessionAffinity", spec.get("sessionAffinity"), ("ClientIP", "None"))
+        errors += check_unique("spec.ports", ports, "name")
         for index, port in enumerate(ports):
             path = f"spec.ports[{index}]"
             if port.get("name"):
-                errors += names.label(f"{path}.name", port["name"])
+                errors += names.check_dns_label(f"{path}.name", port["name"])
             elif len(ports) > 1:
                 errors.append(FieldError.required(f"{path}.name"))
             if port.get("nodePort") and spec["type"] == "ClusterIP":
                 text = "may not be used when `type` is 'ClusterIP'"
                 errors.append(FieldError.forbidden(f"{path}.nodePort", text))
-            errors += port_number(f"{path}.port", port.get("port", 0))
-            errors += one_of(f"{path}.protocol", port["protocol"], ("SCTP", "TCP", "UDP"))
+            errors += check_port_number(f"{path}.port", port.get("port", 0))
+            errors += check_one_of(f"{path}.protocol", port["protocol"], ("SCTP", "TCP", "UDP"))
             target = port.get("targetPort")
             if isinstance(target, int):
-                errors += port_number(f"{path}.targetPort", target)
+                errors += check_port_number(f"{path}.targetPort", target)
             elif target is not None:
-                errors += port_name(f"{path}.targetPort", target)
+                errors += check_port_name(f"{path}.targetPort", target)
         if old is not None and old["spec"].get("clusterIP") and spec["type"] != "ExternalName":
-            errors += immutable("spec.clusterIP", spec.get("clusterIP"), old["spec"]["clusterIP"])
+            errors += check_immutable("spec.clusterIP", spec.get("clusterIP"), old["spec"]["clusterIP"])
         return errors
 
 
 class ConfigMapStrategy(BuiltinStrategy):
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
-        errors = config_keys("data", data) + config_keys("binaryData", binary)
+        errors = check_config_keys("data", data) + check_config_keys("binaryData", binary)
         for key in data.keys() & binary.keys():
             errors.append(FieldError.invalid(f"data[{key}]", key, "duplicate of key present in binaryData"))
         entries = [*data.items(), *binary.items()]
@@ -142,11 +149,11 @@ class SecretStrategy(BuiltinStrategy):
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         data = obj.get("data") or {}
-        errors = config_keys("data", data)
+        errors = check_config_keys("data", data)
         if sum(map(len, data.values())) * 3 // 4 > MAX_DATA_BYTES:
             errors.append(FieldError.too_long("data", MAX_DATA_BYTES))
         if old is not None:
-            errors += immutable("type", obj.get("type"), old.get("type"))
+            errors += check_immutable("type", obj.get("type"), old.get("type"))
         return errors + _check_frozen(obj, old, ("data",))
 
 
@@ -169,7 +176,7 @@ def check_claim(spec: Object, path: str) -> list[FieldError]:
     if not modes:
         errors.append(FieldError.required(f"{path}.accessModes", "at least 1 access mode is required"))
     for mode in modes:
-        errors += one_of(f"{path}.accessModes", mode, _ACCESS_MODES)
+        errors += check_one_of(f"{path}.accessModes", mode, _ACCESS_MODES)
     if "ReadWriteOncePod" in modes and len(modes) > 1:
         text = "may not use ReadWriteOncePod with other access modes"
         errors.append(FieldError.forbidden(f"{path}.accessModes", text))
@@ -180,8 +187,8 @@ def check_claim(spec: Object, path: str) -> list[FieldError]:
         text = "must be greater than zero"
         errors.append(FieldError.invalid(f"{path}.resources[storage]", storage, text))
     if spec.get("storageClassName"):
-        errors += names.subdomain(f"{path}.storageClassName", spec["storageClassName"])
-    return errors + one_of(f"{path}.volumeMode", spec.get("volumeMode"), ("Block", "Filesystem"))
+        errors += names.check_dns_subdomain(f"{path}.storageClassName", spec["storageClassName"])
+    return errors + check_one_of(f"{path}.volumeMode", spec.get("volumeMode"), ("Block", "Filesystem"))
 
 
 class PersistentVolumeClaimStrategy(BuiltinStrategy):
@@ -197,7 +204,9 @@ class PersistentVolumeClaimStrategy(BuiltinStrategy):
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         spec = obj["spec"]
         errors = check_claim(spec, "spec")
-        if old is not None and _fixed_claim(spec, old["spec"]) != _fixed_claim(old["spec"], old["spec"]):
+        if old is not None and _get_immutable_claim_fields(spec, old["spec"]) != _get_immutable_claim_fields(
+            old["spec"], old["spec"]
+        ):
             detail = (
                 "spec is immutable after creation except resources.requests and volumeAttributesClassName "
                 "for "
@@ -207,7 +216,7 @@ class PersistentVolumeClaimStrategy(BuiltinStrategy):
         return errors
 
 
-def _fixed_claim(spec: Object, old: Object) -> dict[str, Any]:
+def _get_immutable_claim_fields(spec: Object, old: Object) -> dict[str, Any]:
     """Returns the immutable fields of a claim's spec. Volume and class may be set until it is bound."""
     mutable = {"resources"} | ({"volumeName", "storageClassName"} if not old.get("volumeName") else set())
     return {key: value for key, value in spec.items() if key not in mutable}

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from faultlab_embedded.kinds.base import BuiltinStrategy
-from faultlab_embedded.schema.celrules import rule_errors
+from faultlab_embedded.schema.celrules import check_rules
 from faultlab_embedded.schema.jsonpath import compile_path
 from faultlab_embedded.schema.wellformed import check_schema
 from faultlab_embedded.store import names
@@ -39,7 +39,7 @@ class CrdStrategy(BuiltinStrategy):
         conditions = obj["status"]["conditions"]
         if not any(condition["type"] == "Terminating" for condition in conditions):
             message = "CustomResource deletion is in progress"
-            conditions.append(_condition("Terminating", "InstanceDeletionInProgress", message))
+            conditions.append(_build_condition("Terminating", "InstanceDeletionInProgress", message))
 
     @staticmethod
     def _set_status(obj: Object, old: Object) -> None:
@@ -62,7 +62,7 @@ class CrdStrategy(BuiltinStrategy):
             ("Established", "InitialNamesAccepted", "the initial names have been accepted"),
         )
         status["conditions"] = [
-            previous.get(kind) or _condition(kind, reason, message) for kind, reason, message in managed
+            previous.get(kind) or _build_condition(kind, reason, message) for kind, reason, message in managed
         ] + other_conditions
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
@@ -85,7 +85,7 @@ class CrdStrategy(BuiltinStrategy):
         return errors
 
 
-def _condition(kind: str, reason: str, message: str) -> Object:
+def _build_condition(kind: str, reason: str, message: str) -> Object:
     return {
         "type": kind,
         "status": "True",
@@ -105,7 +105,7 @@ def _check_names(obj: Object, spec: Object) -> list[FieldError]:
         detail = "should be a domain with at least one dot"
         errors.append(FieldError.invalid("spec.group", spec["group"], detail))
     if kind_names.get("plural"):
-        errors += names.label("spec.names.plural", kind_names["plural"])
+        errors += names.check_dns_label("spec.names.plural", kind_names["plural"])
     if errors:
         return errors
     expected_name = f"{kind_names['plural']}.{spec['group']}"
@@ -135,26 +135,28 @@ def _check_versions(versions: list[Any]) -> list[FieldError]:
         if not version.get("name"):
             errors.append(FieldError.required(f"spec.versions[{index}].name"))
         schema = (version.get("schema") or {}).get("openAPIV3Schema")
-        path = f"{_path_of('schema', versions, index, 'validation')}.openAPIV3Schema"
+        path = f"{_get_error_path('schema', versions, index, 'validation')}.openAPIV3Schema"
         if not schema:
             errors.append(FieldError.required(path, "schemas are required"))
             continue
         errors += check_schema(schema, path)
-        errors += rule_errors(schema, path)
-        columns = _path_of("additionalPrinterColumns", versions, index, "additionalPrinterColumns")
+        errors += check_rules(schema, path)
+        columns = _get_error_path("additionalPrinterColumns", versions, index, "additionalPrinterColumns")
         errors += _check_columns(version.get("additionalPrinterColumns") or [], columns)
         scale = (version.get("subresources") or {}).get("scale")
-        errors += _check_scale(scale, f"{_path_of('subresources', versions, index, 'subresources')}.scale")
+        errors += _check_scale(
+            scale, f"{_get_error_path('subresources', versions, index, 'subresources')}.scale"
+        )
     return list(dict.fromkeys(errors))
 
 
-def _path_of(part: str, versions: list[Any], index: int, shared: str) -> str:
+def _get_error_path(field: str, versions: list[Any], index: int, shared: str) -> str:
     """Returns the field path to report for a field of the version at `index`.
 
     If all versions have the same value, Kubernetes reports it at the top level, as `spec.SHARED`.
     """
-    alike = all(version.get(part) == versions[0].get(part) for version in versions)
-    return f"spec.{shared}" if alike else f"spec.versions[{index}].{part}"
+    alike = all(version.get(field) == versions[0].get(field) for version in versions)
+    return f"spec.{shared}" if alike else f"spec.versions[{index}].{field}"
 
 
 def _check_columns(columns: list[Object], path: str) -> Iterable[FieldError]:

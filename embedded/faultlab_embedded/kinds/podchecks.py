@@ -5,16 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from faultlab_embedded.kinds.checks import at_least, duplicates, one_of, port_name, port_number
+from faultlab_embedded.kinds.checks import (
+    check_at_least,
+    check_one_of,
+    check_port_name,
+    check_port_number,
+    check_unique,
+)
 from faultlab_embedded.kinds.podparts import (
     check_exec,
     check_files,
     check_hooks,
     check_ids,
+    check_in_range,
     check_resource_names,
     check_source,
     check_tolerations,
-    within,
 )
 from faultlab_embedded.kinds.podspec import PROBES
 from faultlab_embedded.schema import quantity
@@ -40,25 +46,29 @@ def check_spec(spec: Object | None, path: str, *, claims: Iterable[str] = ()) ->
     for list_name in ("containers", "initContainers"):
         for index, container in enumerate(spec.get(list_name) or ()):
             errors += _check_container(container, f"{path}.{list_name}[{index}]", volume_names, used_names)
-    errors += one_of(f"{path}.restartPolicy", spec.get("restartPolicy"), RESTART_POLICIES)
+    errors += check_one_of(f"{path}.restartPolicy", spec.get("restartPolicy"), RESTART_POLICIES)
     policies = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
-    errors += one_of(f"{path}.dnsPolicy", spec.get("dnsPolicy"), policies)
-    errors += within(f"{path}.activeDeadlineSeconds", spec.get("activeDeadlineSeconds"), 1)
+    errors += check_one_of(f"{path}.dnsPolicy", spec.get("dnsPolicy"), policies)
+    errors += check_in_range(f"{path}.activeDeadlineSeconds", spec.get("activeDeadlineSeconds"), 1)
     for name in ("hostname", "subdomain"):
         if spec.get(name):
-            errors += names.label(f"{path}.{name}", spec[name])
+            errors += names.check_dns_label(f"{path}.{name}", spec[name])
     errors += check_tolerations(spec.get("tolerations") or [], f"{path}.tolerations")
     errors += check_ids(spec.get("securityContext") or {}, f"{path}.securityContext")
     if spec.get("nodeName"):
-        errors += names.subdomain(f"{path}.nodeName", spec["nodeName"])
+        errors += names.check_dns_subdomain(f"{path}.nodeName", spec["nodeName"])
     if spec.get("serviceAccountName"):
-        errors += names.subdomain(f"{path}.serviceAccountName", spec["serviceAccountName"])
-    errors += names.label_errors(f"{path}.nodeSelector", spec.get("nodeSelector"))
+        errors += names.check_dns_subdomain(f"{path}.serviceAccountName", spec["serviceAccountName"])
+    errors += names.check_labels(f"{path}.nodeSelector", spec.get("nodeSelector"))
     return errors
 
 
 def check_template(
-    template: Object | None, policies: Sequence[str], *, claims: Iterable[str] = (), endless: str = ""
+    template: Object | None,
+    policies: Sequence[str],
+    *,
+    claims: Iterable[str] = (),
+    no_deadline_kind: str = "",
 ) -> list[FieldError]:
     """Returns the validation errors of `spec.template`, whose restartPolicy must be one of `policies`.
 
@@ -68,28 +78,30 @@ def check_template(
     if not template:
         return [FieldError.required(path)]
     meta = template.get("metadata") or {}
-    errors = names.label_errors(f"{path}.labels", meta.get("labels"))
-    errors += names.annotation_errors(f"{path}.annotations", meta.get("annotations"))
+    errors = names.check_labels(f"{path}.labels", meta.get("labels"))
+    errors += names.check_annotations(f"{path}.annotations", meta.get("annotations"))
     errors += check_spec(template.get("spec"), f"{path}.spec", claims=claims)
     policy = (template.get("spec") or {}).get("restartPolicy")
     if policy in RESTART_POLICIES and policy not in policies:
         errors.append(FieldError.not_supported(f"{path}.spec.restartPolicy", policy, policies))
-    if endless and "activeDeadlineSeconds" in (template.get("spec") or {}):
-        detail = f"activeDeadlineSeconds in {endless} is not Supported"
+    if no_deadline_kind and "activeDeadlineSeconds" in (template.get("spec") or {}):
+        detail = f"activeDeadlineSeconds in {no_deadline_kind} is not Supported"
         errors.append(FieldError.forbidden(f"{path}.spec.activeDeadlineSeconds", detail))
     return errors
 
 
-def _check_container(container: Object, path: str, volumes: set[Any], taken: set[str]) -> list[FieldError]:
+def _check_container(
+    container: Object, path: str, volumes: set[Any], used_names: set[str]
+) -> list[FieldError]:
     name = container.get("name")
     errors: list[FieldError] = []
     if not name:
         errors.append(FieldError.required(f"{path}.name"))
-    elif name in taken:
+    elif name in used_names:
         errors.append(FieldError.duplicate(f"{path}.name", name))
     else:
-        errors += names.label(f"{path}.name", name)
-        taken.add(name)
+        errors += names.check_dns_label(f"{path}.name", name)
+        used_names.add(name)
     image = container.get("image")
     if not image:
         errors.append(FieldError.required(f"{path}.image"))
@@ -98,7 +110,7 @@ def _check_container(container: Object, path: str, volumes: set[Any], taken: set
             FieldError.invalid(f"{path}.image", image, "must not have leading or trailing whitespace")
         )
     pull_policies = ("Always", "IfNotPresent", "Never")
-    errors += one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), pull_policies)
+    errors += check_one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), pull_policies)
     errors += _check_ports(container.get("ports") or [], f"{path}.ports")
     errors += _check_env(container.get("env") or [], f"{path}.env")
     errors += _check_mounts(container.get("volumeMounts") or [], f"{path}.volumeMounts", volumes)
@@ -107,23 +119,25 @@ def _check_container(container: Object, path: str, volumes: set[Any], taken: set
     errors += check_hooks(container, path)
     for probe in PROBES:
         if probe in container:
-            errors += _check_probe(container[probe], f"{path}.{probe}", exact=probe != "readinessProbe")
+            errors += _check_probe(
+                container[probe], f"{path}.{probe}", needs_single_success=probe != "readinessProbe"
+            )
     return errors
 
 
 def _check_ports(ports: list[Object], path: str) -> list[FieldError]:
-    errors = duplicates(path, ports, "name")
+    errors = check_unique(path, ports, "name")
     for index, port in enumerate(ports):
         where = f"{path}[{index}]"
         if not port.get("containerPort"):
             errors.append(FieldError.required(f"{where}.containerPort"))
         else:
-            errors += port_number(f"{where}.containerPort", port["containerPort"])
+            errors += check_port_number(f"{where}.containerPort", port["containerPort"])
         if port.get("hostPort"):
-            errors += port_number(f"{where}.hostPort", port["hostPort"])
+            errors += check_port_number(f"{where}.hostPort", port["hostPort"])
         if port.get("name"):
-            errors += port_name(f"{where}.name", port["name"])
-        errors += one_of(f"{where}.protocol", port.get("protocol"), _PROTOCOLS, required=True)
+            errors += check_port_name(f"{where}.name", port["name"])
+        errors += check_one_of(f"{where}.protocol", port.get("protocol"), _PROTOCOLS, required=True)
     return errors
 
 
@@ -173,13 +187,13 @@ def _check_mounts(mounts: list[Object], path: str, volumes: set[Any]) -> list[Fi
 
 
 def _check_volumes(volumes: list[Object], path: str) -> list[FieldError]:
-    errors = duplicates(path, volumes, "name")
+    errors = check_unique(path, volumes, "name")
     for index, volume in enumerate(volumes):
         where = f"{path}[{index}]"
         if not volume.get("name"):
             errors.append(FieldError.required(f"{where}.name"))
         else:
-            errors += names.label(f"{where}.name", volume["name"])
+            errors += names.check_dns_label(f"{where}.name", volume["name"])
         sources = [key for key in volume if key != "name"]
         if not sources:
             errors.append(FieldError.required(where, "must specify a volume type"))
@@ -219,7 +233,7 @@ def check_resources(resources: Object, path: str) -> list[FieldError]:
     return errors
 
 
-def _check_probe(probe: Object, path: str, *, exact: bool) -> list[FieldError]:
+def _check_probe(probe: Object, path: str, *, needs_single_success: bool) -> list[FieldError]:
     handlers = [name for name in _HANDLERS if name in probe]
     errors = check_exec(probe, path)
     if not handlers:
@@ -235,8 +249,8 @@ def _check_probe(probe: Object, path: str, *, exact: bool) -> list[FieldError]:
         "successThreshold",
         "failureThreshold",
     ):
-        errors += at_least(f"{path}.{name}", probe.get(name))
-    if exact and probe.get("successThreshold") not in (None, 1):
+        errors += check_at_least(f"{path}.{name}", probe.get(name))
+    if needs_single_success and probe.get("successThreshold") not in (None, 1):
         errors.append(FieldError.invalid(f"{path}.successThreshold", probe["successThreshold"], "must be 1"))
     for name in ("httpGet", "tcpSocket"):
         if name not in probe:
@@ -245,7 +259,7 @@ def _check_probe(probe: Object, path: str, *, exact: bool) -> list[FieldError]:
         if port is None:
             errors.append(FieldError.required(f"{path}.{name}.port"))
         elif isinstance(port, int):
-            errors += port_number(f"{path}.{name}.port", port)
+            errors += check_port_number(f"{path}.{name}.port", port)
         else:
-            errors += port_name(f"{path}.{name}.port", port)
+            errors += check_port_name(f"{path}.{name}.port", port)
     return errors

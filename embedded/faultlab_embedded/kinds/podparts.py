@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from faultlab_embedded.kinds.checks import one_of
+from faultlab_embedded.kinds.checks import check_one_of
 from faultlab_embedded.schema import quantity
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
@@ -28,8 +28,8 @@ _ENV_RESOURCES = (
     "requests.memory",
 )
 _RESOURCES = ("cpu", "memory", "ephemeral-storage")
-_FILES = ("configMap", "secret", "projected", "downwardAPI")
-_MOST_ID = 2**31 - 1
+_FILE_VOLUME_TYPES = ("configMap", "secret", "projected", "downwardAPI")
+_MAX_INT32 = 2**31 - 1
 
 
 def check_source(source: Object, path: str) -> list[FieldError]:
@@ -51,7 +51,7 @@ def check_source(source: Object, path: str) -> list[FieldError]:
             errors.append(FieldError.not_supported(where, resource, _ENV_RESOURCES))
     for name in ("configMapKeyRef", "secretKeyRef"):
         if name in source:
-            errors += names.subdomain(f"{path}.{name}.name", source[name].get("name", ""))
+            errors += names.check_dns_subdomain(f"{path}.{name}.name", source[name].get("name", ""))
             if not source[name].get("key"):
                 errors.append(FieldError.required(f"{path}.{name}.key"))
     return errors
@@ -69,7 +69,7 @@ def check_hooks(container: Object, path: str) -> list[FieldError]:
                 errors.append(FieldError.required(where, "must specify a handler type"))
     policies = ("File", "FallbackToLogsOnError")
     where = f"{path}.terminationMessagePolicy"
-    errors += one_of(where, container.get("terminationMessagePolicy"), policies)
+    errors += check_one_of(where, container.get("terminationMessagePolicy"), policies)
     return errors + check_ids(container.get("securityContext") or {}, f"{path}.securityContext")
 
 
@@ -85,8 +85,8 @@ def check_ids(context: Object, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for field in ("fsGroup", "runAsUser", "runAsGroup"):
         value = context.get(field)
-        if value is not None and not 0 <= value <= _MOST_ID:
-            text = f"must be between 0 and {_MOST_ID}, inclusive"
+        if value is not None and not 0 <= value <= _MAX_INT32:
+            text = f"must be between 0 and {_MAX_INT32}, inclusive"
             errors.append(FieldError.invalid(f"{path}.{field}", value, text))
     return errors
 
@@ -100,7 +100,7 @@ def check_resource_names(resources: Object, path: str) -> list[FieldError]:
                 continue
             where = f"{path}.{section}[{name}]"
             if "/" in name:
-                errors += names.qualified(where, name)
+                errors += names.check_qualified_name(where, name)
                 continue
             for text in (
                 "must be a standard resource type or fully qualified",
@@ -113,7 +113,7 @@ def check_resource_names(resources: Object, path: str) -> list[FieldError]:
 def check_files(volume: Object, path: str) -> list[FieldError]:
     """Validates the modes, keys and paths of a volume's files."""
     errors: list[FieldError] = []
-    for kind in _FILES:
+    for kind in _FILE_VOLUME_TYPES:
         source = volume.get(kind)
         if source is None:
             continue
@@ -123,7 +123,7 @@ def check_files(volume: Object, path: str) -> list[FieldError]:
             errors.append(FieldError.invalid(f"{path}.{kind}.defaultMode", mode, text))
         if kind in ("configMap", "secret"):
             for index, key_to_path in enumerate(source.get("items") or ()):
-                errors += _check_item(key_to_path, f"{path}.{kind}.items[{index}]")
+                errors += _check_key_to_path(key_to_path, f"{path}.{kind}.items[{index}]")
     limit = (volume.get("emptyDir") or {}).get("sizeLimit")
     if limit is not None and quantity.parse(limit) < 0:
         text = "SizeLimit field must be a valid resource quantity"
@@ -131,7 +131,7 @@ def check_files(volume: Object, path: str) -> list[FieldError]:
     return errors
 
 
-def _check_item(item: Object, path: str) -> list[FieldError]:
+def _check_key_to_path(item: Object, path: str) -> list[FieldError]:
     errors = [] if item.get("key") else [FieldError.required(f"{path}.key")]
     file_path = str(item.get("path", ""))
     if not file_path:
@@ -150,7 +150,7 @@ def check_tolerations(tolerations: list[Object], path: str) -> list[FieldError]:
         where, effect = f"{path}[{index}]", toleration.get("effect", "")
         operator, value = toleration.get("operator") or "Equal", toleration.get("value")
         if toleration.get("key"):
-            errors += names.qualified(f"{where}.key", toleration["key"])
+            errors += names.check_qualified_name(f"{where}.key", toleration["key"])
         elif operator != "Exists":
             text = 'operator must be Exists when `key` is empty, which means "match all values and all keys"'
             errors.append(FieldError.invalid(f"{where}.operator", toleration.get("operator", ""), text))
@@ -160,13 +160,13 @@ def check_tolerations(tolerations: list[Object], path: str) -> list[FieldError]:
         if operator == "Exists" and value:
             text = "value must be empty when `operator` is 'Exists'"
             errors.append(FieldError.invalid(f"{where}.operator", value, text))
-        errors += one_of(f"{where}.operator", operator, ("Equal", "Exists"))
-        errors += one_of(f"{where}.effect", effect, ("NoSchedule", "PreferNoSchedule", "NoExecute"))
+        errors += check_one_of(f"{where}.operator", operator, ("Equal", "Exists"))
+        errors += check_one_of(f"{where}.effect", effect, ("NoSchedule", "PreferNoSchedule", "NoExecute"))
     return errors
 
 
-def within(field: str, value: Any, least: int) -> list[FieldError]:
+def check_in_range(field: str, value: Any, minimum: int) -> list[FieldError]:
     """Checks that an optional number of seconds is in range."""
-    if value is None or least <= value <= _MOST_ID:
+    if value is None or minimum <= value <= _MAX_INT32:
         return []
-    return [FieldError.invalid(field, value, f"must be between {least} and {_MOST_ID}, inclusive")]
+    return [FieldError.invalid(field, value, f"must be between {minimum} and {_MAX_INT32}, inclusive")]

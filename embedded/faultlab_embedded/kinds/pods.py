@@ -11,13 +11,13 @@ from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.objects import now_rfc3339
 from faultlab_embedded.store.strategy import Object
 
-_MAY_CHANGE = (
+_IMMUTABLE_SPEC_MESSAGE = (
     "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,"
     "`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),"
     "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
 )
 
-_GATED = {
+_GATED_CONDITION = {
     "type": "PodScheduled",
     "status": "False",
     "reason": "SchedulingGated",
@@ -35,23 +35,23 @@ class PodStrategy(BuiltinStrategy):
     def default(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
         podspec.set_defaults(spec)
-        podspec.requests_from_limits(spec)
+        podspec.default_requests_to_limits(spec)
         spec.setdefault("enableServiceLinks", True)
         spec.setdefault("serviceAccountName", "default")
         spec.setdefault("serviceAccount", spec["serviceAccountName"])
         spec.setdefault("priority", 0)
         spec.setdefault("preemptionPolicy", "PreemptLowerPriority")
-        _tolerate_trouble(spec)
+        _add_default_tolerations(spec)
         for condition in (obj.get("status") or {}).get("conditions") or ():
             for time in ("lastProbeTime", "lastTransitionTime"):
                 condition.setdefault(time, None)
 
     def prepare_create(self, obj: Object) -> None:
-        obj["status"] = {"phase": "Pending", "qosClass": quality_of_service(obj["spec"])}
+        obj["status"] = {"phase": "Pending", "qosClass": get_qos_class(obj["spec"])}
         if obj["spec"].get("schedulingGates"):
-            obj["status"]["conditions"] = [{**_GATED, "lastTransitionTime": now_rfc3339()}]
+            obj["status"]["conditions"] = [{**_GATED_CONDITION, "lastTransitionTime": now_rfc3339()}]
 
-    def counts_as_spec(self, obj: Object) -> Object:
+    def get_generation_fields(self, obj: Object) -> Object:
         """Returns the spec without nodeName: a cluster binds pods by a subresource, which keeps the
         generation.
         """
@@ -62,9 +62,10 @@ class PodStrategy(BuiltinStrategy):
         if (
             old is not None
             and not errors
-            and _fixed(obj["spec"], old["spec"]) != _fixed(old["spec"], old["spec"])
+            and _get_immutable_fields(obj["spec"], old["spec"])
+            != _get_immutable_fields(old["spec"], old["spec"])
         ):
-            errors.append(FieldError.forbidden("spec", _MAY_CHANGE))
+            errors.append(FieldError.forbidden("spec", _IMMUTABLE_SPEC_MESSAGE))
         return errors
 
 
@@ -82,7 +83,7 @@ def _check_gates(spec: Object, old: Object | None) -> list[FieldError]:
     return errors
 
 
-def _tolerate_trouble(spec: Object) -> None:
+def _add_default_tolerations(spec: Object) -> None:
     """Adds five-minute tolerations for not-ready and unreachable nodes, like DefaultTolerationSeconds."""
     tolerations = spec.setdefault("tolerations", [])
     for name in ("not-ready", "unreachable"):
@@ -97,7 +98,7 @@ def _tolerates(toleration: Object, key: str) -> bool:
     return toleration.get("key") in (None, "", key) and toleration.get("effect") in (None, "", "NoExecute")
 
 
-def _fixed(spec: Object, old: Object) -> Object:
+def _get_immutable_fields(spec: Object, old: Object) -> Object:
     """Returns the immutable fields of a pod spec. nodeName may be set once, by the scheduler."""
     mutable_fields = {
         "activeDeadlineSeconds",
@@ -116,7 +117,7 @@ def _fixed(spec: Object, old: Object) -> Object:
     return fixed
 
 
-def quality_of_service(spec: Object) -> str:
+def get_qos_class(spec: Object) -> str:
     """Returns a pod spec's QoS class: Guaranteed, Burstable or BestEffort."""
     containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
     resources = [container.get("resources") or {} for container in containers]

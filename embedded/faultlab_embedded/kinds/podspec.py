@@ -11,7 +11,7 @@ from faultlab_embedded.store.strategy import Object
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 FILE_MODE = 0o644
-_WITH_MODE = ("configMap", "secret", "projected", "downwardAPI")
+_VOLUME_TYPES_WITH_MODE = ("configMap", "secret", "projected", "downwardAPI")
 
 
 def is_sidecar(init_container: Mapping[str, Any]) -> bool:
@@ -19,7 +19,7 @@ def is_sidecar(init_container: Mapping[str, Any]) -> bool:
     return init_container.get("restartPolicy") == "Always"
 
 
-def lasting_containers(spec: Mapping[str, Any]) -> list[Object]:
+def list_long_running_containers(spec: Mapping[str, Any]) -> list[Object]:
     """Returns the containers and then the sidecars: all containers that can serve a port."""
     return [*spec["containers"], *filter(is_sidecar, spec.get("initContainers") or ())]
 
@@ -37,12 +37,12 @@ def set_defaults(spec: Object) -> None:
         spec["serviceAccountName"] = spec["serviceAccount"] = account
     for list_name in CONTAINER_LISTS:
         for container in spec.get(list_name) or ():
-            _container(container, host_network=bool(spec.get("hostNetwork")))
+            _default_container(container, host_network=bool(spec.get("hostNetwork")))
     for volume in spec.get("volumes") or ():
-        _volume(volume)
+        _default_volume(volume)
 
 
-def requests_from_limits(spec: Object) -> None:
+def default_requests_to_limits(spec: Object) -> None:
     """Defaults each missing resource request to its limit, in place. Applies to Pods, not to templates."""
     for list_name in CONTAINER_LISTS:
         for container in spec.get(list_name) or ():
@@ -51,7 +51,7 @@ def requests_from_limits(spec: Object) -> None:
                 resources.setdefault("requests", {}).setdefault(name, limit)
 
 
-def _container(container: Object, *, host_network: bool) -> None:
+def _default_container(container: Object, *, host_network: bool) -> None:
     image = str(container.get("image", ""))
     tag = image.rpartition("/")[2].partition("@")[0].partition(":")[2]
     is_latest = tag in ("", "latest") and "@" not in image
@@ -64,61 +64,61 @@ def _container(container: Object, *, host_network: bool) -> None:
         if host_network:
             port.setdefault("hostPort", port.get("containerPort"))
     for variable in container.get("env") or ():
-        _source(variable.get("valueFrom") or {})
+        _default_value_source(variable.get("valueFrom") or {})
     for name in PROBES:
         if name in container:
-            _probe(container[name])
+            _default_probe(container[name])
     for hook in (container.get("lifecycle") or {}).values():
         if isinstance(hook, dict):
-            _http_get(hook)
+            _default_http_get(hook)
 
 
-def _probe(probe: Object) -> None:
+def _default_probe(probe: Object) -> None:
     probe.setdefault("timeoutSeconds", 1)
     probe.setdefault("periodSeconds", 10)
     probe.setdefault("successThreshold", 1)
     probe.setdefault("failureThreshold", 3)
-    _http_get(probe)
+    _default_http_get(probe)
     if "grpc" in probe:
         probe["grpc"].setdefault("service", "")
 
 
-def _http_get(handler: Object) -> None:
+def _default_http_get(handler: Object) -> None:
     if "httpGet" in handler:
         handler["httpGet"].setdefault("scheme", "HTTP")
         handler["httpGet"].setdefault("path", "/")
 
 
-def _volume(volume: Object) -> None:
+def _default_volume(volume: Object) -> None:
     if set(volume) <= {"name"}:
         volume["emptyDir"] = {}
-    for name in _WITH_MODE:
+    for name in _VOLUME_TYPES_WITH_MODE:
         if name in volume:
             volume[name].setdefault("defaultMode", FILE_MODE)
     if "hostPath" in volume:
         volume["hostPath"].setdefault("type", "")
     for file in (volume.get("downwardAPI") or {}).get("items") or ():
-        _source(file)
+        _default_value_source(file)
     for source in (volume.get("projected") or {}).get("sources") or ():
         if "serviceAccountToken" in source:
             source["serviceAccountToken"].setdefault("expirationSeconds", 3600)
         for file in (source.get("downwardAPI") or {}).get("items") or ():
-            _source(file)
+            _default_value_source(file)
 
 
-def _source(source: dict[str, Any]) -> None:
+def _default_value_source(source: dict[str, Any]) -> None:
     if "fieldRef" in source:
         source["fieldRef"].setdefault("apiVersion", "v1")
     if "resourceFieldRef" in source:
         source["resourceFieldRef"].setdefault("divisor", "0")
 
 
-def service_port(port: Mapping[str, Any], pod: Mapping[str, Any]) -> dict[str, Any] | None:
+def resolve_service_port(port: Mapping[str, Any], pod: Mapping[str, Any]) -> dict[str, Any] | None:
     """Resolves a Service port's targetPort on a pod. Returns None if the pod has no port of that name."""
     target, protocol = port.get("targetPort") or port["port"], port.get("protocol", "TCP")
     if isinstance(target, str):
         container_ports: list[Object] = []
-        for container in lasting_containers(pod["spec"]):
+        for container in list_long_running_containers(pod["spec"]):
             container_ports += container.get("ports") or ()
         named = [
             declared["containerPort"]

@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 from faultlab_embedded.kinds.base import BuiltinStrategy
-from faultlab_embedded.kinds.checks import at_least, immutable, one_of, percentage
+from faultlab_embedded.kinds.checks import check_at_least, check_immutable, check_int_or_percent, check_one_of
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.strategy import Object
 
 RBAC_GROUP = "rbac.authorization.k8s.io"
-_BUDGET = {
+_BUDGET_GO_FIELDS = {
     "MinAvailable": "minAvailable",
     "Selector": "selector",
     "MaxUnavailable": "maxUnavailable",
     "UnhealthyPodEvictionPolicy": "unhealthyPodEvictionPolicy",
 }
 """A budget's fields by their Go names, in Go's order, for errors that print the whole spec."""
-_ROLE_REFERENCE = {"APIGroup": "apiGroup", "Kind": "kind", "Name": "name"}
+_ROLE_REF_GO_FIELDS = {"APIGroup": "apiGroup", "Kind": "kind", "Name": "name"}
 
 
 class DisruptionBudgetStrategy(BuiltinStrategy):
@@ -35,15 +35,15 @@ class DisruptionBudgetStrategy(BuiltinStrategy):
         errors: list[FieldError] = []
         if len(limits) == 2:
             detail = "minAvailable and maxUnavailable cannot be both set"
-            go_value = {name: spec.get(field) for name, field in _BUDGET.items()}
+            go_value = {name: spec.get(field) for name, field in _BUDGET_GO_FIELDS.items()}
             errors.append(FieldError.invalid("spec", go_value, detail))
         for key, value in limits.items():
-            errors += percentage(f"spec.{key}", value)
+            errors += check_int_or_percent(f"spec.{key}", value)
         labels = (spec.get("selector") or {}).get("matchLabels")
-        errors += names.label_errors("spec.selector.matchLabels", labels)
+        errors += names.check_labels("spec.selector.matchLabels", labels)
         policies = ("AlwaysAllow", "IfHealthyBudget")
         where = "spec.unhealthyPodEvictionPolicy"
-        errors += one_of(where, spec.get("unhealthyPodEvictionPolicy"), policies)
+        errors += check_one_of(where, spec.get("unhealthyPodEvictionPolicy"), policies)
         return errors
 
 
@@ -58,7 +58,7 @@ class LeaseStrategy(BuiltinStrategy):
         errors: list[FieldError] = []
         if seconds is not None and seconds <= 0:
             errors.append(FieldError.invalid("spec.leaseDurationSeconds", seconds, "must be greater than 0"))
-        return errors + at_least("spec.leaseTransitions", spec.get("leaseTransitions"))
+        return errors + check_at_least("spec.leaseTransitions", spec.get("leaseTransitions"))
 
 
 class RoleStrategy(BuiltinStrategy):
@@ -96,17 +96,17 @@ class RoleBindingStrategy(BuiltinStrategy):
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         role = obj.get("roleRef") or {}
-        errors = one_of("roleRef.kind", role.get("kind"), ("ClusterRole", "Role"), required=True)
+        errors = check_one_of("roleRef.kind", role.get("kind"), ("ClusterRole", "Role"), required=True)
         if not role.get("name"):
             errors.append(FieldError.required("roleRef.name"))
         for index, subject in enumerate(obj.get("subjects") or ()):
             path = f"subjects[{index}]"
             kinds = ("ServiceAccount", "User", "Group")
-            errors += one_of(f"{path}.kind", subject.get("kind"), kinds, required=True)
+            errors += check_one_of(f"{path}.kind", subject.get("kind"), kinds, required=True)
             if not subject.get("name"):
                 errors.append(FieldError.required(f"{path}.name"))
         if old is not None and role != old.get("roleRef"):
-            go_value = {name: role.get(field, "") for name, field in _ROLE_REFERENCE.items()}
+            go_value = {name: role.get(field, "") for name, field in _ROLE_REF_GO_FIELDS.items()}
             errors.append(FieldError.invalid("roleRef", go_value, "cannot change roleRef"))
         return errors
 
@@ -120,7 +120,7 @@ class StorageClassStrategy(BuiltinStrategy):
         errors = [] if obj.get("provisioner") else [FieldError.required("provisioner")]
         if old is not None:
             for field in ("provisioner", "parameters", "reclaimPolicy", "volumeBindingMode"):
-                errors += immutable(field, obj.get(field), old.get(field))
+                errors += check_immutable(field, obj.get(field), old.get(field))
         return errors
 
 
@@ -154,7 +154,7 @@ class EndpointSliceStrategy(BuiltinStrategy):
             port.setdefault("protocol", "TCP")
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
-        errors = one_of("addressType", obj.get("addressType"), ("FQDN", "IPv4", "IPv6"), required=True)
+        errors = check_one_of("addressType", obj.get("addressType"), ("FQDN", "IPv4", "IPv6"), required=True)
         if old is not None:
-            errors += immutable("addressType", obj.get("addressType"), old.get("addressType"))
+            errors += check_immutable("addressType", obj.get("addressType"), old.get("addressType"))
         return errors

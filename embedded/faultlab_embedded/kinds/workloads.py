@@ -7,14 +7,20 @@ from typing import ClassVar
 
 from faultlab_embedded.kinds import podspec
 from faultlab_embedded.kinds.base import BuiltinStrategy
-from faultlab_embedded.kinds.checks import at_least, immutable, one_of, percentage, selector_and_template
+from faultlab_embedded.kinds.checks import (
+    check_at_least,
+    check_immutable,
+    check_int_or_percent,
+    check_one_of,
+    check_selector_and_template,
+)
 from faultlab_embedded.kinds.core import check_claim
 from faultlab_embedded.kinds.podchecks import RESTART_POLICIES, check_template
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.strategy import Object
 
-_STATEFUL_SET_CHANGES = (
+_STATEFUL_SET_MUTABLE_FIELDS = (
     "replicas",
     "ordinals",
     "template",
@@ -26,29 +32,29 @@ _STATEFUL_SET_CHANGES = (
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
 
-def _template_defaults(spec: Object) -> None:
+def _default_template(spec: Object) -> None:
     template = spec.setdefault("template", {})
     template.setdefault("metadata", {})
     podspec.set_defaults(template.setdefault("spec", {}))
 
 
-class _Workload(BuiltinStrategy):
+class _WorkloadStrategy(BuiltinStrategy):
     """The shared strategy of workloads: a template, an immutable matching selector, non-negative replicas."""
 
-    keeps_selector = True
+    has_immutable_selector = True
     selector_required = True
-    named = ""
+    selector_error_kind = ""
     """The kind's name in the error about an empty selector."""
-    endless = ""
+    deadline_error_kind = ""
     """The kind's name in the error about a forbidden pod deadline."""
-    first_status: ClassVar[Object] = {}
+    initial_status: ClassVar[Object] = {}
 
     def prepare_create(self, obj: Object) -> None:
-        obj["status"] = dict(self.first_status)
+        obj["status"] = dict(self.initial_status)
 
     def default(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
-        _template_defaults(spec)
+        _default_template(spec)
         self.default_spec(spec)
 
     def default_spec(self, spec: Object) -> None:
@@ -56,15 +62,18 @@ class _Workload(BuiltinStrategy):
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         spec = obj["spec"]
-        errors = selector_and_template(spec, self.named, required=self.selector_required)
+        errors = check_selector_and_template(spec, self.selector_error_kind, required=self.selector_required)
         errors += check_template(
-            spec.get("template"), ("Always",), claims=_claims(spec), endless=self.endless
+            spec.get("template"),
+            ("Always",),
+            claims=_get_claim_template_names(spec),
+            no_deadline_kind=self.deadline_error_kind,
         )
         for field in ("replicas", "minReadySeconds", "revisionHistoryLimit"):
-            errors += at_least(f"spec.{field}", spec.get(field))
+            errors += check_at_least(f"spec.{field}", spec.get(field))
         errors += self.check_spec(spec)
-        if old is not None and self.keeps_selector:
-            errors += immutable("spec.selector", spec.get("selector"), old["spec"].get("selector"))
+        if old is not None and self.has_immutable_selector:
+            errors += check_immutable("spec.selector", spec.get("selector"), old["spec"].get("selector"))
         return errors
 
     def check_spec(self, spec: Object) -> list[FieldError]:
@@ -73,10 +82,10 @@ class _Workload(BuiltinStrategy):
         return []
 
 
-class StatefulSetStrategy(_Workload):
-    keeps_selector = False
-    named, endless = "statefulset", "StatefulSet"
-    first_status: ClassVar[Object] = {"replicas": 0, "availableReplicas": 0}
+class StatefulSetStrategy(_WorkloadStrategy):
+    has_immutable_selector = False
+    selector_error_kind, deadline_error_kind = "statefulset", "StatefulSet"
+    initial_status: ClassVar[Object] = {"replicas": 0, "availableReplicas": 0}
 
     def default_spec(self, spec: Object) -> None:
         spec.setdefault("replicas", 1)
@@ -104,15 +113,15 @@ class StatefulSetStrategy(_Workload):
         errors += _check_set_strategy(spec["updateStrategy"])
         for field, value in spec["persistentVolumeClaimRetentionPolicy"].items():
             where = f"spec.persistentVolumeClaimRetentionPolicy.{field}"
-            errors += one_of(where, value, ("Retain", "Delete"))
-        errors += at_least("spec.ordinals.start", (spec.get("ordinals") or {}).get("start"))
+            errors += check_one_of(where, value, ("Retain", "Delete"))
+        errors += check_at_least("spec.ordinals.start", (spec.get("ordinals") or {}).get("start"))
         if spec.get("serviceName"):
-            errors += names.label("spec.serviceName", spec["serviceName"])
+            errors += names.check_dns_label("spec.serviceName", spec["serviceName"])
         volume_count = len(spec["template"]["spec"].get("volumes") or ())
         for index, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
             volume = f"spec.template.spec.volumes[{volume_count + index}].name"
             name = (claim.get("metadata") or {}).get("name")
-            errors += names.label(volume, name) if name else [FieldError.required(volume)]
+            errors += names.check_dns_label(volume, name) if name else [FieldError.required(volume)]
             errors += check_claim(claim["spec"], f"spec.volumeClaimTemplates[{index}].spec")
         return errors
 
@@ -136,7 +145,9 @@ class StatefulSetStrategy(_Workload):
 
 
 def _get_immutable_set_fields(stateful_set: Object) -> Object:
-    return {key: value for key, value in stateful_set["spec"].items() if key not in _STATEFUL_SET_CHANGES}
+    return {
+        key: value for key, value in stateful_set["spec"].items() if key not in _STATEFUL_SET_MUTABLE_FIELDS
+    }
 
 
 def _check_set_strategy(strategy: Object) -> list[FieldError]:
@@ -152,15 +163,15 @@ def _check_set_strategy(strategy: Object) -> list[FieldError]:
     if kind != "RollingUpdate":
         text = "must be 'RollingUpdate' or 'OnDelete'"
         return [FieldError.invalid(where, {"Type": kind, "RollingUpdate": go_value}, text)]
-    return at_least(f"{where}.rollingUpdate.partition", (rolling or {}).get("partition"))
+    return check_at_least(f"{where}.rollingUpdate.partition", (rolling or {}).get("partition"))
 
 
 def _check_set_status(status: Object) -> list[FieldError]:
     replicas = status.get("replicas", 0)
     replica_counts = ("readyReplicas", "currentReplicas", "updatedReplicas")
-    errors = at_least("status.replicas", replicas)
+    errors = check_at_least("status.replicas", replicas)
     for field in (*replica_counts, "availableReplicas", "observedGeneration", "collisionCount"):
-        errors += at_least(f"status.{field}", status.get(field))
+        errors += check_at_least(f"status.{field}", status.get(field))
     for field in (*replica_counts, "availableReplicas"):
         value = status.get(field, 0)
         if value > replicas:
@@ -172,8 +183,8 @@ def _check_set_status(status: Object) -> list[FieldError]:
     return errors
 
 
-class DeploymentStrategy(_Workload):
-    named, endless = "deployment", "ReplicaSet"
+class DeploymentStrategy(_WorkloadStrategy):
+    selector_error_kind, deadline_error_kind = "deployment", "ReplicaSet"
 
     def default_spec(self, spec: Object) -> None:
         spec.setdefault("replicas", 1)
@@ -207,26 +218,26 @@ class DeploymentStrategy(_Workload):
 def _check_rolling(rolling: Object) -> list[FieldError]:
     where = "spec.strategy.rollingUpdate"
     surge, unavailable = rolling["maxSurge"], rolling["maxUnavailable"]
-    errors = percentage(f"{where}.maxUnavailable", unavailable)
-    errors += percentage(f"{where}.maxSurge", surge, most=None)
+    errors = check_int_or_percent(f"{where}.maxUnavailable", unavailable)
+    errors += check_int_or_percent(f"{where}.maxSurge", surge, maximum=None)
     if not errors and all(value in (0, "0%") for value in (surge, unavailable)):
         text = "may not be 0 when `maxSurge` is 0"
         errors.append(FieldError.invalid(f"{where}.maxUnavailable", unavailable, text))
     return errors
 
 
-class ReplicaSetStrategy(_Workload):
-    named, endless = "deployment", "ReplicaSet"
-    first_status: ClassVar[Object] = {"replicas": 0}
+class ReplicaSetStrategy(_WorkloadStrategy):
+    selector_error_kind, deadline_error_kind = "deployment", "ReplicaSet"
+    initial_status: ClassVar[Object] = {"replicas": 0}
 
     def default_spec(self, spec: Object) -> None:
         spec.setdefault("replicas", 1)
 
 
-class DaemonSetStrategy(_Workload):
-    named, endless = "daemonset", "DaemonSet"
+class DaemonSetStrategy(_WorkloadStrategy):
+    selector_error_kind, deadline_error_kind = "daemonset", "DaemonSet"
     selector_required = False
-    first_status: ClassVar[Object] = {
+    initial_status: ClassVar[Object] = {
         "currentNumberScheduled": 0,
         "numberMisscheduled": 0,
         "desiredNumberScheduled": 0,
@@ -270,7 +281,7 @@ class JobStrategy(BuiltinStrategy):
 
     def default(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
-        _template_defaults(spec)
+        _default_template(spec)
         if "completions" not in spec and "parallelism" not in spec:
             spec["completions"] = 1
         spec.setdefault("parallelism", 1)
@@ -300,26 +311,28 @@ class JobStrategy(BuiltinStrategy):
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         spec = obj["spec"]
-        errors = selector_and_template(spec, "job")
+        errors = check_selector_and_template(spec, "job")
         errors += check_template(spec.get("template"), RESTART_POLICIES)
         if spec["template"]["spec"].get("restartPolicy") == "Always":
             detail = 'valid values: "OnFailure", "Never"'
             errors.append(FieldError.required("spec.template.spec.restartPolicy", detail))
         for field in ("parallelism", "completions", "backoffLimit", "ttlSecondsAfterFinished"):
-            errors += at_least(f"spec.{field}", spec.get(field))
-        errors += at_least("spec.activeDeadlineSeconds", spec.get("activeDeadlineSeconds"))
-        errors += one_of("spec.completionMode", spec["completionMode"], ("NonIndexed", "Indexed"))
+            errors += check_at_least(f"spec.{field}", spec.get(field))
+        errors += check_at_least("spec.activeDeadlineSeconds", spec.get("activeDeadlineSeconds"))
+        errors += check_one_of("spec.completionMode", spec["completionMode"], ("NonIndexed", "Indexed"))
         if old is None:
             return errors + _check_failure_policy(spec)
         for field in ("completions", "selector", "completionMode", "podFailurePolicy", "managedBy"):
-            errors += immutable(f"spec.{field}", spec.get(field), old["spec"].get(field))
+            errors += check_immutable(f"spec.{field}", spec.get(field), old["spec"].get(field))
         unstarted = old["spec"].get("suspend") and not (old.get("status") or {}).get("startTime")
-        if not unstarted or _unplaced(spec["template"]) != _unplaced(old["spec"]["template"]):
-            errors += immutable("spec.template", spec["template"], old["spec"]["template"])
+        if not unstarted or _drop_scheduling_fields(spec["template"]) != _drop_scheduling_fields(
+            old["spec"]["template"]
+        ):
+            errors += check_immutable("spec.template", spec["template"], old["spec"]["template"])
         return errors
 
 
-def _unplaced(template: Object) -> Object:
+def _drop_scheduling_fields(template: Object) -> Object:
     """Returns a template's pod spec without its scheduling fields.
 
     Only those may change in a suspended Job, so that a queue can still decide where it runs.
@@ -339,10 +352,10 @@ def _check_failure_policy(spec: Object) -> list[FieldError]:
     for index, rule in enumerate(spec["podFailurePolicy"].get("rules") or ()):
         path = f"spec.podFailurePolicy.rules[{index}]"
         actions = ("Count", "FailIndex", "FailJob", "Ignore")
-        errors += one_of(f"{path}.action", rule.get("action"), actions, required=True)
+        errors += check_one_of(f"{path}.action", rule.get("action"), actions, required=True)
         if (codes := rule.get("onExitCodes")) is not None:
             where = f"{path}.onExitCodes"
-            errors += one_of(f"{where}.operator", codes.get("operator"), ("In", "NotIn"), required=True)
+            errors += check_one_of(f"{where}.operator", codes.get("operator"), ("In", "NotIn"), required=True)
             if not codes.get("values"):
                 errors.append(FieldError.invalid(f"{where}.values", [], "at least one value is required"))
         elif not rule.get("onPodConditions"):
@@ -351,6 +364,6 @@ def _check_failure_policy(spec: Object) -> list[FieldError]:
     return errors
 
 
-def _claims(spec: Object) -> list[str]:
+def _get_claim_template_names(spec: Object) -> list[str]:
     templates = spec.get("volumeClaimTemplates") or ()
     return [(claim.get("metadata") or {}).get("name", "") for claim in templates]

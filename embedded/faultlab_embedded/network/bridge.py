@@ -28,11 +28,11 @@ from faultlab_embedded.node.runtime import syscalls as sc
 BRIDGE = "faultlab0"
 _FIRST_POD = 256  # 198.18.1.0 and up, fd10:88::100 and up
 _POOL_SIZE = 4096
-_NO_DUPLICATES: Final = 0x02
+_IFA_F_NODAD: Final = 0x02
 """IFA_F_NODAD: an IPv6 address is usable at once, without a second of duplicate address detection."""
 
 
-class Family(NamedTuple):
+class IpFamily(NamedTuple):
     """The pods' network in one address family."""
 
     subnet: str
@@ -47,7 +47,7 @@ class Family(NamedTuple):
         return str(ip_network(self.subnet)[1])
 
 
-_IPV6: Final = Family("fd10:88::/64", _NO_DUPLICATES)
+_IPV6: Final = IpFamily("fd10:88::/64", _IFA_F_NODAD)
 
 T = TypeVar("T")
 
@@ -86,7 +86,7 @@ class Bridge:
 
     def __init__(self, ip_families: Sequence[str], ipv4_subnet: str) -> None:
         """Prepares the address pools. `ip_families` are named as in Kubernetes: `IPv4`, `IPv6`."""
-        families_by_name = {"IPv4": Family(ipv4_subnet), "IPv6": _IPV6}
+        families_by_name = {"IPv4": IpFamily(ipv4_subnet), "IPv6": _IPV6}
         self._families = [families_by_name[name] for name in ip_families]
         self._pools = [AddressPool(family.subnet, _FIRST_POD, _POOL_SIZE) for family in self._families]
         self._index = 0
@@ -122,7 +122,7 @@ class Bridge:
         self._count += 1
         sandbox = Sandbox(addresses, f"veth{self._count}")
         try:
-            await in_own_thread(lambda: self._build(sandbox, hostname))
+            await run_in_own_thread(lambda: self._build(sandbox, hostname))
         except (OSError, NetlinkError) as error:
             await self.remove(sandbox)
             raise NetworkError(f"{type(error).__name__}: {error}") from error
@@ -131,7 +131,7 @@ class Bridge:
     async def remove(self, sandbox: Sandbox) -> None:
         """Disconnects the sandbox and frees its addresses, even if its namespace is still held open."""
         sandbox.close()
-        await in_own_thread(lambda: _delete_link(sandbox.veth))
+        await run_in_own_thread(lambda: _delete_link(sandbox.veth))
         for pool, address in zip(self._pools, sandbox.addresses, strict=True):
             pool.release(address)
 
@@ -155,7 +155,7 @@ class Bridge:
             inside.link("set", index=eth0, state="up")
 
 
-def _add_address(netlink: IPRoute, link: int, address: str, family: Family) -> None:
+def _add_address(netlink: IPRoute, link: int, address: str, family: IpFamily) -> None:
     netlink.addr("add", index=link, address=address, prefixlen=family.prefix_length, flags=family.flags)
 
 
@@ -166,7 +166,7 @@ def _delete_link(name: str) -> None:
                 netlink.link("del", index=index)
 
 
-async def in_own_thread(work: Callable[[], T]) -> T:
+async def run_in_own_thread(work: Callable[[], T]) -> T:
     """Runs `work` in a thread that is used for nothing else and waits for it."""
     loop = asyncio.get_running_loop()
     done: asyncio.Future[T] = loop.create_future()
@@ -175,15 +175,15 @@ async def in_own_thread(work: Callable[[], T]) -> T:
         try:
             result = work()
         except BaseException as error:
-            loop.call_soon_threadsafe(_settle, done, None, error)
+            loop.call_soon_threadsafe(_resolve_future, done, None, error)
         else:
-            loop.call_soon_threadsafe(_settle, done, result, None)
+            loop.call_soon_threadsafe(_resolve_future, done, result, None)
 
     threading.Thread(target=run, name="own-namespace", daemon=True).start()
     return await done
 
 
-def _settle(future: asyncio.Future[T], result: T | None, error: BaseException | None) -> None:
+def _resolve_future(future: asyncio.Future[T], result: T | None, error: BaseException | None) -> None:
     if future.cancelled():
         return
     if error is not None:

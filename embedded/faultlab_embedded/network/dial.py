@@ -7,7 +7,7 @@ import contextlib
 import os
 import socket
 
-from faultlab_embedded.network.bridge import in_own_thread
+from faultlab_embedded.network.bridge import run_in_own_thread
 from faultlab_embedded.node.runtime import syscalls as sc
 
 CONNECT_TIMEOUT_S = 5.0
@@ -21,7 +21,7 @@ async def dial(namespace: int | None, port: int) -> socket.socket:
     the first OSError (which may be a TimeoutError) if every attempt fails.
     """
     refusals: list[OSError] = []
-    endpoints = await _sockets(namespace)
+    endpoints = await _create_sockets_in(namespace)
     while endpoints:
         endpoint = endpoints.pop(0)
         try:
@@ -40,26 +40,26 @@ async def dial(namespace: int | None, port: int) -> socket.socket:
     raise refusals[0]
 
 
-async def _sockets(namespace: int | None) -> list[socket.socket]:
+async def _create_sockets_in(namespace: int | None) -> list[socket.socket]:
     """Creates one socket per address family in the namespace.
 
     A socket belongs to the namespace in which it was created, whichever thread uses it later.
     """
     if namespace is None:
-        return _make()
+        return _create_sockets()
     netns_fd = os.dup(namespace)  # the pod may end meanwhile
 
     def inside() -> list[socket.socket]:
         try:
             sc.setns(netns_fd, sc.CLONE_NEWNET)
-            return _make()
+            return _create_sockets()
         finally:
             os.close(netns_fd)
 
-    return await in_own_thread(inside)
+    return await run_in_own_thread(inside)
 
 
-def _make() -> list[socket.socket]:
+def _create_sockets() -> list[socket.socket]:
     sockets = [socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)]
     with contextlib.suppress(OSError):  # a kernel without IPv6
         sockets.append(socket.socket(socket.AF_INET6, socket.SOCK_STREAM | socket.SOCK_NONBLOCK))

@@ -14,20 +14,20 @@ HOST_CONF = "multi on\n"
 """/etc/host.conf of pods: glibc returns all addresses of a name."""
 
 Object = Mapping[str, Any]
-Line = tuple[str, tuple[str, ...]]
+HostsLine = tuple[str, tuple[str, ...]]
 """An address and the names it has."""
 
 
-def names_of(host: str, namespace: str, seen_from: str) -> tuple[str, ...]:
+def list_dns_names(host: str, namespace: str, seen_from: str) -> tuple[str, ...]:
     """Returns all DNS names of `host` (SERVICE or POD.SERVICE) for a pod in the namespace `seen_from`."""
     qualified = f"{host}.{namespace}"
     names = (qualified, f"{qualified}.svc", f"{qualified}.svc.{CLUSTER_DOMAIN}")
     return (host, *names) if namespace == seen_from else names
 
 
-def service_lines(
+def build_service_lines(
     endpoints: Iterable[Object], seen_from: str, cluster_ips: Mapping[tuple[str, str], str] | None = None
-) -> list[Line]:
+) -> list[HostsLine]:
     """Returns the /etc/hosts lines for all Services, as seen from a namespace, in a deterministic order.
 
     `cluster_ips` has the Services' addresses by (namespace, name). A Service without one resolves to the
@@ -35,7 +35,8 @@ def service_lines(
     """
     virtual = cluster_ips or {}
     lines = [
-        (address, names_of(name, namespace, seen_from)) for (namespace, name), address in virtual.items()
+        (address, list_dns_names(name, namespace, seen_from))
+        for (namespace, name), address in virtual.items()
     ]
     for service_endpoints in sorted(
         endpoints, key=lambda obj: (obj["metadata"]["namespace"], obj["metadata"]["name"])
@@ -45,13 +46,17 @@ def service_lines(
             for address in subset.get("addresses") or ():
                 hostname = address.get("hostname")
                 if hostname:
-                    lines.append((address["ip"], names_of(f"{hostname}.{service}", namespace, seen_from)))
+                    lines.append(
+                        (address["ip"], list_dns_names(f"{hostname}.{service}", namespace, seen_from))
+                    )
                 if (namespace, service) not in virtual:
-                    lines.append((address["ip"], names_of(service, namespace, seen_from)))
+                    lines.append((address["ip"], list_dns_names(service, namespace, seen_from)))
     return sorted(set(lines), key=lambda line: (line[1], line[0]))
 
 
-def hosts_file(lines: Iterable[Line], *, hostname: str, address: str, own_names: tuple[str, ...] = ()) -> str:
+def render_hosts_file(
+    lines: Iterable[HostsLine], *, hostname: str, address: str, own_names: tuple[str, ...] = ()
+) -> str:
     """Renders one pod's /etc/hosts: loopback, the pod itself, then the Services."""
     pod_names = " ".join(dict.fromkeys((*own_names, hostname)))
     head = ["# Kept by the embedded node; changes are lost.", "127.0.0.1\tlocalhost"]

@@ -43,10 +43,10 @@ _CLOSED_PORT: Final = 1
 
 
 @lru_cache(maxsize=8)
-def transaction(forwards: tuple[Forward, ...], node_address: str) -> bytes:
+def encode_transaction(forwards: tuple[Forward, ...], node_address: str) -> bytes:
     """Encodes an nftables transaction that replaces all rules at once. Open connections keep their pods."""
     family = nft.NFPROTO_IPV6 if ":" in node_address else nft.NFPROTO_IPV4
-    hook = _nested(NFTA_HOOK_HOOKNUM=_OUTPUT, NFTA_HOOK_PRIORITY=_DESTINATION_NAT_PRIORITY)
+    hook = _nest_attributes(NFTA_HOOK_HOOKNUM=_OUTPUT, NFTA_HOOK_PRIORITY=_DESTINATION_NAT_PRIORITY)
     chain = {"NFTA_CHAIN_TABLE": _TABLE, "NFTA_CHAIN_NAME": _CHAIN, "NFTA_CHAIN_TYPE": "nat"}
     rule_location = {"NFTA_RULE_TABLE": _TABLE, "NFTA_RULE_CHAIN": _CHAIN}
     changes: list[tuple[Any, int, int, dict[str, Any]]] = [
@@ -55,16 +55,26 @@ def transaction(forwards: tuple[Forward, ...], node_address: str) -> bytes:
         (nft.nft_rule_msg, nft.NFT_MSG_DELRULE, NLM_F_ACK, rule_location),
     ]
     for forward in forwards:
-        for rule in _rules(forward, family, Backend(node_address, _CLOSED_PORT)):
-            steps = [_nested(NFTA_EXPR_NAME=name, NFTA_EXPR_DATA=_nested(**data)) for name, data in rule]
+        for rule in _build_rules(forward, family, Backend(node_address, _CLOSED_PORT)):
+            steps = [
+                _nest_attributes(NFTA_EXPR_NAME=name, NFTA_EXPR_DATA=_nest_attributes(**data))
+                for name, data in rule
+            ]
             fields = {**rule_location, "NFTA_RULE_EXPRESSIONS": steps}
             changes.append((nft.nft_rule_msg, nft.NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND, fields))
     messages = (
-        _encoded(kind(), NFNL_SUBSYS_NFTABLES << 8 | number, flags, nfgen_family=family, **_nested(**fields))
+        _encode_message(
+            kind(),
+            NFNL_SUBSYS_NFTABLES << 8 | number,
+            flags,
+            nfgen_family=family,
+            **_nest_attributes(**fields),
+        )
         for kind, number, flags, fields in changes
     )
     begin, end = (
-        _encoded(nfgen_msg(), mark, 0, res_id=NFNL_SUBSYS_NFTABLES) for mark in (_BATCH_BEGIN, _BATCH_END)
+        _encode_message(nfgen_msg(), mark, 0, res_id=NFNL_SUBSYS_NFTABLES)
+        for mark in (_BATCH_BEGIN, _BATCH_END)
     )
     return b"".join((begin, *messages, end))
 
@@ -89,7 +99,7 @@ def commit(encoded: bytes, opened: ExitStack) -> None:
         raise OSError(code, os.strerror(code))
 
 
-def _rules(forward: Forward, family: int, refuser: Backend) -> Iterator[list[Expression]]:
+def _build_rules(forward: Forward, family: int, refuser: Backend) -> Iterator[list[Expression]]:
     """Yields one DNAT rule per backend, which together balance connections round robin.
 
     Each rule takes every n-th connection that reaches it, where n backends are left. Without backends,
@@ -98,11 +108,11 @@ def _rules(forward: Forward, family: int, refuser: Backend) -> Iterator[list[Exp
     address = ip_address(forward.address).packed
     match = [
         _load(_NETWORK_HEADER, 16 if family == nft.NFPROTO_IPV4 else 24, len(address)),
-        _equals(address),
+        _compare_equal(address),
         ("meta", {"NFTA_META_DREG": 1, "NFTA_META_KEY": _META_L4PROTO}),
-        _equals(bytes([_PROTOCOLS[forward.protocol]])),
+        _compare_equal(bytes([_PROTOCOLS[forward.protocol]])),
         _load(_TRANSPORT_HEADER, 2, 2),
-        _equals(forward.port.to_bytes(2)),
+        _compare_equal(forward.port.to_bytes(2)),
     ]
     translate = {"NFTA_NAT_TYPE": _DNAT, "NFTA_NAT_FAMILY": family}
     translate |= {"NFTA_NAT_REG_ADDR_MIN": 1, "NFTA_NAT_REG_PROTO_MIN": 2}
@@ -112,7 +122,7 @@ def _rules(forward: Forward, family: int, refuser: Backend) -> Iterator[list[Exp
         counter = {"NFTA_NG_DREG": 1, "NFTA_NG_MODULUS": remaining, "NFTA_NG_TYPE": _INCREMENTAL}
         yield [
             *match,
-            *([("numgen", counter), _equals(bytes(4))] if remaining > 1 else []),
+            *([("numgen", counter), _compare_equal(bytes(4))] if remaining > 1 else []),
             _store(1, ip_address(backend.address).packed),
             _store(2, backend.port.to_bytes(2)),
             ("nat", translate),
@@ -124,22 +134,26 @@ def _load(header: int, offset: int, length: int) -> Expression:
     return "payload", {"NFTA_PAYLOAD_DREG": 1, **where}
 
 
-def _equals(value: bytes) -> Expression:
-    return "cmp", {"NFTA_CMP_SREG": 1, "NFTA_CMP_OP": _EQUAL, "NFTA_CMP_DATA": _nested(NFTA_DATA_VALUE=value)}
+def _compare_equal(value: bytes) -> Expression:
+    return "cmp", {
+        "NFTA_CMP_SREG": 1,
+        "NFTA_CMP_OP": _EQUAL,
+        "NFTA_CMP_DATA": _nest_attributes(NFTA_DATA_VALUE=value),
+    }
 
 
 def _store(register: int, value: bytes) -> Expression:
     return "immediate", {
         "NFTA_IMMEDIATE_DREG": register,
-        "NFTA_IMMEDIATE_DATA": _nested(NFTA_DATA_VALUE=value),
+        "NFTA_IMMEDIATE_DATA": _nest_attributes(NFTA_DATA_VALUE=value),
     }
 
 
-def _nested(**attributes: Any) -> dict[str, Any]:
+def _nest_attributes(**attributes: Any) -> dict[str, Any]:
     return {"attrs": [list(attribute) for attribute in attributes.items()]}
 
 
-def _encoded(message: Any, number: int, flags: int, **fields: Any) -> bytes:
+def _encode_message(message: Any, number: int, flags: int, **fields: Any) -> bytes:
     message["header"]["type"] = number
     message["header"]["flags"] = NLM_F_REQUEST | flags
     for name, value in fields.items():

@@ -13,16 +13,16 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 
-from faultlab_embedded.network.bridge import Bridge, Sandbox, in_own_thread
+from faultlab_embedded.network.bridge import Bridge, Sandbox, run_in_own_thread
 from faultlab_embedded.network.services import (
     Backend,
     Forward,
     Key,
     Object,
-    addresses_of,
-    forwards_of,
+    assign_addresses,
+    build_forwards,
+    get_key,
     is_draining,
-    key_of,
 )
 from faultlab_embedded.node.runtime import syscalls as sc
 
@@ -61,19 +61,19 @@ class ServiceProxy:
         """The clients by address. The node is first, since a thread cannot return from a pod's namespace."""
         self._changed = asyncio.Event()
         self._syncing = asyncio.Lock()
-        self._missing: str | None = None
+        self._nat_error: str | None = None
         """Why the kernel cannot do NAT; empty if it can, None until a Service needs it."""
         self._warned: set[Key] = set()
 
-    def changed(self, resource: str, event: str, obj: Object) -> None:
+    def on_service_event(self, resource: str, event: str, obj: Object) -> None:
         """Handles a watch event on `services` or `endpoints`."""
         if event == "DELETED":
-            self._objects[resource].pop(key_of(obj), None)
+            self._objects[resource].pop(get_key(obj), None)
         else:
-            self._objects[resource][key_of(obj)] = obj
+            self._objects[resource][get_key(obj)] = obj
         self._changed.set()
 
-    def pod_changed(self, event: str, pod: Object) -> None:
+    def on_pod_event(self, event: str, pod: Object) -> None:
         """Handles a watch event on pods, to track which ones are draining."""
         uid = pod["metadata"]["uid"]
         if event != "DELETED" and is_draining(pod):
@@ -100,21 +100,21 @@ class ServiceProxy:
 
     async def _sync(self) -> None:
         async with self._syncing:
-            addresses = addresses_of(self._objects["services"], self._subnet)
-            if addresses and self._missing is None:
-                self._missing = await self._try_kernel(next(iter(addresses.values())))
-            if self._missing:
-                self._report(set(addresses))
+            addresses = assign_addresses(self._objects["services"], self._subnet)
+            if addresses and self._nat_error is None:
+                self._nat_error = await self._try_kernel(next(iter(addresses.values())))
+            if self._nat_error:
+                self._warn_about_nat(set(addresses))
                 return
             await self._update(addresses)
             self._publish(addresses)
 
-    def _forwards(self, addresses: Mapping[Key, str], client: str) -> tuple[Forward, ...]:
+    def _compute_forwards(self, addresses: Mapping[Key, str], client: str) -> tuple[Forward, ...]:
         services, endpoints = self._objects["services"], self._objects["endpoints"]
         draining = self._draining.values()
         forwards: list[Forward] = []
         for key in sorted(addresses.keys() & services.keys()):
-            forwards += forwards_of(services[key], addresses[key], endpoints.get(key), client, draining)
+            forwards += build_forwards(services[key], addresses[key], endpoints.get(key), client, draining)
         return tuple(forwards)
 
     async def _update(self, addresses: Mapping[Key, str]) -> None:
@@ -123,11 +123,11 @@ class ServiceProxy:
         has_session_affinity = any(
             service["spec"].get("sessionAffinity") == "ClientIP" for service in services
         )
-        shared = self._forwards(addresses, self._node_address)
+        shared = self._compute_forwards(addresses, self._node_address)
         stale = [
             (address, client, forwards)
             for address, client in self._clients.items()
-            if (forwards := self._forwards(addresses, address) if has_session_affinity else shared)
+            if (forwards := self._compute_forwards(addresses, address) if has_session_affinity else shared)
             != client.forwards
         ]
         errors = await self._install([(client.sandbox, forwards) for _, client, forwards in stale])
@@ -140,16 +140,16 @@ class ServiceProxy:
             asyncio.get_running_loop().call_later(_RETRY_S, self._changed.set)
 
     async def _install(
-        self, wanted: Sequence[tuple[Sandbox | None, tuple[Forward, ...]]]
+        self, targets: Sequence[tuple[Sandbox | None, tuple[Forward, ...]]]
     ) -> list[OSError | None]:
         """Installs rules in each sandbox (None is the node). Returns each one's error, or None."""
-        if not wanted:
+        if not targets:
             return []
         # Duplicate the descriptors, since a pod may end meanwhile.
         namespaces = [
-            (os.dup(sandbox.namespaces["net"]) if sandbox else None, rules) for sandbox, rules in wanted
+            (os.dup(sandbox.namespaces["net"]) if sandbox else None, rules) for sandbox, rules in targets
         ]
-        return await in_own_thread(partial(_install_inside, namespaces, self._node_address))
+        return await run_in_own_thread(partial(_install_inside, namespaces, self._node_address))
 
     async def _try_kernel(self, address: str) -> str:
         """Tests the kernel with rules that use every expression needed. Returns the error text, or ""."""
@@ -161,10 +161,10 @@ class ServiceProxy:
         self._clients[self._node_address].forwards = trial
         return ""
 
-    def _report(self, keys: set[Key]) -> None:
+    def _warn_about_nat(self, keys: set[Key]) -> None:
         services = self._objects["services"]
         message = (
-            f"this kernel cannot translate Services' addresses ({self._missing}), so the name resolves to "
+            f"this kernel cannot translate Services' addresses ({self._nat_error}), so the name resolves to "
             "the pods, on their own ports: run `sudo modprobe -a nft_chain_nat nft_nat nft_numgen` and "
             "restart the world"
         )
@@ -174,7 +174,7 @@ class ServiceProxy:
 
 
 def _install_inside(
-    wanted: Sequence[tuple[int | None, tuple[Forward, ...]]], node_address: str
+    targets: Sequence[tuple[int | None, tuple[Forward, ...]]], node_address: str
 ) -> list[OSError | None]:
     """Enters each network namespace, installs its rules and closes its descriptor. Returns the errors.
 
@@ -184,12 +184,12 @@ def _install_inside(
 
     errors: list[OSError | None] = []
     with ExitStack() as opened:
-        for namespace, forwards in wanted:
+        for namespace, forwards in targets:
             try:
                 if namespace is not None:
                     opened.callback(os.close, namespace)
                     sc.setns(namespace, sc.CLONE_NEWNET)
-                nat.commit(nat.transaction(forwards, node_address), opened)
+                nat.commit(nat.encode_transaction(forwards, node_address), opened)
             except OSError as error:
                 errors.append(error)
             else:

@@ -7,15 +7,15 @@ from collections.abc import Collection, Iterator, Mapping
 from ipaddress import ip_address, ip_network
 from typing import Any, Final, NamedTuple
 
-from faultlab_embedded.kinds.podspec import service_port
+from faultlab_embedded.kinds.podspec import resolve_service_port
 
 Object = Mapping[str, Any]
 Key = tuple[str, str]
 """A Service's namespace and name."""
 
-_FIRST: Final = 0x8000
+_RANGE_OFFSET: Final = 0x8000
 """The offset of the Service range in the pod subnet: 198.18.128.0 and up, fd10:88::8000 and up."""
-_SIZE: Final = 4096
+_RANGE_SIZE: Final = 4096
 
 
 class Backend(NamedTuple):
@@ -32,18 +32,18 @@ class Forward(NamedTuple):
     backends: tuple[Backend, ...]
 
 
-def key_of(obj: Object) -> Key:
+def get_key(obj: Object) -> Key:
     return obj["metadata"].get("namespace", ""), obj["metadata"].get("name", "")
 
 
-def free_address(subnet: str, key: Key, taken: Collection[str]) -> str | None:
+def pick_free_address(subnet: str, key: Key, taken: Collection[str]) -> str | None:
     """Picks a free address for a Service, or None if all are taken. A recreated Service gets the same one."""
-    first, start = ip_network(subnet)[_FIRST], _digest(*key)
-    candidates = (str(first + (start + step) % _SIZE) for step in range(_SIZE))
+    first, start = ip_network(subnet)[_RANGE_OFFSET], _hash_strings(*key)
+    candidates = (str(first + (start + step) % _RANGE_SIZE) for step in range(_RANGE_SIZE))
     return next((candidate for candidate in candidates if candidate not in taken), None)
 
 
-def addresses_of(services: Mapping[Key, Object], subnet: str) -> dict[Key, str]:
+def assign_addresses(services: Mapping[Key, Object], subnet: str) -> dict[Key, str]:
     """Returns the address that each Service's name resolves to. Headless Services have none.
 
     This is the Service's `clusterIP`, unless pods have no route to it: because its author chose it, or
@@ -54,7 +54,7 @@ def addresses_of(services: Mapping[Key, Object], subnet: str) -> dict[Key, str]:
     owners = {address: key for key, address in virtual.items() if _is_in_range(address, subnet)}
     addresses = {key: address for address, key in owners.items()}
     for key in sorted(virtual.keys() - addresses.keys()):
-        if address := free_address(subnet, key, set(addresses.values())):
+        if address := pick_free_address(subnet, key, set(addresses.values())):
             addresses[key] = address
     return addresses
 
@@ -66,7 +66,7 @@ def is_draining(pod: Object) -> bool:
     return is_ready and "deletionTimestamp" in pod["metadata"]
 
 
-def forwards_of(
+def build_forwards(
     service: Object, address: str, endpoints: Object | None, client: str, draining: Collection[Object] = ()
 ) -> Iterator[Forward]:
     """Yields the Service's ports as one client sees them. With session affinity, it always gets the same pod.
@@ -76,9 +76,9 @@ def forwards_of(
     spec = service["spec"]
     for port in spec.get("ports") or ():
         backends = sorted(_iter_ready_backends(endpoints or {}, port, address))
-        backends = backends or sorted(_draining_backends(service, port, address, draining))
+        backends = backends or sorted(_iter_draining_backends(service, port, address, draining))
         if backends and spec.get("sessionAffinity") == "ClientIP":
-            backends = [max(backends, key=lambda backend: _digest(client, backend.address))]
+            backends = [max(backends, key=lambda backend: _hash_strings(client, backend.address))]
         yield Forward(address, port["protocol"], port["port"], tuple(backends))
 
 
@@ -87,32 +87,36 @@ def _iter_ready_backends(endpoints: Object, port: Object, address: str) -> Itera
     for subset in endpoints.get("subsets") or ():
         for offered in subset.get("ports") or ():
             for ready in subset.get("addresses") or ():
-                if offered.get("name") == port.get("name") and _same_family(ready.get("ip", ""), address):
+                if offered.get("name") == port.get("name") and _is_same_family(ready.get("ip", ""), address):
                     yield Backend(ready["ip"], offered["port"])
 
 
-def _draining_backends(
+def _iter_draining_backends(
     service: Object, port: Object, address: str, draining: Collection[Object]
 ) -> Iterator[Backend]:
     selector = service["spec"].get("selector")
     for pod in draining if selector else ():
         labels, pod_address = pod["metadata"].get("labels") or {}, pod["status"].get("podIP", "")
-        is_selected = key_of(pod)[0] == key_of(service)[0] and selector.items() <= labels.items()
-        if is_selected and _same_family(pod_address, address) and (target := service_port(port, pod)):
+        is_selected = get_key(pod)[0] == get_key(service)[0] and selector.items() <= labels.items()
+        if (
+            is_selected
+            and _is_same_family(pod_address, address)
+            and (target := resolve_service_port(port, pod))
+        ):
             yield Backend(pod_address, target["port"])
 
 
 def _is_in_range(address: str, subnet: str) -> bool:
-    first = ip_network(subnet)[_FIRST]
-    return _same_family(address, str(first)) and 0 <= int(ip_address(address)) - int(first) < _SIZE
+    first = ip_network(subnet)[_RANGE_OFFSET]
+    return _is_same_family(address, str(first)) and 0 <= int(ip_address(address)) - int(first) < _RANGE_SIZE
 
 
-def _same_family(unchecked: str, address: str) -> bool:
+def _is_same_family(unchecked: str, address: str) -> bool:
     try:
         return ip_address(unchecked).version == ip_address(address).version
     except ValueError:
         return False
 
 
-def _digest(*words: str) -> int:
+def _hash_strings(*words: str) -> int:
     return int.from_bytes(hashlib.blake2s("/".join(words).encode(), digest_size=4).digest())

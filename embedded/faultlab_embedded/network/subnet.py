@@ -19,14 +19,14 @@ SUBNETS: Final = ("198.18.0.0/15", "198.19.0.0/16", "240.88.0.0/16", "248.88.0.0
 _ROUTES: Final = Path("/proc/net/fib_trie")
 """The kernel's routes. Unlike /proc/net/route it lists all routing tables, and VPNs often have their own."""
 _DEAD_ENDS: Final = frozenset({"BLACKHOLE", "UNREACHABLE", "PROHIBIT", "THROW"})
-_SHORTEST_PREFIX: Final = 8
+_MIN_PREFIX_LENGTH: Final = 8
 """Anything wider is the default route or a part of it, such as a VPN's 128.0.0.0/1."""
 
 
 def choose_subnet(routes: Path = _ROUTES) -> str:
     """Returns the first of SUBNETS that overlaps none of the machine's routes, or else the last."""
     try:
-        routed = list(_destinations(routes.read_text()))
+        routed = list(_parse_destinations(routes.read_text()))
     except OSError:
         routed = []
     return next(
@@ -34,8 +34,8 @@ def choose_subnet(routes: Path = _ROUTES) -> str:
     )
 
 
-def _destinations(fib_trie: str) -> Iterator[IPv4Network]:
+def _parse_destinations(fib_trie: str) -> Iterator[IPv4Network]:
     for address, entries in re.findall(r"\|-- (\S+)((?:\s+/.*)+)", fib_trie):
         for prefix, kind in re.findall(r"/(\d+) \S+ (\w+)", entries):
-            if kind not in _DEAD_ENDS and int(prefix) >= _SHORTEST_PREFIX:
+            if kind not in _DEAD_ENDS and int(prefix) >= _MIN_PREFIX_LENGTH:
                 yield IPv4Network((address, int(prefix)))

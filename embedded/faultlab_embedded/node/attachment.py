@@ -14,7 +14,7 @@ MAX_BEHIND_BYTES = 4 * 1024 * 1024
 """A reader that is further behind is disconnected, since a container does not wait for its readers."""
 
 
-class Audience:
+class OutputBroadcaster:
     """Distributes the output of one run of a container to its log and to attached clients."""
 
     def __init__(self, log: ContainerLog) -> None:
@@ -43,25 +43,25 @@ class Audience:
 class _Tail:
     def __init__(self, stream: str) -> None:
         self.stream = stream
-        self._pieces: deque[bytes] = deque()
+        self._chunks: deque[bytes] = deque()
         self._size = 0
-        self._grown = asyncio.Event()
+        self._has_data = asyncio.Event()
 
     def put(self, data: bytes) -> None:
         if self._size <= MAX_BEHIND_BYTES:
-            self._pieces.append(data)
+            self._chunks.append(data)
             self._size += len(data)
-            self._grown.set()
+            self._has_data.set()
 
     async def read(self) -> AsyncIterator[bytes]:
         """Yields the stream's chunks until it ends. Raises ConnectionError if the reader fell behind."""
         while True:
-            while not self._pieces:
-                self._grown.clear()
-                await self._grown.wait()
+            while not self._chunks:
+                self._has_data.clear()
+                await self._has_data.wait()
             if self._size > MAX_BEHIND_BYTES:
                 raise ConnectionError(f"more than {MAX_BEHIND_BYTES} bytes behind the container")
-            chunk = self._pieces.popleft()
+            chunk = self._chunks.popleft()
             self._size -= len(chunk)
             if not chunk:
                 return
@@ -74,12 +74,14 @@ class Attachment:
     With `once`, the process's stdin is closed when the client's is, as with `stdinOnce`.
     """
 
-    def __init__(self, process: Process, audience: Audience, *, terminal: bool, once: bool) -> None:
+    def __init__(
+        self, process: Process, broadcaster: OutputBroadcaster, *, terminal: bool, once: bool
+    ) -> None:
         self._input = process.input
-        self._audience = audience
+        self._broadcaster = broadcaster
         self._once = once and not terminal
         channels = (Channel.STDOUT,) if terminal else (Channel.STDOUT, Channel.STDERR)
-        self._tails = {channel: audience.tail(channel) for channel in channels}
+        self._tails = {channel: broadcaster.tail(channel) for channel in channels}
         self._exited: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._process = process
         process.exited.add_done_callback(self._end)
@@ -115,4 +117,4 @@ class Attachment:
     def close(self) -> None:
         self._process.exited.remove_done_callback(self._end)
         for tail in self._tails.values():
-            self._audience.drop(tail)
+            self._broadcaster.drop(tail)

@@ -17,7 +17,7 @@ class BackOff:
     def __init__(self) -> None:
         self._next_s = 0.0
 
-    def after_run(self, ran_s: float) -> float:
+    def next_delay_s(self, ran_s: float) -> float:
         """Returns the seconds to wait after a run that took `ran_s`, and advances the back-off."""
         if ran_s >= RESET_AFTER_S:
             self._next_s = 0.0

@@ -14,31 +14,31 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from faultlab_embedded.images.cache import in_use
+from faultlab_embedded.images.cache import lock_in_use
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.kinds.podspec import is_sidecar
 from faultlab_embedded.node import logs
-from faultlab_embedded.node.attachment import Attachment, Audience
+from faultlab_embedded.node.attachment import Attachment, OutputBroadcaster
 from faultlab_embedded.node.backoff import BackOff
 from faultlab_embedded.node.context import NodeContext
-from faultlab_embedded.node.environment import ConfigError, container_environment
+from faultlab_embedded.node.environment import ConfigError, build_container_environment
 from faultlab_embedded.node.runtime import commands, hooks, probes, state_file
-from faultlab_embedded.node.runtime.launch import Extra, Launch, Process, StartFailed
-from faultlab_embedded.node.status import IMAGE_SUBSTITUTED, ContainerState, now, waiting
+from faultlab_embedded.node.runtime.launch import ContainerLaunch, ExecSpec, Process, StartFailed
+from faultlab_embedded.node.status import IMAGE_SUBSTITUTED, ContainerState, build_waiting_state, now
 from faultlab_embedded.node.storage.image_files import copy_contents
-from faultlab_embedded.node.surroundings import PodSurroundings, launch_of
+from faultlab_embedded.node.surroundings import PodContext, prepare_launch
 
 Object = Mapping[str, Any]
-_RETRY_S = (0.2, 0.5, 1.0, 2.0, 5.0)
-_PULL_RETRY_S = (2.0, 5.0, 10.0, 20.0, 60.0)
+_RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
+_PULL_RETRY_DELAYS_S = (2.0, 5.0, 10.0, 20.0, 60.0)
 _MAX_MESSAGE_BYTES = 4096
-_LAST_GRACE_S = 2.0
+_MIN_GRACE_S = 2.0
 """The time from stop signal to SIGKILL, if a hook or earlier containers have used up the grace period."""
 log = logging.getLogger(__name__)
 
 
-LOG_ENDS_WITHIN_S = 1.0
+LOG_DRAIN_TIMEOUT_S = 1.0
 """The timeout for draining the log after the process exits.
 
 Other processes may still hold its output open.
@@ -51,20 +51,20 @@ class ContainerRunner:
     def __init__(
         self,
         context: NodeContext,
-        around: PodSurroundings,
+        pod_context: PodContext,
         container: Object,
         restart_policy: str,
         *,
         init: bool = False,
     ) -> None:
         self._context = context
-        self._around = around
+        self._pod_context = pod_context
         self._container = container
         self._restart_policy = restart_policy
         self._stopping = asyncio.Event()
         self._woken = asyncio.Event()
         self._killed = False
-        self._replaced = False
+        self._image_changed = False
         """Whether the spec names a different image than the one that was pulled."""
         self._run_number = 0
         self._container_id = ""
@@ -80,8 +80,8 @@ class ContainerRunner:
         """The image, resolved once so that a restart runs the same version."""
         self._env: Mapping[str, str] = {}
         self._backoff = BackOff()
-        self._conversations: set[commands.Command] = set()
-        self._audience: Audience | None = None
+        self._exec_sessions: set[commands.ExecSession] = set()
+        self._broadcaster: OutputBroadcaster | None = None
         self.log: logs.ContainerLog | None = None
         self.state = ContainerState(container["name"], container.get("image", ""))
         self.state.sidecar = init and is_sidecar(container)
@@ -97,10 +97,10 @@ class ContainerRunner:
             while launch := await self._prepare(cleanup):
                 began = asyncio.get_running_loop().time()
                 code = await self._run_once(launch)
-                if self._stopping.is_set() or not (self._replaced or self._restarts_after(code)):
+                if self._stopping.is_set() or not (self._image_changed or self._should_restart(code)):
                     break
                 self._run_number += 1
-                if not self._replaced:
+                if not self._image_changed:
                     await self._back_off(asyncio.get_running_loop().time() - began)
         self.state.final = True
         self.state.ready = self.state.started = False
@@ -111,13 +111,13 @@ class ContainerRunner:
                 "message": "stopped before it ran",
             }
             self.state.state = self.state.last or {"terminated": terminated}
-        self._around.changed()
+        self._pod_context.schedule_status_update()
 
-    async def started(self) -> None:
+    async def wait_until_started(self) -> None:
         """Waits until the container has started and passed its startup probe, or `run` has returned."""
         await self._started.wait()
 
-    def resume(self, previous: Object, *, again: bool = False) -> None:
+    def resume(self, previous: Object, *, rerun: bool = False) -> None:
         """Restores the container's state from its status in the world's previous run.
 
         With `rerun`, the container runs again regardless of its restart policy.
@@ -133,7 +133,7 @@ class ContainerRunner:
             "containerID": previous["containerID"],
         }
         self.state.restarts = int(previous.get("restartCount") or 0)
-        if not again and not self._restarts_after(int(terminated.get("exitCode") or 0)):
+        if not rerun and not self._should_restart(int(terminated.get("exitCode") or 0)):
             self.state.state, self.state.final = {"terminated": terminated}, True
             self.state.container_id = str(previous["containerID"]).removeprefix("embedded://")
             return
@@ -147,7 +147,7 @@ class ContainerRunner:
         SIGKILL follows when the grace period ends.
         """
         delayed = after or "preStop" in (self._container.get("lifecycle") or {})
-        latest_s = grace_s + _LAST_GRACE_S if delayed and grace_s else grace_s
+        latest_s = grace_s + _MIN_GRACE_S if delayed and grace_s else grace_s
         asyncio.get_running_loop().call_later(latest_s, self.kill)
         if not self._stopping.is_set():
             self._stopping.set()
@@ -159,13 +159,13 @@ class ContainerRunner:
         """Applies a changed container spec. If the image differs, the container restarts with the new one."""
         if container.get("image") == self._container.get("image") or self._stopping.is_set():
             return
-        self._container, self._replaced = container, True
+        self._container, self._image_changed = container, True
         if not self.state.container_id:
             self.state.image = container.get("image", "")
         self._woken.set()
         self._set_ready(False)
         message = f"Container {self.state.name} definition changed, will be restarted"
-        self._termination = asyncio.create_task(self._terminate(self._grace_s(), message))
+        self._termination = asyncio.create_task(self._terminate(self._get_grace_s(), message))
 
     def kill(self) -> None:
         """Sends SIGKILL now, or as soon as a start in progress has completed."""
@@ -177,37 +177,37 @@ class ContainerRunner:
 
     # One run
 
-    async def _prepare(self, held: ExitStack) -> Launch | None:
+    async def _prepare(self, cleanup: ExitStack) -> ContainerLaunch | None:
         """Pulls the image and builds the launch, retrying on errors. Returns None if stopped first."""
         attempt = 0
         while not self._stopping.is_set():
-            if self._replaced:
-                self._image, self._replaced, self._backoff, attempt = None, False, BackOff(), 0
+            if self._image_changed:
+                self._image, self._image_changed, self._backoff, attempt = None, False, BackOff(), 0
             try:
-                self._image = self._image or await self._pull(held)
+                self._image = self._image or await self._pull(cleanup)
                 if self._image and self._image.contents:
-                    directory = self._around.image_directory(self.state.name)
+                    directory = self._pod_context.image_directory(self.state.name)
                     await asyncio.to_thread(copy_contents, self._image, directory)
-                if self._image and not self._replaced and not self._stopping.is_set():
-                    return launch_of(self._context, self._around, self._container, self._image)
+                if self._image and not self._image_changed and not self._stopping.is_set():
+                    return prepare_launch(self._context, self._pod_context, self._container, self._image)
             except (ImageError, ConfigError, ValueError, OSError) as error:
-                self._not_startable(error, attempt)
-                delays = _PULL_RETRY_S if isinstance(error, ImageError) else _RETRY_S
+                self._record_not_startable(error, attempt)
+                delays = _PULL_RETRY_DELAYS_S if isinstance(error, ImageError) else _RETRY_DELAYS_S
                 await self._pause(delays[min(attempt, len(delays) - 1)])
                 attempt += 1
         return None
 
-    async def _pull(self, held: ExitStack) -> Image | None:
+    async def _pull(self, cleanup: ExitStack) -> Image | None:
         """Pulls the image and protects it from pruning. Returns None if the container is stopped first."""
-        pod_context = self._around
-        env = container_environment(pod_context.pod, self._container, {}, pod_context.lookup)
+        pod_context = self._pod_context
+        env = build_container_environment(pod_context.pod, self._container, {}, pod_context.lookup)
         volumes = [
             bind.source
             for bind in pod_context.binds(self._container, env)
             if bind.directory and not bind.read_only
         ]
         name = self._container.get("image", "")
-        pulling = asyncio.create_task(self._context.images.pull(name, volumes, self._event, env))
+        pulling = asyncio.create_task(self._context.images.pull(name, volumes, self._record_event, env))
         stopping = asyncio.create_task(self._stopping.wait())
         await asyncio.wait((pulling, stopping), return_when=asyncio.FIRST_COMPLETED)
         stopping.cancel()
@@ -215,25 +215,25 @@ class ContainerRunner:
             return None
         image = pulling.result()
         for entry in filter(None, (image.cache_entry, *image.more_cache_entries)):
-            held.enter_context(in_use(Path(entry)))
+            cleanup.enter_context(lock_in_use(Path(entry)))
         if image.substitution:
             self.state.substitution = image.substitution
             self._warn(IMAGE_SUBSTITUTED, image.substitution)
         return image
 
-    async def _run_once(self, launch: Launch) -> int:
+    async def _run_once(self, launch: ContainerLaunch) -> int:
         """Starts the container once, waits for it to exit, and returns its exit code."""
         container_id = self._container_id = secrets.token_hex(32)
         self._env, self._user = launch.env, launch.user or (0, 0)
         self.log = self._open_log()
-        self._audience = Audience(self.log)
-        self._event("Created", f"Created container: {self.state.name}")
+        self._broadcaster = OutputBroadcaster(self.log)
+        self._record_event("Created", f"Created container: {self.state.name}")
         directory = state_file.prepare(self._context.run, container_id)
-        created = partial(state_file.write, directory, self._around.pod["metadata"], self.state.name)
-        feed = self._audience.feed
+        created = partial(state_file.write, directory, self._pod_context.pod["metadata"], self.state.name)
+        feed = self._broadcaster.feed
         try:
             process = self._process = await self._context.priorities.start(
-                self._around.pod,
+                self._pod_context.pod,
                 lambda niceness: self._context.launcher.run(
                     replace(launch, niceness=niceness), feed, created
                 ),
@@ -241,51 +241,51 @@ class ContainerRunner:
         except StartFailed as error:
             state_file.remove(self._context.run, container_id)
             self.log.close()
-            return self._start_failed(str(error))
-        self._event("Started", f"Started container {self.state.name}")
+            return self._record_start_failure(str(error))
+        self._record_event("Started", f"Started container {self.state.name}")
         started_at = now()
-        if self._stopping.is_set() or self._replaced:  # It happened while the container was starting.
+        if self._stopping.is_set() or self._image_changed:  # It happened while the container was starting.
             process.signal(
                 self._stop_signal if self._stopping.is_set() and not self._killed else signal.SIGKILL
             )
-        supervision = asyncio.create_task(self._attend({"running": {"startedAt": started_at}}))
+        supervision = asyncio.create_task(self._supervise({"running": {"startedAt": started_at}}))
         code = await process.exited
         supervision.cancel()
         if process.input is not None:
             process.input.close()
         if not launch.own_pids:
             process.kill_group()
-            await asyncio.gather(*(command.hang_up() for command in self._conversations))
+            await asyncio.gather(*(command.hang_up() for command in self._exec_sessions))
         state_file.remove(self._context.run, container_id)
-        message = self._termination_message() or await self._last_words(code)
-        self._ended(code, started_at, "Completed" if code == 0 else "Error", message)
+        message = self._read_termination_message() or await self._read_fallback_message(code)
+        self._record_termination(code, started_at, "Completed" if code == 0 else "Error", message)
         return code
 
-    def _termination_message(self) -> str:
+    def _read_termination_message(self) -> str:
         """Returns the last 4 KiB that the container wrote to its terminationMessagePath."""
-        with suppress(OSError), self._around.termination_log(self.state.name).open("rb") as file:
+        with suppress(OSError), self._pod_context.termination_log(self.state.name).open("rb") as file:
             file.seek(max(0, file.seek(0, os.SEEK_END) - _MAX_MESSAGE_BYTES))
             return file.read(_MAX_MESSAGE_BYTES).decode(errors="replace")
         return ""
 
-    async def _last_words(self, code: int) -> str:
+    async def _read_fallback_message(self, code: int) -> str:
         """Returns the tail of a failed container's log if its policy is FallbackToLogsOnError, else ""."""
         falls_back = self._container.get("terminationMessagePolicy") == "FallbackToLogsOnError"
         if not code or not falls_back or self.log is None:
             return ""
         # The end of a process may be known before its last output has been read.
         with suppress(TimeoutError):
-            async with asyncio.timeout(LOG_ENDS_WITHIN_S):
+            async with asyncio.timeout(LOG_DRAIN_TIMEOUT_S):
                 while not self.log.closed:
                     await self.log.wait_for_more()
-        return logs.last_words(self.log.path)
+        return logs.read_termination_message(self.log.path)
 
-    def _start_failed(self, message: str) -> int:
+    def _record_start_failure(self, message: str) -> int:
         self._warn("Failed", f"Error: failed to start container {self.state.name!r}: {message}")
-        self._ended(128, now(), "StartError", message)
+        self._record_termination(128, now(), "StartError", message)
         return 128
 
-    def _ended(self, code: int, started_at: str, reason: str, message: str) -> None:
+    def _record_termination(self, code: int, started_at: str, reason: str, message: str) -> None:
         terminated = {
             "exitCode": code,
             "reason": reason,
@@ -298,28 +298,28 @@ class ContainerRunner:
         self.state.ready = self.state.started = False
         if self.state.running:
             self.state.state = {"terminated": terminated}
-            self._around.changed()
+            self._pod_context.schedule_status_update()
         else:
             self._set_state({"terminated": terminated})
 
-    def _restarts_after(self, code: int) -> bool:
+    def _should_restart(self, code: int) -> bool:
         return self._restart_policy == "Always" or (self._restart_policy == "OnFailure" and code != 0)
 
     async def _back_off(self, ran_s: float) -> None:
-        delay = self._backoff.after_run(ran_s)
+        delay = self._backoff.next_delay_s(ran_s)
         if delay:
             self.state.last = self.state.state
-            pod = self._around.pod["metadata"]
+            pod = self._pod_context.pod["metadata"]
             where = f"container={self.state.name} pod={pod['name']}_{pod['namespace']}({pod['uid']})"
             text = f"back-off {_format_duration(delay)} restarting failed {where}"
-            self.state.state = waiting("CrashLoopBackOff", text)
+            self.state.state = build_waiting_state("CrashLoopBackOff", text)
             self._warn(
                 "BackOff", f"Back-off restarting failed container {self.state.name} in pod {pod['name']}"
             )
-            self._around.changed()
+            self._pod_context.schedule_status_update()
             await self._pause(delay)
 
-    def _not_startable(self, error: Exception, attempt: int) -> None:
+    def _record_not_startable(self, error: Exception, attempt: int) -> None:
         reason = "CreateContainerConfigError"
         if isinstance(error, ImageError):
             reason = "ImagePullBackOff" if attempt else "ErrImagePull"
@@ -327,13 +327,13 @@ class ContainerRunner:
             self._warn("Failed", f"Error: {reason}: {error}")
         if "terminated" in self.state.state:
             self.state.last = self.state.state
-        self.state.state = waiting(reason, str(error))
-        self._around.changed()
+        self.state.state = build_waiting_state(reason, str(error))
+        self._pod_context.schedule_status_update()
 
     async def _pause(self, seconds: float) -> None:
         """Sleeps, but wakes early if the container is stopped or gets another image."""
         self._woken.clear()
-        if not self._stopping.is_set() and not self._replaced:
+        if not self._stopping.is_set() and not self._image_changed:
             with suppress(TimeoutError):
                 async with asyncio.timeout(seconds):
                     await self._woken.wait()
@@ -342,41 +342,43 @@ class ContainerRunner:
     def _stop_signal(self) -> signal.Signals:
         return signal.Signals[self._image.stop_signal] if self._image else signal.SIGTERM
 
-    async def _terminate(self, grace_s: float, why: str, after: Sequence[ContainerRunner] = ()) -> None:
+    async def _terminate(self, grace_s: float, message: str, after: Sequence[ContainerRunner] = ()) -> None:
         """Ends the current run: preStop hook, stop signal, SIGKILL."""
         process, loop = self._process, asyncio.get_running_loop()
         if process is None or process.exited.done():
             return
-        self._event("Killing", why)
+        self._record_event("Killing", message)
         deadline = loop.time() + grace_s
-        if grace_s > 0 and (failure := await hooks.run("preStop", self._target(), grace_s)):
+        if grace_s > 0 and (failure := await hooks.run("preStop", self._make_probe_target(), grace_s)):
             self._warn("FailedPreStopHook", f"PreStopHook failed: {failure}")
         with suppress(TimeoutError):
             async with asyncio.timeout_at(deadline):
                 for other in after:
                     await other._idle.wait()
         process.signal(self._stop_signal)
-        loop.call_at(max(deadline, loop.time() + _LAST_GRACE_S), process.signal, signal.SIGKILL)
+        loop.call_at(max(deadline, loop.time() + _MIN_GRACE_S), process.signal, signal.SIGKILL)
 
     # Hooks and probes
 
-    def _target(self) -> probes.Target:
-        return probes.Target(self._container, self._around.address, self._context.http, self._execute)
+    def _make_probe_target(self) -> probes.ProbeTarget:
+        return probes.ProbeTarget(
+            self._container, self._pod_context.address, self._context.http, self._execute
+        )
 
-    async def _attend(self, running: dict[str, Any]) -> None:
+    async def _supervise(self, running: dict[str, Any]) -> None:
         """Runs the postStart hook, marks the container as running, and then runs its probes."""
-        if failure := await hooks.run("postStart", self._target(), hooks.POST_START_S):
+        if failure := await hooks.run("postStart", self._make_probe_target(), hooks.POST_START_TIMEOUT_S):
             self._warn("FailedPostStartHook", f"PostStartHook failed: {failure}")
-            await self._terminate(self._grace_s(), "FailedPostStartHook")
+            await self._terminate(self._get_grace_s(), "FailedPostStartHook")
             return
         self._set_state(running)
-        if "startupProbe" in self._container and not await anext(self._verdicts("Startup")):
-            await self._failed_probe("startup")
+        if "startupProbe" in self._container and not await anext(self._iter_probe_results("Startup")):
+            await self._terminate_for_probe("startup")
             return
         self._set_started()
         await asyncio.gather(self._follow_liveness(), self._follow_readiness())
 
-    async def _verdicts(self, kind: str) -> AsyncIterator[bool]:
+    async def _iter_probe_results(self, kind: str) -> AsyncIterator[bool]:
         """Yields the results of the container's Startup, Liveness or Readiness probe, if it has one."""
 
         def on_failure(reason: str) -> None:
@@ -387,27 +389,31 @@ class ContainerRunner:
             is_first_readiness = kind == "Readiness" and self._run_number == 0
             is_eager = is_first_readiness and self._image is not None and self._image.probed_eagerly
             eager_lock = self._context.eager_probes if is_eager else None
-            async for result in probes.verdicts(probe, self._target(), on_failure, eager_lock):
+            async for result in probes.run_probe_loop(
+                probe, self._make_probe_target(), on_failure, eager_lock
+            ):
                 yield result
 
     async def _follow_liveness(self) -> None:
-        async for alive in self._verdicts("Liveness"):
+        async for alive in self._iter_probe_results("Liveness"):
             if not alive:
-                await self._failed_probe("liveness")
+                await self._terminate_for_probe("liveness")
                 return
 
     async def _follow_readiness(self) -> None:
-        async for ready in self._verdicts("Readiness"):
-            self._set_ready(ready and not self._replaced)
+        async for ready in self._iter_probe_results("Readiness"):
+            self._set_ready(ready and not self._image_changed)
 
-    async def _failed_probe(self, kind: str) -> None:
+    async def _terminate_for_probe(self, kind: str) -> None:
         if not self._stopping.is_set():
-            grace_s = self._container[f"{kind}Probe"].get("terminationGracePeriodSeconds") or self._grace_s()
+            grace_s = (
+                self._container[f"{kind}Probe"].get("terminationGracePeriodSeconds") or self._get_grace_s()
+            )
             message = f"Container {self.state.name} failed {kind} probe, will be restarted"
             await self._terminate(grace_s, message)
 
-    def _grace_s(self) -> float:
-        return float(self._around.pod["spec"].get("terminationGracePeriodSeconds", 30))
+    def _get_grace_s(self) -> float:
+        return float(self._pod_context.pod["spec"].get("terminationGracePeriodSeconds", 30))
 
     def _set_state(self, state: dict[str, Any]) -> None:
         """Sets the first state of a new run. The previous run's termination becomes the last state."""
@@ -417,76 +423,80 @@ class ContainerRunner:
         self.state.image, self.state.user = self._container.get("image", ""), self._user
         # Not earlier: a fault that found the id in the pod's status would hit the shim, not the program.
         self.state.container_id = self._container_id
-        self._around.changed()
+        self._pod_context.schedule_status_update()
 
     def _set_started(self) -> None:
         self.state.started = True
-        self.state.ready = "readinessProbe" not in self._container and not self._replaced
+        self.state.ready = "readinessProbe" not in self._container and not self._image_changed
         self._started.set()
-        self._around.changed()
+        self._pod_context.schedule_status_update()
 
     def _set_ready(self, ready: bool) -> None:
         if ready != self.state.ready:
             self.state.ready = ready
-            self._around.changed()
+            self._pod_context.schedule_status_update()
 
     async def _execute(self, command: list[str], timeout_s: float) -> tuple[int, str]:
         """Runs a command in the container. Returns (exit code, tail of its output).
 
         Raises StartFailed or TimeoutError.
         """
-        return await commands.run(self._context.launcher, self._pid(), self._extra(command), timeout_s)
+        return await commands.run(
+            self._context.launcher, self._get_pid(), self._build_exec_spec(command), timeout_s
+        )
 
-    async def converse(self, command: list[str], *, stdin: bool, terminal: bool) -> commands.Command:
+    async def execute_interactive(
+        self, command: list[str], *, stdin: bool, terminal: bool
+    ) -> commands.ExecSession:
         """Starts a command in the container, with its streams connected to the caller.
 
         Raises StartFailed or OSError.
         """
-        extra = self._extra(command, {"TERM": "xterm"} if terminal else {})
+        extra = self._build_exec_spec(command, {"TERM": "xterm"} if terminal else {})
         launcher = self._context.launcher
-        started = await commands.start(launcher, self._pid(), extra, stdin=stdin, terminal=terminal)
-        self._conversations.add(started)
-        started.exited.add_done_callback(lambda _: self._conversations.discard(started))
+        started = await commands.start(launcher, self._get_pid(), extra, stdin=stdin, terminal=terminal)
+        self._exec_sessions.add(started)
+        started.exited.add_done_callback(lambda _: self._exec_sessions.discard(started))
         return started
 
     def attach(self) -> Attachment:
         """Attaches to the container's main process. Raises StartFailed if it is not running."""
-        if self._process is None or self._audience is None or self._process.exited.done():
+        if self._process is None or self._broadcaster is None or self._process.exited.done():
             raise StartFailed("the container is not running")
         terminal, once = bool(self._container.get("tty")), bool(self._container.get("stdinOnce"))
-        return Attachment(self._process, self._audience, terminal=terminal, once=once)
+        return Attachment(self._process, self._broadcaster, terminal=terminal, once=once)
 
-    def _pid(self) -> int:
+    def _get_pid(self) -> int:
         if self._process is None or self._process.exited.done():
             raise StartFailed("the container is not running")
         return self._process.pid
 
-    def _extra(self, command: list[str], more: Mapping[str, str] | None = None) -> Extra:
+    def _build_exec_spec(self, command: list[str], extra_env: Mapping[str, str] | None = None) -> ExecSpec:
         security = self._container.get("securityContext") or {}
         if self._image is None:
             raise StartFailed("the container is not running")
-        return Extra(
-            argv=[*map(self._image.local_program, command[:1]), *command[1:]],
-            env={**self._env, **(more or {})},
+        return ExecSpec(
+            argv=[*map(self._image.resolve_program, command[:1]), *command[1:]],
+            env={**self._env, **(extra_env or {})},
             cwd=self._container.get("workingDir") or self._image.working_dir,
             no_new_privileges=security.get("allowPrivilegeEscalation") is False,
-            niceness=self._context.priorities.niceness(self._around.pod),
+            niceness=self._context.priorities.choose_niceness(self._pod_context.pod),
         )
 
     # Files
 
     def _open_log(self) -> logs.ContainerLog:
-        meta = self._around.pod["metadata"]
-        directory = self._context.log_directory(meta["namespace"], meta["name"], meta["uid"])
+        meta = self._pod_context.pod["metadata"]
+        directory = self._context.get_log_directory(meta["namespace"], meta["name"], meta["uid"])
         directory = directory / self.state.name
         logs.remove(directory / f"{self._run_number - 2}.log")
         return logs.ContainerLog(directory / f"{self._run_number}.log")
 
-    def _event(self, reason: str, message: str) -> None:
-        self._context.recorder.normal(self._around.pod, reason, message, self._field_path)
+    def _record_event(self, reason: str, message: str) -> None:
+        self._context.recorder.normal(self._pod_context.pod, reason, message, self._field_path)
 
     def _warn(self, reason: str, message: str) -> None:
-        self._context.recorder.warning(self._around.pod, reason, message, self._field_path)
+        self._context.recorder.warning(self._pod_context.pod, reason, message, self._field_path)
 
 
 def _format_duration(seconds: float) -> str:

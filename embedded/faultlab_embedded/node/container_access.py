@@ -19,18 +19,18 @@ class ContainerAccess:
     async def execute(self, command: Sequence[str], *, stdin: bool, terminal: bool) -> Program:
         """Starts a command in the container. Raises InternalError, worded as by a container runtime."""
         try:
-            return await self._runner.converse(list(command), stdin=stdin, terminal=terminal)
+            return await self._runner.execute_interactive(list(command), stdin=stdin, terminal=terminal)
         except (StartFailed, OSError) as error:
-            raise _failure("executing command in", error) from error
+            raise _make_error("executing command in", error) from error
 
     async def attach(self) -> Program:
         """Attaches to the container's main process. Raises InternalError."""
         try:
             return self._runner.attach()
         except StartFailed as error:
-            raise _failure("attaching to", error) from error
+            raise _make_error("attaching to", error) from error
 
 
-def _failure(doing: str, error: Exception) -> InternalError:
-    message = f"error {doing} container: {error}"
+def _make_error(action: str, error: Exception) -> InternalError:
+    message = f"error {action} container: {error}"
     return InternalError(f"Internal error occurred: {message}", details={"causes": [{"message": message}]})

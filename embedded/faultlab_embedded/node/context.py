@@ -10,14 +10,14 @@ import aiohttp
 
 from faultlab_embedded.network.bridge import Bridge
 from faultlab_embedded.network.proxy import ServiceProxy
-from faultlab_embedded.node.hosts import HostsKeeper
+from faultlab_embedded.node.hosts import HostsFileWriter
 from faultlab_embedded.node.paths import RUN_DIRECTORY
 from faultlab_embedded.node.priority import Priorities
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.node.runtime.launch import Launcher
-from faultlab_embedded.node.runtime.pull import Puller
-from faultlab_embedded.node.storage.claims import Claims
-from faultlab_embedded.node.storage.volumes import Access
+from faultlab_embedded.node.runtime.pull import ImagePuller
+from faultlab_embedded.node.storage.claims import ClaimStorage
+from faultlab_embedded.node.storage.volumes import ApiAccess
 from faultlab_embedded.store.registry import Registry
 
 
@@ -27,15 +27,15 @@ class NodeContext:
 
     registry: Registry
     home: Path
-    images: Puller
+    images: ImagePuller
     bridge: Bridge
     launcher: Launcher
-    recorder: Recorder
-    hosts: HostsKeeper
+    recorder: EventRecorder
+    hosts: HostsFileWriter
     proxy: ServiceProxy
-    claims: Claims
+    claims: ClaimStorage
     http: aiohttp.ClientSession
-    access: Access
+    access: ApiAccess
     api_port: int
     run: Path = RUN_DIRECTORY
     priorities: Priorities = field(default_factory=Priorities)
@@ -47,6 +47,6 @@ class NodeContext:
         """The node's IP address."""
         return self.bridge.node_address
 
-    def log_directory(self, namespace: str, name: str, uid: str) -> Path:
+    def get_log_directory(self, namespace: str, name: str, uid: str) -> Path:
         """Returns the pod's log directory, which has a subdirectory per container."""
         return self.home / "logs" / f"{namespace}_{name}_{uid}"

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from faultlab_embedded.node.node_object import capacity
+from faultlab_embedded.node.node_object import get_capacity
 
 Object = Mapping[str, Any]
 Lookup = Callable[[str, str], Object | None]
@@ -34,7 +34,7 @@ def expand(text: str, values: Mapping[str, str]) -> str:
     return _REFERENCE.sub(replace, text)
 
 
-def field_value(pod: Object, path: str) -> str:
+def resolve_field_ref(pod: Object, path: str) -> str:
     """Returns the value of a downward API field. Raises ConfigError for an unknown field."""
     meta, spec, status = pod["metadata"], pod.get("spec", {}), pod.get("status", {})
     subscript = re.fullmatch(r"metadata\.(labels|annotations)\['([^']+)'\]", path)
@@ -44,8 +44,8 @@ def field_value(pod: Object, path: str) -> str:
         "metadata.name": lambda: meta["name"],
         "metadata.namespace": lambda: meta["namespace"],
         "metadata.uid": lambda: meta["uid"],
-        "metadata.labels": lambda: _pairs(meta.get("labels")),
-        "metadata.annotations": lambda: _pairs(meta.get("annotations")),
+        "metadata.labels": lambda: _format_pairs(meta.get("labels")),
+        "metadata.annotations": lambda: _format_pairs(meta.get("annotations")),
         "spec.nodeName": lambda: spec.get("nodeName", ""),
         "spec.serviceAccountName": lambda: spec.get("serviceAccountName", "default"),
         "status.podIP": lambda: status.get("podIP", ""),
@@ -60,7 +60,7 @@ def field_value(pod: Object, path: str) -> str:
     return str(getters[path]())
 
 
-def resource_value(pod: Object, container: Object, reference: Object) -> str:
+def resolve_resource_ref(pod: Object, container: Object, reference: Object) -> str:
     """Resolves a `resourceFieldRef`: a container's request or limit divided by the divisor, rounded up.
 
     It applies to `container` unless the reference names another. Without a limit, the node's capacity is the
@@ -72,16 +72,18 @@ def resource_value(pod: Object, container: Object, reference: Object) -> str:
     kind, _, name = str(reference.get("resource", "")).partition(".")
     amount = ((container.get("resources") or {}).get(kind) or {}).get(name)
     if amount is None and kind == "limits":
-        amount = capacity().get(name)
+        amount = get_capacity().get(name)
     if amount is None:
         return "0"
     divisor = str(reference.get("divisor") or "0")  # The API server writes a missing one as 0.
-    return str(-(-quantity_milli(str(amount)) // quantity_milli("1" if divisor == "0" else divisor)))
+    return str(
+        -(-parse_quantity_milli(str(amount)) // parse_quantity_milli("1" if divisor == "0" else divisor))
+    )
 
 
-def service_links(name: str, address: str, ports: Sequence[Object]) -> dict[str, str]:
+def build_service_links(name: str, address: str, ports: Sequence[Object]) -> dict[str, str]:
     """Returns a Service's variables: `NAME_SERVICE_HOST` and so on, and the Docker-style links."""
-    prefix, host = _variable(name), f"[{address}]" if ":" in address else address
+    prefix, host = _to_variable_name(name), f"[{address}]" if ":" in address else address
     links = {f"{prefix}_SERVICE_HOST": address}
     for port in ports:
         number, protocol = str(port["port"]), port["protocol"].lower()
@@ -89,12 +91,12 @@ def service_links(name: str, address: str, ports: Sequence[Object]) -> dict[str,
         links.setdefault(f"{prefix}_SERVICE_PORT", number)
         links.setdefault(f"{prefix}_PORT", url)
         if port.get("name"):
-            links[f"{prefix}_SERVICE_PORT_{_variable(port['name'])}"] = number
+            links[f"{prefix}_SERVICE_PORT_{_to_variable_name(port['name'])}"] = number
         links |= {link: url, f"{link}_PROTO": protocol, f"{link}_PORT": number, f"{link}_ADDR": address}
     return links
 
 
-def _variable(name: str) -> str:
+def _to_variable_name(name: str) -> str:
     return name.upper().replace("-", "_")
 
 
@@ -106,7 +108,7 @@ _SUFFIX_MILLI = {
 }
 
 
-def quantity_milli(text: str) -> int:
+def parse_quantity_milli(text: str) -> int:
     """Parses a Kubernetes quantity (`100m`, `64Mi`) into thousandths. Raises ConfigError."""
     match = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?)([A-Za-z]*)", text)
     if not match or match.group(2) not in _SUFFIX_MILLI:
@@ -114,11 +116,11 @@ def quantity_milli(text: str) -> int:
     return max(1, round(float(match.group(1)) * int(_SUFFIX_MILLI[match.group(2)])))
 
 
-def _pairs(values: Mapping[str, str] | None) -> str:
+def _format_pairs(values: Mapping[str, str] | None) -> str:
     return "\n".join(f'{key}="{value}"' for key, value in sorted((values or {}).items()))
 
 
-def container_environment(
+def build_container_environment(
     pod: Object, container: Object, base: Mapping[str, str], lookup: Lookup
 ) -> dict[str, str]:
     """Returns a container's variables: `base`, then `envFrom`, then `env`. Raises ConfigError.
@@ -127,55 +129,55 @@ def container_environment(
     """
     env = dict(base)
     for source in container.get("envFrom") or ():
-        env.update(_env_from(source, lookup))
+        env.update(_resolve_env_from(source, lookup))
     for variable in container.get("env") or ():
-        value = _env_value(pod, container, variable, env, lookup)
+        value = _resolve_env_value(pod, container, variable, env, lookup)
         if value is not None:
             env[variable["name"]] = value
     return env
 
 
-def _env_from(source: Object, lookup: Lookup) -> dict[str, str]:
+def _resolve_env_from(source: Object, lookup: Lookup) -> dict[str, str]:
     prefix = source.get("prefix") or ""
     for key, resource in (("configMapRef", "configmaps"), ("secretRef", "secrets")):
         if reference := source.get(key):
-            data = _data(resource, reference["name"], bool(reference.get("optional")), lookup)
+            data = _load_data(resource, reference["name"], bool(reference.get("optional")), lookup)
             return {prefix + name: value.decode(errors="replace") for name, value in data.items()}
     return {}
 
 
-def _env_value(
-    pod: Object, container: Object, entry: Object, env: Mapping[str, str], lookup: Lookup
+def _resolve_env_value(
+    pod: Object, container: Object, variable: Object, env: Mapping[str, str], lookup: Lookup
 ) -> str | None:
-    source = entry.get("valueFrom")
+    source = variable.get("valueFrom")
     if not source:
-        return expand(str(entry.get("value") or ""), env)
+        return expand(str(variable.get("value") or ""), env)
     if reference := source.get("fieldRef"):
-        return field_value(pod, reference["fieldPath"])
+        return resolve_field_ref(pod, reference["fieldPath"])
     if reference := source.get("resourceFieldRef"):
-        return resource_value(pod, container, reference)
+        return resolve_resource_ref(pod, container, reference)
     for key, resource in (("configMapKeyRef", "configmaps"), ("secretKeyRef", "secrets")):
         if reference := source.get(key):
             optional = bool(reference.get("optional"))
-            data = _data(resource, reference["name"], optional, lookup)
+            data = _load_data(resource, reference["name"], optional, lookup)
             if reference["key"] in data:
                 return data[reference["key"]].decode(errors="replace")
             if optional:
                 return None
             raise ConfigError(f"couldn't find key {reference['key']} in {resource[:-1]} {reference['name']}")
-    raise ConfigError(f"env {entry['name']!r}: valueFrom has no source that the embedded world knows")
+    raise ConfigError(f"env {variable['name']!r}: valueFrom has no source that the embedded world knows")
 
 
-def _data(resource: str, name: str, optional: bool, lookup: Lookup) -> dict[str, bytes]:
+def _load_data(resource: str, name: str, optional: bool, lookup: Lookup) -> dict[str, bytes]:
     found = lookup(resource, name)
     if found is None:
         if optional:
             return {}
         raise ConfigError(f'{resource[:-1]} "{name}" not found')
-    return object_data(resource, found)
+    return decode_object_data(resource, found)
 
 
-def object_data(resource: str, obj: Object) -> dict[str, bytes]:
+def decode_object_data(resource: str, obj: Object) -> dict[str, bytes]:
     """Returns the data of a ConfigMap or Secret as bytes."""
     if resource == "secrets":
         data = {key: base64.b64decode(value) for key, value in (obj.get("data") or {}).items()}

@@ -10,23 +10,23 @@ from pathlib import Path
 from typing import Any
 
 from faultlab_embedded.network import names
-from faultlab_embedded.network.services import key_of
+from faultlab_embedded.network.services import get_key
 
 Object = Mapping[str, Any]
-_SETTLE_S = 0.005
+_DEBOUNCE_S = 0.005
 
 
 @dataclass(frozen=True, slots=True)
-class _Entry:
+class _PodHostsFile:
     path: Path
     namespace: str
     hostname: str
     address: str
     own_names: tuple[str, ...]
-    aliases: tuple[names.Line, ...]
+    aliases: tuple[names.HostsLine, ...]
 
 
-class HostsKeeper:
+class HostsFileWriter:
     """Keeps the pods' /etc/hosts files up to date.
 
     Files are rewritten in place: they are bind-mounted, so pods would not see a file that was renamed over
@@ -37,7 +37,7 @@ class HostsKeeper:
         self._node_address = node_address
         self._endpoints: dict[tuple[str, str], Object] = {}
         self._cluster_ips: Mapping[tuple[str, str], str] = {}
-        self._entries: dict[str, _Entry] = {}
+        self._entries: dict[str, _PodHostsFile] = {}
         self._scheduled = False
 
     def add(self, pod: Object, path: Path, address: str) -> None:
@@ -50,15 +50,15 @@ class HostsKeeper:
         aliases = tuple(
             (alias["ip"], tuple(alias.get("hostnames") or ())) for alias in spec.get("hostAliases") or ()
         )
-        entry = _Entry(path, meta["namespace"], hostname, address, own_names, aliases)
+        entry = _PodHostsFile(path, meta["namespace"], hostname, address, own_names, aliases)
         self._entries[meta["uid"]] = entry
-        _write_in_place(path, self._text(entry))
+        _write_in_place(path, self._render(entry))
 
     def remove(self, uid: str) -> None:
         """Stops updating the file of a pod that is gone."""
         self._entries.pop(uid, None)
 
-    def endpoints_changed(self, event: str, endpoints: Object) -> None:
+    def on_endpoints_event(self, event: str, endpoints: Object) -> None:
         """Handles a watch event on Endpoints. The files are updated within a few milliseconds."""
         key = (endpoints["metadata"]["namespace"], endpoints["metadata"]["name"])
         if event == "DELETED":
@@ -73,33 +73,33 @@ class HostsKeeper:
             self._cluster_ips = addresses
             self._schedule()
 
-    def cluster_ip(self, service: Object) -> str:
+    def get_cluster_ip(self, service: Object) -> str:
         """Returns the address that a Service's name resolves to, or soon will; "" if it is headless."""
         stored = service["spec"].get("clusterIP")
-        return "" if stored in (None, "", "None") else str(self._cluster_ips.get(key_of(service), stored))
+        return "" if stored in (None, "", "None") else str(self._cluster_ips.get(get_key(service), stored))
 
     def _schedule(self) -> None:
         if not self._scheduled:
             self._scheduled = True
-            asyncio.get_running_loop().call_later(_SETTLE_S, self._rewrite)
+            asyncio.get_running_loop().call_later(_DEBOUNCE_S, self._rewrite)
 
     def _rewrite(self) -> None:
         self._scheduled = False
         for entry in self._entries.values():
             if entry.path.exists():
-                _write_in_place(entry.path, self._text(entry))
+                _write_in_place(entry.path, self._render(entry))
 
-    def _text(self, entry: _Entry) -> str:
-        lines = names.service_lines(self._endpoints.values(), entry.namespace, self._cluster_ips)
-        api = (self._node_address, names.names_of("kubernetes", "default", entry.namespace))
+    def _render(self, entry: _PodHostsFile) -> str:
+        lines = names.build_service_lines(self._endpoints.values(), entry.namespace, self._cluster_ips)
+        api = (self._node_address, names.list_dns_names("kubernetes", "default", entry.namespace))
         # On a cluster the hosts file comes before DNS, so an alias hides a Service of the same name.
         hidden: set[str] = set()
         for _, hostnames in entry.aliases:
             hidden.update(hostnames)
-        services: list[names.Line] = []
+        services: list[names.HostsLine] = []
         for ip, service_names in (api, *lines):
             services.append((ip, tuple(name for name in service_names if name not in hidden)))
-        return names.hosts_file(
+        return names.render_hosts_file(
             [*entry.aliases, *services],
             hostname=entry.hostname,
             address=entry.address,

@@ -37,7 +37,7 @@ class ImageTable:
 
             resolution = Resolver(self.settings).resolve(name)
             # The scripts that adapt a program to containers must not shadow it outside of one.
-            return replace(resolution.image(), path=tuple(resolution.directories), entrypoint=())
+            return replace(resolution.to_image(), path=tuple(resolution.directories), entrypoint=())
         known = ", ".join(image.pattern for image in self.images) or "none"
         raise UnknownImage(
             f'failed to resolve image "{name}": the embedded world has no registry, only local programs;'
@@ -54,18 +54,18 @@ class ImageTable:
         return cls(tuple(map(Image.from_json, entries)))
 
 
-def default_table(project: str, installer: Sequence[str] = ()) -> ImageTable:
+def make_default_table(project: str, installer: Sequence[str] = ()) -> ImageTable:
     """Maps the pattern `project` to this Python environment; other images are pulled on first use."""
-    image = replace(environment_image(project), installer=tuple(installer), probed_eagerly=True)
+    image = replace(make_environment_image(project), installer=tuple(installer), probed_eagerly=True)
     return ImageTable((image,), ImageSettings.from_environment())
 
 
-def environment_image(pattern: str) -> Image:
+def make_environment_image(pattern: str) -> Image:
     """Returns an image for `pattern` that runs the programs of this Python environment."""
-    return Image(pattern, (os.path.join(sys.prefix, "bin"),), this_environment())
+    return Image(pattern, (os.path.join(sys.prefix, "bin"),), list_environment_directories())
 
 
-def this_environment() -> tuple[str, ...]:
+def list_environment_directories() -> tuple[str, ...]:
     """Returns the directories that the programs of this Python environment need.
 
     The running script's directory is on `sys.path` too, but is not part of the environment.

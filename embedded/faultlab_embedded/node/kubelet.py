@@ -32,7 +32,7 @@ _FORCED_GRACE_S = 2.0
 log = logging.getLogger(__name__)
 
 
-async def follow(registry: Registry, resource: str, handler: Handler) -> None:
+async def watch_with(registry: Registry, resource: str, handler: Handler) -> None:
     """Passes every watch event of a resource to `handler`, until cancelled."""
     async for event, obj in registry.watch_forever(resource):
         result = handler(event, obj)
@@ -50,7 +50,7 @@ class Kubelet:
         self._context = context
         self._registry = context.registry
         self._workers: dict[str, PodWorker] = {}
-        self._lives: dict[str, asyncio.Task[None]] = {}
+        self._worker_tasks: dict[str, asyncio.Task[None]] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._static = StaticPods(context.registry, static_pods)
         self._node = NodeObject(context.registry, context.address)
@@ -63,21 +63,23 @@ class Kubelet:
         self._sweep()
         self._node.register()
         self._static.create()
-        self._spawn(follow(self._registry, "services", partial(self._context.proxy.changed, "services")))
-        self._spawn(follow(self._registry, "endpoints", self._endpoints))
+        self._spawn(
+            watch_with(self._registry, "services", partial(self._context.proxy.on_service_event, "services"))
+        )
+        self._spawn(watch_with(self._registry, "endpoints", self._on_endpoints_event))
         self._spawn(self._context.proxy.run())
-        self._spawn(follow(self._registry, "persistentvolumeclaims", self._context.claims.changed))
+        self._spawn(watch_with(self._registry, "persistentvolumeclaims", self._context.claims.on_claim_event))
         for resource in ("configmaps", "secrets"):
-            self._spawn(follow(self._registry, resource, self._source_handler(resource)))
-        self._spawn(follow(self._registry, "pods", self._pod_event))
-        self._spawn(self._node.beat())
+            self._spawn(watch_with(self._registry, resource, self._make_source_handler(resource)))
+        self._spawn(watch_with(self._registry, "pods", self._on_pod_event))
+        self._spawn(self._node.run_heartbeat())
 
     async def wait_for_static_pods(self) -> None:
         """Waits until every static pod has begun; see `PodWorker.has_begun`."""
-        if self._static_run():
+        if self._have_static_pods_begun():
             return
         async for _ in self._registry.watch("pods"):  # every change of a container changes its pod
-            if self._static_run():
+            if self._have_static_pods_begun():
                 return
 
     async def shut_down(self, grace_s: float) -> None:
@@ -87,16 +89,16 @@ class Kubelet:
             task.cancel()
         for worker in self._workers.values():
             worker.stop(grace_s, keep_object=True)
-        if self._lives:
-            await asyncio.wait(self._lives.values(), timeout=grace_s + 1.0)
+        if self._worker_tasks:
+            await asyncio.wait(self._worker_tasks.values(), timeout=grace_s + 1.0)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.create_task(work)
         task.add_done_callback(_log_failure)
         self._tasks.append(task)
 
-    def _static_run(self) -> bool:
-        running = {(worker.namespace, worker.name) for worker in self._workers.values() if worker.begun()}
+    def _have_static_pods_begun(self) -> bool:
+        running = {(worker.namespace, worker.name) for worker in self._workers.values() if worker.has_begun()}
         return self._static.names <= running
 
     def _sweep(self) -> None:
@@ -116,62 +118,62 @@ class Kubelet:
 
     # Events
 
-    def _endpoints(self, event: str, obj: Object) -> None:
-        self._context.hosts.endpoints_changed(event, obj)
-        self._context.proxy.changed("endpoints", event, obj)
+    def _on_endpoints_event(self, event: str, obj: Object) -> None:
+        self._context.hosts.on_endpoints_event(event, obj)
+        self._context.proxy.on_service_event("endpoints", event, obj)
 
-    def _source_handler(self, resource: str) -> Handler:
+    def _make_source_handler(self, resource: str) -> Handler:
         def changed(event: str, obj: Object) -> None:
             if event == "DELETED":
                 return
             for worker in list(self._workers.values()):
                 if worker.namespace == obj["metadata"]["namespace"]:
-                    worker.source_changed(resource, obj["metadata"]["name"])
+                    worker.on_source_changed(resource, obj["metadata"]["name"])
 
         return changed
 
-    def _pod_event(self, event: str, pod: Object) -> None:
+    def _on_pod_event(self, event: str, pod: Object) -> None:
         meta = pod["metadata"]
         worker = self._workers.get(meta["uid"])
-        self._context.proxy.pod_changed(event, pod)
+        self._context.proxy.on_pod_event(event, pod)
         if event == "DELETED":
-            self._pod_gone(pod, worker)
+            self._on_pod_deleted(pod, worker)
         elif worker is not None:
             worker.update(pod)
         elif not pod["spec"].get("nodeName"):
             schedule(self._registry, self._context.recorder, self._node, pod)
         elif pod["spec"]["nodeName"] == NODE_NAME:
-            self._take(pod)
+            self._admit(pod)
 
-    def _pod_gone(self, pod: Object, worker: PodWorker | None) -> None:
+    def _on_pod_deleted(self, pod: Object, worker: PodWorker | None) -> None:
         if worker is not None:
             # Even after a forced deletion, kubelet gives the containers a moment to act on SIGTERM.
             worker.stop(min(_FORCED_GRACE_S, pod["spec"].get("terminationGracePeriodSeconds", 30)))
         else:
-            self._forget(pod)
-        self._static.deleted(pod)
+            self._remove_logs(pod)
+        self._static.on_pod_deleted(pod)
 
-    def _forget(self, pod: Object) -> None:
+    def _remove_logs(self, pod: Object) -> None:
         meta = pod["metadata"]
-        directory = self._context.log_directory(meta["namespace"], meta["name"], meta["uid"])
+        directory = self._context.get_log_directory(meta["namespace"], meta["name"], meta["uid"])
         asyncio.get_running_loop().run_in_executor(None, shutil.rmtree, directory, True)
 
-    def _take(self, pod: Object) -> None:
+    def _admit(self, pod: Object) -> None:
         """Starts a worker for a pod that is bound to this node, unless the pod has already finished."""
         if self._stopping or (pod.get("status") or {}).get("phase") in _FINAL_PHASES:
             return
         uid = pod["metadata"]["uid"]
         worker = self._workers[uid] = PodWorker(self._context, pod)
-        task = self._lives[uid] = asyncio.create_task(worker.run())
-        task.add_done_callback(lambda _: self._ended(worker))
+        task = self._worker_tasks[uid] = asyncio.create_task(worker.run())
+        task.add_done_callback(lambda _: self._on_worker_done(worker))
         if "deletionTimestamp" in pod["metadata"]:
             worker.stop(0)
 
-    def _ended(self, worker: PodWorker) -> None:
-        self._lives.pop(worker.uid, None)
+    def _on_worker_done(self, worker: PodWorker) -> None:
+        self._worker_tasks.pop(worker.uid, None)
         self._workers.pop(worker.uid, None)
         if not self._stopping:
-            self._forget(
+            self._remove_logs(
                 {"metadata": {"namespace": worker.namespace, "name": worker.name, "uid": worker.uid}}
             )
 
@@ -190,11 +192,11 @@ class Kubelet:
         since: datetime | None,
     ) -> AsyncIterator[bytes]:
         """Yields the output of a container's current or previous run; see `NodeBackend.logs`."""
-        record = self._registry.record("pods", namespace, name)
-        directory = self._context.log_directory(namespace, name, record.uid) / container
+        record = self._registry.get_record("pods", namespace, name)
+        directory = self._context.get_log_directory(namespace, name, record.uid) / container
         runs = sorted(int(file.stem) for file in directory.glob("*.log"))
         worker = self._workers.get(record.uid)
-        runner = worker.runner(container) if worker else None
+        runner = worker.find_runner(container) if worker else None
         if runner:
             # A run's log file exists before the status counts the run, and clients rely on the status.
             runs = [run for run in runs if run <= runner.state.restarts]
@@ -203,7 +205,7 @@ class Kubelet:
                 f'previous terminated container "{container}"' if previous else f'container "{container}"'
             )
             raise BadRequest(
-                f'{subject} in pod "{name}" is waiting to start: {_waits_for(record, container)}'
+                f'{subject} in pod "{name}" is waiting to start: {_get_waiting_reason(record, container)}'
             )
         path = directory / f"{runs[-2 if previous else -1]}.log"
         open_log = runner.log if runner and runner.log and runner.log.path == path else None
@@ -215,12 +217,12 @@ class Kubelet:
 
     def container(self, namespace: str, pod: str, container: str) -> ContainerAccess:
         """Returns access to a running container. Raises BadRequest with the reason if it is not running."""
-        record = self._registry.record("pods", namespace, pod)
+        record = self._registry.get_record("pods", namespace, pod)
         worker = self._workers.get(record.uid)
-        runner = worker.runner(container) if worker else None
+        runner = worker.find_runner(container) if worker else None
         if runner is None or not runner.state.running:
             raise BadRequest(
-                f'container "{container}" in pod "{pod}" is not running: {_why_idle(record, container)}'
+                f'container "{container}" in pod "{pod}" is not running: {_get_not_running_reason(record, container)}'
             )
         return ContainerAccess(runner)
 
@@ -239,19 +241,19 @@ class Kubelet:
         return self.pod(namespace, pod).address
 
 
-def _waits_for(record: Record, container: str) -> str:
+def _get_waiting_reason(record: Record, container: str) -> str:
     """Returns the reason in a container's status for why it has not run yet."""
-    waiting = _state(record, container).get("waiting") or {}
+    waiting = _get_container_state(record, container).get("waiting") or {}
     return str(waiting.get("reason") or "it has not run before")
 
 
-def _why_idle(record: Record, container: str) -> str:
+def _get_not_running_reason(record: Record, container: str) -> str:
     """Returns the reason in a container's status for why it is not running now."""
-    state = _state(record, container)
+    state = _get_container_state(record, container)
     return str((state.get("waiting") or state.get("terminated") or {}).get("reason") or "it is being started")
 
 
-def _state(record: Record, container: str) -> Object:
+def _get_container_state(record: Record, container: str) -> Object:
     status = record.decode().get("status") or {}
     for container_status in (
         *(status.get("containerStatuses") or ()),

@@ -22,8 +22,8 @@ MAX_LINE_BYTES = 16 * 1024
 READ_BYTES = 64 * 1024
 BATCH_INTERVAL_S = 0.25
 """A busy log is sent this often, since sending each line by itself would cost more than writing it."""
-LAST_LINES = 80
-LAST_BYTES = 2048
+MAX_TERMINATION_LINES = 80
+MAX_TERMINATION_BYTES = 2048
 """The kubelet's limits on a termination message that is taken from the log."""
 
 
@@ -45,7 +45,7 @@ class ContainerLog:
         """Appends data from a stream. Empty data ends the stream, and the log closes when both have ended."""
         pending = self._partial.setdefault(stream, bytearray())
         pending += data
-        now = _stamp(datetime.now(UTC))
+        now = _format_timestamp(datetime.now(UTC))
         out = bytearray()
         head = now + b" " + stream.encode()
         *lines, rest = bytes(pending).split(b"\n")
@@ -95,7 +95,7 @@ class ContainerLog:
             return
         if self._size + len(data) > MAX_FILE_BYTES:
             self._end_file()
-            os.replace(self.path, _old(self.path))
+            os.replace(self.path, _get_rotated_path(self.path))
             self._file = self.path.open("ab", buffering=0)
             self._size = 0
         self._file.write(data)
@@ -103,9 +103,9 @@ class ContainerLog:
         self._wake()
 
 
-def _stamp(moment: datetime) -> bytes:
+def _format_timestamp(time: datetime) -> bytes:
     """Formats a UTC time as the prefix of a log line. Prefixes sort chronologically."""
-    return moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ").encode()
+    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ").encode()
 
 
 def _append(out: bytearray, head: bytes, line: bytes) -> None:
@@ -115,13 +115,13 @@ def _append(out: bytearray, head: bytes, line: bytes) -> None:
     out += head + b" F " + line + b"\n"
 
 
-def _old(path: Path) -> Path:
+def _get_rotated_path(path: Path) -> Path:
     return path.with_name(path.name + ".old")
 
 
 def remove(path: Path) -> None:
     """Deletes a run's files."""
-    for file in (path, _old(path)):
+    for file in (path, _get_rotated_path(path)):
         with suppress(FileNotFoundError):
             file.unlink()
 
@@ -135,18 +135,18 @@ def render(line: bytes, timestamps: bool) -> bytes:
     return head + text + (b"\n" if tag == b"F" else b"")
 
 
-def _stored_lines(path: Path) -> Iterator[bytes]:
-    for file in (_old(path), path):
+def _iter_stored_lines(path: Path) -> Iterator[bytes]:
+    for file in (_get_rotated_path(path), path):
         with suppress(FileNotFoundError), file.open("rb") as source:
             for line in source:
                 yield line.rstrip(b"\n")
 
 
-def last_words(path: Path) -> str:
+def read_termination_message(path: Path) -> str:
     """Returns the end of the log for a termination message: at most 80 lines and 2048 bytes."""
-    lines = deque(_stored_lines(path), maxlen=LAST_LINES)
+    lines = deque(_iter_stored_lines(path), maxlen=MAX_TERMINATION_LINES)
     text = b"".join(render(line, timestamps=False) for line in lines)
-    return text[-LAST_BYTES:].decode(errors="replace")
+    return text[-MAX_TERMINATION_BYTES:].decode(errors="replace")
 
 
 async def read(
@@ -162,7 +162,7 @@ async def read(
 
     With `follow`, it continues with new output until `log` is closed.
     """
-    with closing(_Reader(path, timestamps, since)) as reader:
+    with closing(_LogReader(path, timestamps, since)) as reader:
         if tail_lines is not None:
             reader.seek_to_tail(tail_lines)
         is_batching = False
@@ -184,16 +184,16 @@ async def read(
                 await log.wait_for_more()
 
 
-class _Reader:
+class _LogReader:
     """Reads a log in bounded chunks, across rotations, and even after its files are deleted."""
 
     def __init__(self, path: Path, timestamps: bool, since: datetime | None) -> None:
         self._path = path
         self._timestamps = timestamps
-        self._oldest = _stamp(since) if since else b""
+        self._oldest = _format_timestamp(since) if since else b""
         self._starts_line = True
         self._files: list[BinaryIO] = []
-        for file in (_old(path), path):
+        for file in (_get_rotated_path(path), path):
             with suppress(FileNotFoundError):
                 self._files.append(file.open("rb"))
         self._backlog_bytes = sum(os.fstat(file.fileno()).st_size for file in self._files)

@@ -20,7 +20,7 @@ _HEARTBEAT_S = 10.0
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
-def capacity() -> dict[str, str]:
+def get_capacity() -> dict[str, str]:
     """Returns the machine's CPU, memory and pod capacity, as quantities."""
     memory_kib = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // 1024
     return {"cpu": str(os.cpu_count() or 1), "memory": f"{memory_kib}Ki", "pods": "250"}
@@ -39,7 +39,7 @@ class NodeObject:
             "kubernetes.io/arch": architecture,
         }
 
-    def mismatch(self, selector: Mapping[str, str]) -> str:
+    def find_selector_mismatch(self, selector: Mapping[str, str]) -> str:
         """Returns the first `key=value` of a nodeSelector that the node lacks, or "" if it has all.
 
         Labels that were added to the Node object count.
@@ -57,9 +57,9 @@ class NodeObject:
                 "metadata": {"name": NODE_NAME, "labels": self.labels},
             }
             self._registry.create("nodes", {**node, "spec": {}})
-        self._registry.patch("nodes", None, NODE_NAME, {"status": self._status()}, "status")
+        self._registry.patch("nodes", None, NODE_NAME, {"status": self._build_status()}, "status")
 
-    async def beat(self) -> None:
+    async def run_heartbeat(self) -> None:
         """Renews the node's Lease in kube-node-lease periodically, until cancelled."""
         while True:
             with suppress(ApiError):
@@ -80,8 +80,8 @@ class NodeObject:
         else:
             self._registry.patch(resource, _LEASE_NAMESPACE, NODE_NAME, {"spec": spec})
 
-    def _status(self) -> dict[str, Any]:
-        amounts = capacity()
+    def _build_status(self) -> dict[str, Any]:
+        amounts = get_capacity()
         return {
             "capacity": amounts,
             "allocatable": amounts,

@@ -18,7 +18,7 @@ from faultlab_embedded.node.container import ContainerRunner
 from faultlab_embedded.node.context import NodeContext
 from faultlab_embedded.node.environment import ConfigError
 from faultlab_embedded.node.runtime.rootfs import Bind
-from faultlab_embedded.node.status import DEADLINE_EXCEEDED, ContainerState, now, pod_status
+from faultlab_embedded.node.status import DEADLINE_EXCEEDED, ContainerState, build_pod_status, now
 from faultlab_embedded.node.storage.volumes import PodVolumes
 from faultlab_embedded.store.errors import ApiError
 
@@ -43,11 +43,11 @@ class PodWorker:
             context.run / "memory",
             pod,
             self.lookup,
-            lambda claim: context.claims.path(self.namespace, claim, self.uid),
+            lambda claim: context.claims.acquire(self.namespace, claim, self.uid),
             context.access,
         )
         self._sandbox: Sandbox | None = None
-        self._etc: list[Bind] = []
+        self._etc_binds: list[Bind] = []
         spec = pod["spec"]
         policy = spec.get("restartPolicy") or "Always"
         init_policy = "Never" if policy == "Never" else "OnFailure"
@@ -58,18 +58,18 @@ class PodWorker:
             for container in spec.get("initContainers") or ()
         ]
         self._main = [ContainerRunner(context, self, container, policy) for container in spec["containers"]]
-        self._stop_asked = asyncio.Event()
+        self._stop_requested = asyncio.Event()
         """Set once no further container may start."""
         self._deleted = asyncio.Event()
         self._deadline: asyncio.TimerHandle | None = None
         self._expired = False
-        self._left = asyncio.Event()
+        self._network_removed = asyncio.Event()
         self._sources_changed = asyncio.Event()
-        self._lacking = False
+        self._is_source_missing = False
         """Whether a volume's source does not exist yet."""
         self._keep_object = False
         self._start_time = (pod.get("status") or {}).get("startTime") or now()
-        self._written: tuple[dict[str, Any], str] | None = None
+        self._last_written: tuple[dict[str, Any], str] | None = None
         """The last status, and the pod's version after it was written."""
         self._publishing = False
         self._pod_ip = ""
@@ -97,7 +97,7 @@ class PodWorker:
     @property
     def reachable(self) -> bool:
         """Whether the pod currently has its address."""
-        return bool(self._pod_ip) and not self._left.is_set()
+        return bool(self._pod_ip) and not self._network_removed.is_set()
 
     async def connect(self, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Connects to a port on the loopback that the pod's containers share. Raises OSError."""
@@ -106,9 +106,9 @@ class PodWorker:
         network = self._sandbox.namespaces["net"] if self._sandbox else None
         return await asyncio.open_connection(sock=await dial(network, port))
 
-    async def ended(self) -> None:
+    async def wait_until_gone(self) -> None:
         """Waits until the pod has lost its network."""
-        await self._left.wait()
+        await self._network_removed.wait()
 
     def lookup(self, resource: str, name: str) -> Object | None:
         """Returns an object from the pod's namespace, or None."""
@@ -117,9 +117,9 @@ class PodWorker:
 
     def binds(self, container: Object, env: Mapping[str, str]) -> list[Bind]:
         """Returns the bind mounts for a container's volumes and for the pod's files in /etc."""
-        volumes = self._volumes.binds(self._pod, container, env)
+        volumes = self._volumes.build_binds(self._pod, container, env)
         mounted_paths = {bind.target.rstrip("/") for bind in volumes}
-        return [*(bind for bind in self._etc if bind.target not in mounted_paths), *volumes]
+        return [*(bind for bind in self._etc_binds if bind.target not in mounted_paths), *volumes]
 
     def image_directory(self, container: str) -> Path:
         return self._volumes.image_directory(container)
@@ -127,11 +127,11 @@ class PodWorker:
     def termination_log(self, container: str) -> Path:
         return self._volumes.termination_log(container)
 
-    def changed(self) -> None:
+    def schedule_status_update(self) -> None:
         """Writes the status soon; changes that come together are written together."""
         if not self._publishing:
             self._publishing = True
-            asyncio.get_running_loop().call_soon(self._publish)
+            asyncio.get_running_loop().call_soon(self._write_status)
 
     # Calls from the node
 
@@ -140,16 +140,16 @@ class PodWorker:
         if int(pod["metadata"]["resourceVersion"]) < int(self._pod["metadata"]["resourceVersion"]):
             return  # Writing the status has already shown a later state.
         self._pod = dict(pod)
-        self.changed()  # Also follows the spec and the readiness gates.
+        self.schedule_status_update()  # Also follows the spec and the readiness gates.
         if "deletionTimestamp" in pod["metadata"]:
             self.stop(float(pod["metadata"].get("deletionGracePeriodSeconds") or 0))
-        elif self._etc:
+        elif self._etc_binds:
             self._volumes.refresh(self.pod)
 
-    def source_changed(self, resource: str, name: str) -> None:
+    def on_source_changed(self, resource: str, name: str) -> None:
         """Refreshes the volumes after a ConfigMap or Secret of the pod's namespace has changed."""
         self._sources_changed.set()
-        if self._etc and self._volumes.refers_to(self._pod, resource, name):
+        if self._etc_binds and self._volumes.refers_to(self._pod, resource, name):
             self._volumes.refresh(self.pod)
 
     def stop(self, grace_s: float, *, keep_object: bool = False) -> None:
@@ -160,33 +160,33 @@ class PodWorker:
         start.
         """
         self._keep_object = self._keep_object or keep_object
-        self._stop_asked.set()
+        self._stop_requested.set()
         self._deleted.set()
         self._stop_containers(grace_s)
 
-    def runner(self, container: str) -> ContainerRunner | None:
+    def find_runner(self, container: str) -> ContainerRunner | None:
         """Returns the runner of the named container or init container, or None."""
         for runner in (*self._init, *self._main):
             if runner.state.name == container:
                 return runner
         return None
 
-    def begun(self) -> bool:
+    def has_begun(self) -> bool:
         """Returns whether every container is running (not necessarily ready), or a volume's source is
         missing.
 
         The missing source may be a Secret that another pod creates.
         """
-        return self._lacking or all(runner.state.running for runner in self._main)
+        return self._is_source_missing or all(runner.state.running for runner in self._main)
 
     # Lifecycle
 
     async def run(self) -> None:
         """Runs the pod's lifecycle, from volume setup to cleanup."""
         try:
-            await self._lead()
-            await self._leave_sandbox()
-            self._publish()
+            await self._start_and_run()
+            await self._remove_sandbox()
+            self._write_status()
             await self._deleted.wait()
         except Exception:
             log.exception("pod %s/%s", self.namespace, self.name)
@@ -198,29 +198,29 @@ class PodWorker:
             await self._deleted.wait()
         finally:
             try:
-                await self._leave_sandbox()
+                await self._remove_sandbox()
                 await asyncio.to_thread(self._volumes.remove)
-                await self._context.claims.released(self.uid)
+                await self._context.claims.release(self.uid)
             finally:
                 # Delete the object even if cleanup failed, or it would stay Terminating for ever.
                 self._delete_object()
 
-    async def _lead(self) -> None:
+    async def _start_and_run(self) -> None:
         """Sets up the volumes and the sandbox, and runs the containers until they finish or are stopped."""
         self._resume()
-        self._publish()
+        self._write_status()
         self._set_deadline()
         await self._make_volumes()
-        if self._stop_asked.is_set():
+        if self._stop_requested.is_set():
             return
         await self._make_sandbox()
-        if self._stop_asked.is_set():
+        if self._stop_requested.is_set():
             return
-        self._publish()
+        self._write_status()
         async with asyncio.TaskGroup() as sidecars:
             if await self._initialize(sidecars):
                 await asyncio.gather(*(runner.run() for runner in self._main if not runner.state.final))
-            if not self._stop_asked.is_set():
+            if not self._stop_requested.is_set():
                 self._stop_containers(self._grace_s)
 
     async def _initialize(self, sidecars: asyncio.TaskGroup) -> bool:
@@ -231,10 +231,10 @@ class PodWorker:
         for runner in self._init:
             if runner.state.sidecar:
                 sidecars.create_task(runner.run())
-                await runner.started()
+                await runner.wait_until_started()
             elif not runner.state.final:
                 await runner.run()
-            if self._stop_asked.is_set() or (runner.state.final and not runner.state.succeeded):
+            if self._stop_requested.is_set() or (runner.state.final and not runner.state.succeeded):
                 return False
         return True
 
@@ -264,14 +264,14 @@ class PodWorker:
         if self._deadline:
             self._deadline.cancel()
         seconds = self._pod["spec"].get("activeDeadlineSeconds")
-        if seconds is not None and not self._stop_asked.is_set() and not self._left.is_set():
+        if seconds is not None and not self._stop_requested.is_set() and not self._network_removed.is_set():
             active_s = (datetime.now(UTC) - datetime.fromisoformat(self._start_time)).total_seconds()
             self._deadline = asyncio.get_running_loop().call_later(seconds - active_s, self._expire)
 
     def _expire(self) -> None:
         self._context.recorder.normal(self._pod, *DEADLINE_EXCEEDED)
         self._expired = True
-        self._stop_asked.set()
+        self._stop_requested.set()
         self._stop_containers(self._grace_s)
 
     def _resume(self) -> None:
@@ -286,22 +286,22 @@ class PodWorker:
                 container_status["name"]: container_status for container_status in status.get(key) or ()
             }
             for runner in runners:
-                runner.resume(previous.get(runner.state.name, {}), again=rerun)
+                runner.resume(previous.get(runner.state.name, {}), rerun=rerun)
 
     async def _make_volumes(self) -> None:
         last_error = ""
-        while not self._stop_asked.is_set():
+        while not self._stop_requested.is_set():
             try:
                 self._sources_changed.clear()
                 self._volumes.prepare(self.pod)
-                self._lacking = False
+                self._is_source_missing = False
                 return
             except ConfigError as error:
-                self._lacking = True
+                self._is_source_missing = True
                 if str(error) != last_error:
                     last_error = str(error)
                     self._context.recorder.warning(self._pod, "FailedMount", f"MountVolume failed: {error}")
-            await self._wait(self._stop_asked, self._sources_changed)
+            await self._wait(self._stop_requested, self._sources_changed)
 
     async def _make_sandbox(self) -> None:
         hostname = self._pod["spec"].get("hostname") or self.name
@@ -313,26 +313,26 @@ class PodWorker:
                 return
             await self._context.proxy.add(self._sandbox)
             self._pod_ip, self._more_ips = self._sandbox.address, self._sandbox.addresses[1:]
-        hosts = self._volumes.file("hosts", "")
+        hosts = self._volumes.write_file("hosts", "")
         self._context.hosts.add(self._pod, hosts, self._pod_ip)
         files = {
             "/etc/hosts": hosts,
-            "/etc/hostname": self._volumes.file("hostname", f"{hostname}\n"),
-            "/etc/resolv.conf": self._volumes.file("resolv.conf", ""),
-            "/etc/host.conf": self._volumes.file("host.conf", names.HOST_CONF),
+            "/etc/hostname": self._volumes.write_file("hostname", f"{hostname}\n"),
+            "/etc/resolv.conf": self._volumes.write_file("resolv.conf", ""),
+            "/etc/host.conf": self._volumes.write_file("host.conf", names.HOST_CONF),
         }
-        self._etc = [_etc_bind(path, target) for target, path in files.items()]
+        self._etc_binds = [_make_etc_bind(path, target) for target, path in files.items()]
         self._volumes.refresh(self.pod)  # downward files may show the address
 
     async def _create_sandbox(self, hostname: str) -> Sandbox | None:
         """Creates the sandbox, retrying on errors. Returns None if the pod is stopped first."""
-        while not self._stop_asked.is_set():
+        while not self._stop_requested.is_set():
             try:
                 return await self._context.bridge.create(hostname)
             except NetworkError as error:
                 text = f"Failed to create pod sandbox: {error}"
                 self._context.recorder.warning(self._pod, "FailedCreatePodSandBox", text)
-                await self._wait(self._stop_asked)
+                await self._wait(self._stop_requested)
         return None
 
     async def _wait(self, *events: asyncio.Event) -> None:
@@ -342,8 +342,8 @@ class PodWorker:
         for task in waits:
             task.cancel()
 
-    async def _leave_sandbox(self) -> None:
-        self._left.set()
+    async def _remove_sandbox(self) -> None:
+        self._network_removed.set()
         if self._deadline:
             self._deadline.cancel()
         self._context.hosts.remove(self.uid)
@@ -354,10 +354,10 @@ class PodWorker:
 
     # Status
 
-    def _states(self, runners: list[ContainerRunner]) -> list[ContainerState]:
+    def _get_states(self, runners: list[ContainerRunner]) -> list[ContainerState]:
         return [runner.state for runner in runners]
 
-    def _publish(self) -> None:
+    def _write_status(self) -> None:
         self._publishing = False
         found = self._context.registry.find("pods", self.namespace, self.name)
         if self._keep_object or found is None or found.uid != self.uid:
@@ -365,17 +365,17 @@ class PodWorker:
         # The watch may lag, and others write conditions too.
         self._pod = found.decode()
         self._follow_spec()
-        status = pod_status(
+        status = build_pod_status(
             self._pod,
-            self._states(self._init),
-            self._states(self._main),
+            self._get_states(self._init),
+            self._get_states(self._main),
             pod_ip=self._pod_ip,
             host_ip=self._context.address,
             more_ips=self._more_ips,
             start_time=self._start_time,
-            expired=self._expired and self._left.is_set(),
+            expired=self._expired and self._network_removed.is_set(),
         )
-        if self._written == (status, self._pod["metadata"]["resourceVersion"]):
+        if self._last_written == (status, self._pod["metadata"]["resourceVersion"]):
             return
         try:
             stored = self._context.registry.modify(
@@ -385,7 +385,7 @@ class PodWorker:
             log.warning("status of pod %s/%s was refused: %s", self.namespace, self.name, error)
             return
         self._pod = stored
-        self._written = (status, stored["metadata"]["resourceVersion"])
+        self._last_written = (status, stored["metadata"]["resourceVersion"])
 
     def _delete_object(self) -> None:
         found = self._context.registry.find("pods", self.namespace, self.name)
@@ -395,5 +395,5 @@ class PodWorker:
             self._context.registry.delete("pods", self.namespace, self.name, grace_seconds=0)
 
 
-def _etc_bind(source: Path, target: str) -> Bind:
+def _make_etc_bind(source: Path, target: str) -> Bind:
     return Bind(str(source), target, directory=False, read_only=False)

@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, Protocol, TypeVar
 
-from faultlab_embedded.node.static import MIRROR
+from faultlab_embedded.node.static import MIRROR_ANNOTATION
 
 ORDINARY_NICENESS: Final = 7
 """About a fifth of the normal weight. More would let the machine's other programs starve the pods."""
@@ -32,9 +32,9 @@ class _Process(Protocol):
 ProcessT = TypeVar("ProcessT", bound=_Process)
 
 
-def niceness_of(pod: Mapping[str, Any]) -> int:
+def get_crowded_niceness(pod: Mapping[str, Any]) -> int:
     """Returns a pod's niceness on a crowded node: 0 for static pods and system priority classes."""
-    static = MIRROR in (pod["metadata"].get("annotations") or {})
+    static = MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {})
     return 0 if static or pod["spec"].get("priorityClassName") in _CRITICAL_CLASSES else ORDINARY_NICENESS
 
 
@@ -42,28 +42,28 @@ class Priorities:
     """Chooses the niceness of a node's containers by how many there are."""
 
     def __init__(self) -> None:
-        self._ordinary = 0
+        self._ordinary_count = 0
         """The number of ordinary containers that are starting or running."""
         self._at_full_weight: dict[int, _Process] = {}
 
-    def niceness(self, pod: Mapping[str, Any]) -> int:
+    def choose_niceness(self, pod: Mapping[str, Any]) -> int:
         """Returns the niceness for a new process of the pod."""
-        return niceness_of(pod) if self._is_crowded else 0
+        return get_crowded_niceness(pod) if self._is_crowded else 0
 
     async def start(self, pod: Mapping[str, Any], launch: Callable[[int], Awaitable[ProcessT]]) -> ProcessT:
         """Starts a container of the pod by calling `launch` with its niceness.
 
         Once the node is crowded, the earlier containers are made as nice. That cannot be undone without root.
         """
-        if not niceness_of(pod):
+        if not get_crowded_niceness(pod):
             return await launch(0)
-        self._ordinary += 1
-        niceness = self.niceness(pod)
+        self._ordinary_count += 1
+        niceness = self.choose_niceness(pod)
         self._renice_if_crowded()
         try:
             process = await launch(niceness)
         except BaseException:
-            self._ordinary -= 1
+            self._ordinary_count -= 1
             raise
         if not niceness:
             self._at_full_weight[process.pid] = process
@@ -73,10 +73,10 @@ class Priorities:
 
     @property
     def _is_crowded(self) -> bool:
-        return self._ordinary > MAX_UNCROWDED_CONTAINERS
+        return self._ordinary_count > MAX_UNCROWDED_CONTAINERS
 
     def _forget(self, process: _Process) -> None:
-        self._ordinary -= 1
+        self._ordinary_count -= 1
         self._at_full_weight.pop(process.pid, None)
 
     def _renice_if_crowded(self) -> None:

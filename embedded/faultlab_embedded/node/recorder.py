@@ -13,18 +13,18 @@ from faultlab_embedded.store.errors import ApiError, NotFound
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
-_REMEMBERED = 1024
+_MAX_CACHED_EVENTS = 1024
 _MAX_MESSAGE = 1024
 log = logging.getLogger(__name__)
 
 
-class Recorder:
+class EventRecorder:
     """Writes Events for one component. An Event that cannot be stored is logged and dropped."""
 
     def __init__(self, registry: Registry, component: str, host: str = "") -> None:
         self._registry = registry
         self._source = {"component": component, **({"host": host} if host else {})}
-        self._known: OrderedDict[tuple[str, ...], str] = OrderedDict()
+        self._event_names: OrderedDict[tuple[str, ...], str] = OrderedDict()
 
     def normal(self, obj: Object, reason: str, message: str, field_path: str = "") -> None:
         """Records an Event of type Normal about an object."""
@@ -40,13 +40,13 @@ class Recorder:
         message = message[:_MAX_MESSAGE]
         key = (namespace, str(meta.get("uid")), kind, reason, message, field_path)
         try:
-            if key in self._known and self._repeat(namespace, self._known[key]):
+            if key in self._event_names and self._repeat(namespace, self._event_names[key]):
                 return
-            self._known[key] = self._create(obj, namespace, kind, reason, message, field_path)
+            self._event_names[key] = self._create(obj, namespace, kind, reason, message, field_path)
         except ApiError as error:
             log.info("event %s of %s/%s dropped: %s", reason, namespace, meta["name"], error)
-        if len(self._known) > _REMEMBERED:
-            self._known.popitem(last=False)
+        if len(self._event_names) > _MAX_CACHED_EVENTS:
+            self._event_names.popitem(last=False)
 
     def _repeat(self, namespace: str, name: str) -> bool:
         """Increments the count of an existing Event. Returns False if the Event no longer exists."""

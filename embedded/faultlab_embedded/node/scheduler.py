@@ -8,7 +8,7 @@ from typing import Any
 
 from faultlab_embedded.node.node_object import NodeObject
 from faultlab_embedded.node.paths import NODE_NAME
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
 
@@ -16,14 +16,14 @@ Object = Mapping[str, Any]
 log = logging.getLogger(__name__)
 
 
-def schedule(registry: Registry, recorder: Recorder, node: NodeObject, pod: Object) -> None:
+def schedule(registry: Registry, recorder: EventRecorder, node: NodeObject, pod: Object) -> None:
     """Binds a pod that has no node yet, or says in its status why not."""
     meta = pod["metadata"]
     if "deletionTimestamp" in meta or pod["spec"].get("schedulingGates"):
         return
     try:
-        if mismatch := node.mismatch(pod["spec"].get("nodeSelector") or {}):
-            _unschedulable(registry, recorder, pod, mismatch)
+        if mismatch := node.find_selector_mismatch(pod["spec"].get("nodeSelector") or {}):
+            _mark_unschedulable(registry, recorder, pod, mismatch)
             return
         registry.patch("pods", meta["namespace"], meta["name"], {"spec": {"nodeName": NODE_NAME}})
     except ApiError as error:
@@ -33,7 +33,7 @@ def schedule(registry: Registry, recorder: Recorder, node: NodeObject, pod: Obje
     recorder.normal(pod, "Scheduled", text)
 
 
-def _unschedulable(registry: Registry, recorder: Recorder, pod: Object, mismatch: str) -> None:
+def _mark_unschedulable(registry: Registry, recorder: EventRecorder, pod: Object, mismatch: str) -> None:
     message = f"0/1 nodes are available: the only node, {NODE_NAME}, does not match {mismatch}"
     conditions = (pod.get("status") or {}).get("conditions") or ()
     if any(

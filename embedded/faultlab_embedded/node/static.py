@@ -14,7 +14,7 @@ from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
 
 Object = Mapping[str, Any]
-MIRROR = "kubernetes.io/config.mirror"
+MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 _RETRY_S = 0.5
 log = logging.getLogger(__name__)
 
@@ -38,13 +38,13 @@ class StaticPods:
     def create(self) -> None:
         """Creates the mirror pods, replacing those from the world's previous run."""
         for old in self._registry.list("pods"):
-            if MIRROR in (old["metadata"].get("annotations") or {}):
+            if MIRROR_ANNOTATION in (old["metadata"].get("annotations") or {}):
                 namespace, name = self._key(old)
                 self._registry.delete("pods", namespace, name, grace_seconds=0)
         for pod in self._pods.values():
             self._create(pod)
 
-    def deleted(self, pod: Object) -> None:
+    def on_pod_deleted(self, pod: Object) -> None:
         """Handles a pod's deletion from the API, by recreating it if it is a static pod."""
         manifest = self._pods.get(self._key(pod))
         if manifest is not None:
@@ -65,7 +65,7 @@ class StaticPods:
         digest = hashlib.sha256(json.dumps(pod, sort_keys=True).encode()).hexdigest()[:32]
         meta["annotations"] = {
             **(meta.get("annotations") or {}),
-            MIRROR: digest,
+            MIRROR_ANNOTATION: digest,
             "kubernetes.io/config.hash": digest,
             "kubernetes.io/config.source": "world",
         }

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from faultlab_embedded.kinds.pods import quality_of_service
+from faultlab_embedded.kinds.pods import get_qos_class
 
 Object = Mapping[str, Any]
 IMAGE_SUBSTITUTED = "ImageSubstituted"
@@ -22,7 +22,7 @@ def now() -> str:
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def waiting(reason: str, message: str = "") -> dict[str, Any]:
+def build_waiting_state(reason: str, message: str = "") -> dict[str, Any]:
     """Builds a container's `waiting` state, for before its first run or between two runs."""
     body = {"reason": reason}
     if message:
@@ -30,8 +30,8 @@ def waiting(reason: str, message: str = "") -> dict[str, Any]:
     return {"waiting": body}
 
 
-_CREATING = waiting("ContainerCreating")
-_ENDED = {"Succeeded": "PodCompleted", "Failed": "PodFailed"}
+_CREATING = build_waiting_state("ContainerCreating")
+_FINAL_PHASE_REASONS = {"Succeeded": "PodCompleted", "Failed": "PodFailed"}
 """The final phases, and the reason that each gives for not being ready."""
 
 
@@ -43,7 +43,7 @@ class ContainerState:
     image: str
     sidecar: bool = False
     """An init container that keeps running beside the pod's containers."""
-    state: dict[str, Any] = field(default_factory=lambda: waiting("ContainerCreating"))
+    state: dict[str, Any] = field(default_factory=lambda: build_waiting_state("ContainerCreating"))
     last: dict[str, Any] = field(default_factory=dict)
     container_id: str = ""
     user: tuple[int, int] | None = None
@@ -95,11 +95,11 @@ class ContainerState:
             uid, gid = self.user
             wire["user"] = {"linux": {"uid": uid, "gid": gid, "supplementalGroups": [gid]}}
         if mounts := container.get("volumeMounts"):
-            wire["volumeMounts"] = [_mount(mount) for mount in mounts]
+            wire["volumeMounts"] = [_build_mount_status(mount) for mount in mounts]
         return wire
 
 
-def _mount(mount: Object) -> dict[str, Any]:
+def _build_mount_status(mount: Object) -> dict[str, Any]:
     status = {"name": mount["name"], "mountPath": mount["mountPath"]}
     if mount.get("readOnly"):
         recursive = "Enabled" if mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") else "Disabled"
@@ -107,7 +107,7 @@ def _mount(mount: Object) -> dict[str, Any]:
     return status
 
 
-def phase(init: Sequence[ContainerState], main: Sequence[ContainerState]) -> str:
+def compute_phase(init: Sequence[ContainerState], main: Sequence[ContainerState]) -> str:
     """Computes the pod's phase from its containers' states, as the kubelet does."""
     # A pod has not ended before its sidecars have, but how they ended does not count.
     if not any(state.running for state in init if state.sidecar):
@@ -118,7 +118,7 @@ def phase(init: Sequence[ContainerState], main: Sequence[ContainerState]) -> str
     return "Running" if all(state.has_run for state in main) else "Pending"
 
 
-def pod_status(
+def build_pod_status(
     pod: Object,
     init: Sequence[ContainerState],
     main: Sequence[ContainerState],
@@ -135,7 +135,7 @@ def pod_status(
     containers and sorts the others by name. `more_ips` are the pod's addresses in the other IP families.
     `expired` means that the pod was stopped at its deadline.
     """
-    pod_phase = "Failed" if expired else phase(init, main)
+    pod_phase = "Failed" if expired else compute_phase(init, main)
     spec = pod["spec"]
     specs = {
         container["name"]: container
@@ -145,27 +145,27 @@ def pod_status(
     def build_container_status(state: ContainerState) -> dict[str, Any]:
         wire = state.to_wire(specs.get(state.name, {}))
         if init and wire["state"] == _CREATING:
-            wire["state"] = waiting("PodInitializing")
+            wire["state"] = build_waiting_state("PodInitializing")
         return wire
 
-    containers_ready = _containers_ready(pod_phase, init, main)
+    containers_ready = _build_containers_ready_condition(pod_phase, init, main)
     conditions = [
-        _Condition("PodReadyToStartContainers", bool(pod_ip) and pod_phase not in _ENDED),
-        _initialized(pod_phase, init, main),
-        _ready(pod, containers_ready),
+        _Condition("PodReadyToStartContainers", bool(pod_ip) and pod_phase not in _FINAL_PHASE_REASONS),
+        _build_initialized_condition(pod_phase, init, main),
+        _build_ready_condition(pod, containers_ready),
         containers_ready,
         _Condition("PodScheduled", True),
     ]
     if substitutions := "\n".join(sorted({state.substitution for state in (*init, *main)} - {""})):
         conditions.append(_Condition(IMAGE_SUBSTITUTED, True, "NearestVersion", substitutions))
     status: dict[str, Any] = {
-        "observedGeneration": _generation(pod),
+        "observedGeneration": _get_generation(pod),
         "phase": pod_phase,
-        "conditions": _conditions(pod, conditions),
+        "conditions": _merge_conditions(pod, conditions),
         "hostIP": host_ip,
         "hostIPs": [{"ip": host_ip}],
         "startTime": start_time,
-        "qosClass": quality_of_service(spec),
+        "qosClass": get_qos_class(spec),
         "containerStatuses": [
             build_container_status(state) for state in sorted(main, key=lambda container: container.name)
         ],
@@ -186,13 +186,15 @@ def pod_status(
 
 class _Condition(NamedTuple):
     kind: str
-    true: bool
+    is_true: bool
     reason: str = ""
     message: str = ""
 
 
-def _initialized(current: str, init: Sequence[ContainerState], main: Sequence[ContainerState]) -> _Condition:
-    if current == "Succeeded":
+def _build_initialized_condition(
+    pod_phase: str, init: Sequence[ContainerState], main: Sequence[ContainerState]
+) -> _Condition:
+    if pod_phase == "Succeeded":
         return _Condition("Initialized", True, "PodCompleted")
     incomplete = [state.name for state in init if not state.lets_next_start]
     # A sidecar that restarts later does not make the pod uninitialized again.
@@ -202,11 +204,11 @@ def _initialized(current: str, init: Sequence[ContainerState], main: Sequence[Co
     return _Condition("Initialized", False, "ContainersNotInitialized", message)
 
 
-def _containers_ready(
-    current: str, init: Sequence[ContainerState], main: Sequence[ContainerState]
+def _build_containers_ready_condition(
+    pod_phase: str, init: Sequence[ContainerState], main: Sequence[ContainerState]
 ) -> _Condition:
-    if current in _ENDED:
-        return _Condition("ContainersReady", False, _ENDED[current])
+    if pod_phase in _FINAL_PHASE_REASONS:
+        return _Condition("ContainersReady", False, _FINAL_PHASE_REASONS[pod_phase])
     sidecars = [state for state in init if state.sidecar]
     if unready := [state.name for state in (*sidecars, *main) if not state.ready]:
         message = f"containers with unready status: [{' '.join(unready)}]"
@@ -214,11 +216,11 @@ def _containers_ready(
     return _Condition("ContainersReady", True)
 
 
-def _ready(pod: Object, containers_ready: _Condition) -> _Condition:
+def _build_ready_condition(pod: Object, containers_ready: _Condition) -> _Condition:
     """Builds the Ready condition, which needs ready containers and all of the pod's readinessGates."""
-    if not containers_ready.true:
+    if not containers_ready.is_true:
         return containers_ready._replace(kind="Ready")
-    existing = _held_conditions(pod)
+    existing = _get_conditions_by_type(pod)
     unmet_gates: list[str] = []
     for gate in pod["spec"].get("readinessGates") or ():
         kind = gate["conditionType"]
@@ -233,26 +235,26 @@ def _ready(pod: Object, containers_ready: _Condition) -> _Condition:
     return _Condition("Ready", True)
 
 
-def _held_conditions(pod: Object) -> dict[str, dict[str, Any]]:
+def _get_conditions_by_type(pod: Object) -> dict[str, dict[str, Any]]:
     return {condition["type"]: condition for condition in (pod.get("status") or {}).get("conditions") or ()}
 
 
-def _generation(pod: Object) -> int:
+def _get_generation(pod: Object) -> int:
     return int(pod["metadata"].get("generation", 1))
 
 
-def _conditions(pod: Object, wanted: Sequence[_Condition]) -> list[dict[str, Any]]:
+def _merge_conditions(pod: Object, computed: Sequence[_Condition]) -> list[dict[str, Any]]:
     """Returns the pod's conditions: those that others wrote, followed by the node's own."""
-    before = _held_conditions(pod)
-    own_types = {IMAGE_SUBSTITUTED, *(own.kind for own in wanted)}
+    before = _get_conditions_by_type(pod)
+    own_types = {IMAGE_SUBSTITUTED, *(own.kind for own in computed)}
     conditions = [existing for kind, existing in before.items() if kind not in own_types]
-    for kind, is_true, reason, message in wanted:
+    for kind, is_true, reason, message in computed:
         value = "True" if is_true else "False"
         old = before.get(kind, {})
         changed = old.get("status") != value
         condition = {
             "type": kind,
-            "observedGeneration": _generation(pod),
+            "observedGeneration": _get_generation(pod),
             "status": value,
             "lastProbeTime": None,
             "lastTransitionTime": now() if changed else old.get("lastTransitionTime") or now(),

@@ -8,15 +8,15 @@ from typing import Any, Protocol
 
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.node.context import NodeContext
-from faultlab_embedded.node.environment import container_environment, expand, service_links
-from faultlab_embedded.node.runtime.launch import Launch
+from faultlab_embedded.node.environment import build_container_environment, build_service_links, expand
+from faultlab_embedded.node.runtime.launch import ContainerLaunch
 from faultlab_embedded.node.runtime.rootfs import Bind
-from faultlab_embedded.node.storage.image_files import image_binds, user_of
+from faultlab_embedded.node.storage.image_files import prepare_image_binds, resolve_user
 
 Object = Mapping[str, Any]
 
 
-class PodSurroundings(Protocol):
+class PodContext(Protocol):
     """The interface that a container needs from its pod."""
 
     @property
@@ -50,36 +50,43 @@ class PodSurroundings(Protocol):
         """Returns a ConfigMap, Secret or ServiceAccount from the pod's namespace, or None."""
         ...
 
-    def changed(self) -> None:
+    def schedule_status_update(self) -> None:
         """Schedules a write of the pod's status, after a container's state has changed."""
         ...
 
 
-def launch_of(context: NodeContext, around: PodSurroundings, container: Object, image: Image) -> Launch:
+def prepare_launch(
+    context: NodeContext, pod_context: PodContext, container: Object, image: Image
+) -> ContainerLaunch:
     """Prepares the files of one run of a container, and returns how to launch it.
 
     Raises ConfigError, ValueError or OSError.
     """
-    pod, name = around.pod, container["name"]
-    env = container_environment(pod, container, _base_env(context, pod, image), around.lookup)
-    argv = image.argv(
+    pod, name = pod_context.pod, container["name"]
+    env = build_container_environment(
+        pod, container, _build_base_env(context, pod, image), pod_context.lookup
+    )
+    argv = image.build_argv(
         [expand(word, env) for word in container.get("command") or ()],
         [expand(word, env) for word in container.get("args") or ()],
     )
     security = container.get("securityContext") or {}
-    user, mounts = user_of(pod, container, image), around.binds(container, env)
+    user, mounts = resolve_user(pod, container, image), pod_context.binds(container, env)
     read_only = bool(security.get("readOnlyRootFilesystem"))
     if target := container.get("terminationMessagePath"):
-        message = around.termination_log(name)
+        message = pod_context.termination_log(name)
         message.write_bytes(b"")
         mounts = [*mounts, Bind(str(message), target, directory=False)]
-    binds = [*image_binds(around.image_directory(name), image, user, mounts, read_only=read_only), *mounts]
-    return Launch(
+    binds = [
+        *prepare_image_binds(pod_context.image_directory(name), image, user, mounts, read_only=read_only),
+        *mounts,
+    ]
+    return ContainerLaunch(
         argv=argv,
         env=env,
         cwd=container.get("workingDir") or image.working_dir,
         staging=str(context.run / "rootfs"),
-        namespaces=around.namespaces,
+        namespaces=pod_context.namespaces,
         binds=binds,
         user=user if user.uid else None,
         keep_visible=image.keep_visible,
@@ -92,7 +99,7 @@ def launch_of(context: NodeContext, around: PodSurroundings, container: Object, 
     )
 
 
-def _base_env(context: NodeContext, pod: Object, image: Image) -> dict[str, str]:
+def _build_base_env(context: NodeContext, pod: Object, image: Image) -> dict[str, str]:
     api = {"name": "https", "port": context.api_port, "protocol": "TCP"}
     env = {
         "PATH": image.search_path(),
@@ -102,6 +109,8 @@ def _base_env(context: NodeContext, pod: Object, image: Image) -> dict[str, str]
     }
     if pod["spec"].get("enableServiceLinks", True):
         for service in context.registry.list("services", pod["metadata"]["namespace"]):
-            if address := context.hosts.cluster_ip(service):
-                env |= service_links(service["metadata"]["name"], address, service["spec"].get("ports") or ())
-    return env | service_links("kubernetes", context.address, [api])
+            if address := context.hosts.get_cluster_ip(service):
+                env |= build_service_links(
+                    service["metadata"]["name"], address, service["spec"].get("ports") or ()
+                )
+    return env | build_service_links("kubernetes", context.address, [api])

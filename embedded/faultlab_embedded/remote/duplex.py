@@ -74,7 +74,7 @@ class UpgradedDuplex:
             await self._writer.wait_closed()
 
 
-class _Successor(asyncio.StreamReaderProtocol):
+class _TakeoverProtocol(asyncio.StreamReaderProtocol):
     """Replaces aiohttp's protocol on a transport, and notifies it when the connection is lost."""
 
     def __init__(self, reader: asyncio.StreamReader, former: asyncio.BaseProtocol) -> None:
@@ -95,7 +95,7 @@ async def take_over(request: web.Request, response: web.StreamResponse) -> Upgra
     if transport is None:
         raise ConnectionResetError("the client is gone")
     reader = asyncio.StreamReader(limit=CHUNK_BYTES)
-    successor = _Successor(reader, transport.get_protocol())
+    successor = _TakeoverProtocol(reader, transport.get_protocol())
     transport.set_protocol(successor)  # before the response, after which the client may send at once
     successor.connection_made(transport)
     response.force_close()

@@ -11,10 +11,10 @@ from faultlab_embedded.remote import spdy
 from faultlab_embedded.remote.duplex import Duplex
 from faultlab_kube.remote.channels import Channel, Chunk
 
-STREAMS_WITHIN_S = 30.0
+STREAM_CREATION_TIMEOUT_S = 30.0
 """The time within which a client must open the streams of its request."""
 
-MAX_EARLY = 64
+MAX_EARLY_CHUNKS = 64
 """The limit on chunks that are buffered until all streams are open."""
 
 
@@ -25,14 +25,14 @@ class Multiplexer:
         self._duplex = duplex
         self._codec = spdy.Codec()
 
-    async def frames(self) -> AsyncIterator[spdy.Opened | spdy.Data | spdy.Reset]:
+    async def frames(self) -> AsyncIterator[spdy.StreamOpened | spdy.Data | spdy.Reset]:
         """Yields the client's frames until it disconnects or sends an invalid one."""
         while chunk := await self._duplex.receive():
             try:
                 for frame in self._codec.feed(chunk):
                     if isinstance(frame, spdy.Ping):
                         if frame.number % 2:  # an even id is the reply to one of our pings
-                            await self._duplex.send(spdy.ping(frame.number))
+                            await self._duplex.send(spdy.encode_ping(frame.number))
                     elif isinstance(frame, spdy.GoAway):
                         return
                     else:
@@ -45,20 +45,20 @@ class Multiplexer:
 
     async def send(self, stream: int, data: bytes, *, last: bool = False) -> None:
         """Sends data on a stream; `last` half-closes it. Raises ConnectionError if the client is gone."""
-        await self._duplex.send(spdy.data(stream, data, last=last))
+        await self._duplex.send(spdy.encode_data(stream, data, last=last))
 
     async def reset(self, stream: int) -> None:
-        await self._duplex.send(spdy.reset(stream))
+        await self._duplex.send(spdy.encode_reset(stream))
 
     async def keep_alive(self) -> None:
-        await self._duplex.send(spdy.ping(2))
+        await self._duplex.send(spdy.encode_ping(2))
 
     async def close(self) -> None:
-        await self._duplex.send(spdy.go_away())
+        await self._duplex.send(spdy.encode_go_away())
         await self._duplex.close()
 
 
-_NAMES = {channel.name.lower(): channel for channel in Channel}
+_CHANNELS_BY_NAME = {channel.name.lower(): channel for channel in Channel}
 
 
 class SpdyWire:
@@ -70,13 +70,13 @@ class SpdyWire:
         self._channels: dict[int, Channel] = {}
         self._early: list[Chunk] = []
 
-    async def open(self, wanted: Collection[Channel]) -> bool:
+    async def open(self, required: Collection[Channel]) -> bool:
         """Waits until the client has opened the `required` streams. Returns False if it fails to."""
         try:
-            async with asyncio.timeout(STREAMS_WITHIN_S):
-                while not set(wanted) <= set(self._channels.values()):
+            async with asyncio.timeout(STREAM_CREATION_TIMEOUT_S):
+                while not set(required) <= set(self._channels.values()):
                     incoming = await self._next()
-                    if incoming is None or len(self._early) > MAX_EARLY:
+                    if incoming is None or len(self._early) > MAX_EARLY_CHUNKS:
                         return False
                     self._early.append(incoming)
         except TimeoutError:
@@ -89,8 +89,8 @@ class SpdyWire:
     async def _next(self) -> Chunk | None:
         """Returns the next chunk from any stream; streams that are opened meanwhile are accepted."""
         async for frame in self._frames:
-            if isinstance(frame, spdy.Opened):
-                channel = _NAMES.get(frame.headers.get("streamtype", ""))
+            if isinstance(frame, spdy.StreamOpened):
+                channel = _CHANNELS_BY_NAME.get(frame.headers.get("streamtype", ""))
                 if channel is None or channel in self._channels.values():
                     await self._multiplexer.reset(frame.stream)
                     continue

@@ -18,16 +18,16 @@ from faultlab_kube.remote.race import race
 
 MAX_CONNECTIONS = 512
 """The limit on one client's concurrent connections. Further ones are refused."""
-MAX_WAITING_BYTES = 1024 * 1024
+MAX_BUFFERED_BYTES = 1024 * 1024
 """The limit on bytes that one connection buffers for the pod. A pod that stops reading slows the client
 down."""
-STUCK_S = 30.0
+STALL_TIMEOUT_S = 30.0
 """A connection whose pod reads nothing for this long is dropped, since it blocks the client's others."""
 KEEP_ALIVE_S = 2.0
-_CHUNK = 32 * 1024
+_CHUNK_BYTES = 32 * 1024
 
 
-class Pod(Protocol):
+class ForwardablePod(Protocol):
     """A pod whose ports can be forwarded."""
 
     @property
@@ -37,7 +37,7 @@ class Pod(Protocol):
         """Connects to a port inside the pod. Raises OSError."""
         ...
 
-    async def ended(self) -> None:
+    async def wait_until_gone(self) -> None:
         """Waits until the pod is gone."""
         ...
 
@@ -46,7 +46,7 @@ class _Inbox:
     """A bounded buffer for the data that one connection's client has sent to the pod."""
 
     def __init__(self) -> None:
-        self._pieces: deque[bytes] = deque()
+        self._chunks: deque[bytes] = deque()
         self._size = 0
         self._changed = asyncio.Condition()
         self._ended = False
@@ -54,9 +54,9 @@ class _Inbox:
     async def put(self, data: bytes, *, last: bool = False) -> None:
         """Appends data, waiting while the buffer is full. Data is dropped once the inbox has ended."""
         async with self._changed:
-            await self._changed.wait_for(lambda: self._size < MAX_WAITING_BYTES or self._ended)
+            await self._changed.wait_for(lambda: self._size < MAX_BUFFERED_BYTES or self._ended)
             if data and not self._ended:
-                self._pieces.append(data)
+                self._chunks.append(data)
                 self._size += len(data)
             self._ended = self._ended or last
             self._changed.notify_all()
@@ -64,57 +64,57 @@ class _Inbox:
     async def end(self) -> None:
         """Ends the inbox and discards its data, because nothing reads it any more."""
         async with self._changed:
-            self._pieces.clear()
+            self._chunks.clear()
             self._size, self._ended = 0, True
             self._changed.notify_all()
 
     async def get(self) -> bytes:
         """Waits for the next chunk. Returns b"" at the end."""
         async with self._changed:
-            await self._changed.wait_for(lambda: bool(self._pieces) or self._ended)
-            if not self._pieces:
+            await self._changed.wait_for(lambda: bool(self._chunks) or self._ended)
+            if not self._chunks:
                 return b""
-            chunk = self._pieces.popleft()
+            chunk = self._chunks.popleft()
             self._size -= len(chunk)
             self._changed.notify_all()
             return chunk
 
 
-class _Way(Protocol):
+class _ClientSink(Protocol):
     """The return path to the client, for one connection."""
 
-    async def data(self, data: bytes) -> None: ...
+    async def send_data(self, data: bytes) -> None: ...
 
-    async def error(self, text: str) -> None: ...
+    async def send_error(self, text: str) -> None: ...
 
     async def end(self) -> None: ...
 
 
-async def _lead(pod: Pod, port: int, inbox: _Inbox, way: _Way) -> None:
+async def _forward_connection(pod: ForwardablePod, port: int, inbox: _Inbox, client: _ClientSink) -> None:
     """Connects to a pod's port, and forwards in both directions until the pod or the client ends it."""
     writer: asyncio.StreamWriter | None = None
     try:
         reader, writer = await pod.connect(port)
-        await race(_to_client(reader, way), _to_pod(inbox, writer))
-        await way.end()
+        await race(_copy_to_client(reader, client), _copy_to_pod(inbox, writer))
+        await client.end()
     except OSError as error:
         if writer is None:
             reason = os.strerror(error.errno) if error.errno else str(error) or "it does not answer"
             text = f"error forwarding port {port} to pod {pod.name}: localhost:{port} in the pod: {reason}"
             with contextlib.suppress(ConnectionError):
-                await way.error(text)
+                await client.send_error(text)
     finally:
         await inbox.end()
         if writer is not None:
             writer.close()
 
 
-async def _to_client(reader: asyncio.StreamReader, way: _Way) -> None:
-    while chunk := await reader.read(_CHUNK):
-        await way.data(chunk)
+async def _copy_to_client(reader: asyncio.StreamReader, client: _ClientSink) -> None:
+    while chunk := await reader.read(_CHUNK_BYTES):
+        await client.send_data(chunk)
 
 
-async def _to_pod(inbox: _Inbox, writer: asyncio.StreamWriter) -> None:
+async def _copy_to_pod(inbox: _Inbox, writer: asyncio.StreamWriter) -> None:
     with contextlib.suppress(ConnectionError):
         while chunk := await inbox.get():
             writer.write(chunk)
@@ -123,24 +123,24 @@ async def _to_pod(inbox: _Inbox, writer: asyncio.StreamWriter) -> None:
     await asyncio.Event().wait()  # the pod may send more, so it decides when the connection ends
 
 
-class _Pair:
+class _StreamPair:
     """The two SPDY streams of one connection: `data` and `error`."""
 
     def __init__(self, multiplexer: Multiplexer) -> None:
         self._multiplexer = multiplexer
         self.streams: dict[str, int] = {}
         self.inbox = _Inbox()
-        self.life: asyncio.Task[None] | None = None
+        self.task: asyncio.Task[None] | None = None
 
-    def cut(self) -> None:
+    def cancel(self) -> None:
         """Ends the connection at once."""
-        if self.life is not None:
-            self.life.cancel()
+        if self.task is not None:
+            self.task.cancel()
 
-    async def data(self, data: bytes) -> None:
+    async def send_data(self, data: bytes) -> None:
         await self._multiplexer.send(self.streams["data"], data)
 
-    async def error(self, text: str) -> None:
+    async def send_error(self, text: str) -> None:
         await self._multiplexer.send(self.streams["error"], text.encode(), last=True)
         await self._multiplexer.send(self.streams["data"], b"", last=True)
 
@@ -152,18 +152,18 @@ class _Pair:
 class SpdyForwarder:
     """Forwards any number of port connections over one SPDY connection, as kubectl uses it."""
 
-    def __init__(self, multiplexer: Multiplexer, pod: Pod) -> None:
+    def __init__(self, multiplexer: Multiplexer, pod: ForwardablePod) -> None:
         self._multiplexer = multiplexer
         self._pod = pod
-        self._pairs: dict[str, _Pair] = {}
-        self._by_stream: dict[int, _Pair] = {}
+        self._pairs: dict[str, _StreamPair] = {}
+        self._by_stream: dict[int, _StreamPair] = {}
 
     async def run(self) -> None:
         """Forwards until the client disconnects or the pod ends."""
         try:
-            await race(self._read(), self._pod.ended(), self._keep_alive())
+            await race(self._read(), self._pod.wait_until_gone(), self._keep_alive())
         finally:
-            tasks = [pair.life for pair in self._pairs.values() if pair.life is not None]
+            tasks = [pair.task for pair in self._pairs.values() if pair.task is not None]
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
@@ -177,32 +177,32 @@ class SpdyForwarder:
 
     async def _read(self) -> None:
         async for frame in self._multiplexer.frames():
-            if isinstance(frame, spdy.Opened):
-                await self._opened(frame)
+            if isinstance(frame, spdy.StreamOpened):
+                await self._on_stream_opened(frame)
                 continue
             pair = self._by_stream.get(frame.stream)
             if pair is None or frame.stream != pair.streams.get("data"):
                 continue  # a client sends nothing on the error stream
-            if isinstance(frame, spdy.Reset) or not await self._passed(frame, pair):
-                pair.cut()
+            if isinstance(frame, spdy.Reset) or not await self._pass_to_pod(frame, pair):
+                pair.cancel()
 
-    async def _passed(self, frame: spdy.Data, pair: _Pair) -> bool:
+    async def _pass_to_pod(self, frame: spdy.Data, pair: _StreamPair) -> bool:
         """Passes data to the pod; returns False if it has stalled too long and would block other streams."""
         try:
-            async with asyncio.timeout(STUCK_S):
+            async with asyncio.timeout(STALL_TIMEOUT_S):
                 await pair.inbox.put(frame.data, last=frame.last)
         except TimeoutError:
             return False
         return True
 
-    async def _opened(self, frame: spdy.Opened) -> None:
+    async def _on_stream_opened(self, frame: spdy.StreamOpened) -> None:
         headers = frame.headers
         kind, port = headers.get("streamtype", ""), headers.get("port", "")
         # Clients that predate request ids open a connection's two streams one after the other.
         request_id = headers.get("requestid") or str(frame.stream - (2 if kind == "data" else 0))
         pair = self._pairs.get(request_id)
         if pair is None and len(self._pairs) < MAX_CONNECTIONS:
-            pair = _Pair(self._multiplexer)
+            pair = _StreamPair(self._multiplexer)
         if pair is None or kind not in ("data", "error") or kind in pair.streams or not is_port(port):
             await self._multiplexer.reset(frame.stream)
             return
@@ -210,16 +210,16 @@ class SpdyForwarder:
         pair.streams[kind] = frame.stream
         await self._multiplexer.accept(frame.stream)
         if len(pair.streams) == 2:
-            pair.life = asyncio.create_task(_lead(self._pod, int(port), pair.inbox, pair))
-            pair.life.add_done_callback(lambda _: self._forget(request_id))
+            pair.task = asyncio.create_task(_forward_connection(self._pod, int(port), pair.inbox, pair))
+            pair.task.add_done_callback(lambda _: self._forget(request_id))
 
-    def _forget(self, number: str) -> None:
-        pair = self._pairs.pop(number, None)
+    def _forget(self, request_id: str) -> None:
+        pair = self._pairs.pop(request_id, None)
         for stream in pair.streams.values() if pair else ():
             self._by_stream.pop(stream, None)
 
 
-class _Channels:
+class _ChannelPair:
     """The two WebSocket channels of one port: data and error."""
 
     def __init__(self, socket: web.WebSocketResponse, number: int) -> None:
@@ -231,25 +231,25 @@ class _Channels:
         for channel in (self._data, self._error):
             await self._socket.send_bytes(channel + port.to_bytes(2, "little"))
 
-    async def data(self, data: bytes) -> None:
+    async def send_data(self, data: bytes) -> None:
         await self._socket.send_bytes(self._data + data)
 
-    async def error(self, text: str) -> None:
+    async def send_error(self, text: str) -> None:
         await self._socket.send_bytes(self._error + text.encode())
 
     async def end(self) -> None:
         """Does nothing: channels have no end message, and the WebSocket closes with its last port."""
 
 
-async def forward_channels(socket: web.WebSocketResponse, pod: Pod, ports: Sequence[int]) -> None:
+async def forward_channels(socket: web.WebSocketResponse, pod: ForwardablePod, ports: Sequence[int]) -> None:
     """Forwards one connection to each of `ports` over WebSocket channels, for clients without SPDY."""
-    port_channels = [_Channels(socket, number) for number in range(len(ports))]
+    port_channels = [_ChannelPair(socket, number) for number in range(len(ports))]
     inboxes = [_Inbox() for _ in ports]
 
     async def forward_all() -> None:
         for channels, port in zip(port_channels, ports, strict=True):
             await channels.begin(port)
-        await asyncio.gather(*map(_lead, [pod] * len(ports), ports, inboxes, port_channels))
+        await asyncio.gather(*map(_forward_connection, [pod] * len(ports), ports, inboxes, port_channels))
 
     async def read() -> None:
         while (message := await socket.receive()).type is aiohttp.WSMsgType.BINARY:
@@ -262,7 +262,7 @@ async def forward_channels(socket: web.WebSocketResponse, pod: Pod, ports: Seque
             await asyncio.sleep(KEEP_ALIVE_S)
             await socket.pong()
 
-    await race(forward_all(), read(), pod.ended(), keep_alive())
+    await race(forward_all(), read(), pod.wait_until_gone(), keep_alive())
     await socket.close()
 
 

@@ -12,7 +12,7 @@ from faultlab_kube.remote.race import race
 
 KEEP_ALIVE_S = 2.0
 """The keep-alive interval for idle clients."""
-MAX_SIZE = 10_000
+MAX_TERMINAL_SIZE = 10_000
 """The limit on a terminal's columns and rows."""
 
 
@@ -49,14 +49,16 @@ class Program(Protocol):
         ...
 
 
-async def converse(wire: Wire, program: Program) -> None:
+async def run_session(wire: Wire, program: Program) -> None:
     """Relays the streams between a client and a program until either ends, then closes the program.
 
     If the client disconnected first, the program is hung up.
     """
     finished: set[int] = set()
     try:
-        finished = await race(_forward_output(wire, program), _listen(wire, program), _keep_alive(wire))
+        finished = await race(
+            _forward_output(wire, program), _forward_input(wire, program), _keep_alive(wire)
+        )
     finally:
         try:
             if 0 not in finished:
@@ -70,15 +72,15 @@ async def _forward_output(wire: Wire, program: Program) -> None:
     async with asyncio.TaskGroup() as streams:
         for channel, chunks in program.outputs().items():
             streams.create_task(_pump(wire, channel, chunks))
-    await wire.finish(outcome(await program.exited))
+    await wire.finish(build_exit_status(await program.exited))
 
 
-async def _pump(wire: Wire, channel: Channel, pieces: AsyncIterator[bytes]) -> None:
-    async for chunk in pieces:
+async def _pump(wire: Wire, channel: Channel, chunks: AsyncIterator[bytes]) -> None:
+    async for chunk in chunks:
         await wire.send(channel, chunk)
 
 
-async def _listen(wire: Wire, program: Program) -> None:
+async def _forward_input(wire: Wire, program: Program) -> None:
     """Passes the client's input and resize messages to the program, until the client disconnects."""
     while (incoming := await wire.receive()) is not None:
         if incoming.channel == Channel.STDIN:
@@ -86,7 +88,7 @@ async def _listen(wire: Wire, program: Program) -> None:
                 await program.write(incoming.data)
             if incoming.last:
                 await program.end_input()
-        elif incoming.channel == Channel.RESIZE and (size := terminal_size(incoming.data)):
+        elif incoming.channel == Channel.RESIZE and (size := parse_terminal_size(incoming.data)):
             program.resize(*size)
 
 
@@ -97,17 +99,17 @@ async def _keep_alive(wire: Wire) -> None:
         await wire.keep_alive()
 
 
-def terminal_size(message: bytes) -> tuple[int, int] | None:
+def parse_terminal_size(message: bytes) -> tuple[int, int] | None:
     """Parses a resize message into (columns, rows). Returns None if it is malformed or out of range."""
     try:
         size = json.loads(message)
         columns, rows = int(size["Width"]), int(size["Height"])
     except (ValueError, KeyError, TypeError):
         return None
-    return (columns, rows) if 0 < columns <= MAX_SIZE and 0 < rows <= MAX_SIZE else None
+    return (columns, rows) if 0 < columns <= MAX_TERMINAL_SIZE and 0 < rows <= MAX_TERMINAL_SIZE else None
 
 
-def outcome(code: int) -> dict[str, Any]:
+def build_exit_status(code: int) -> dict[str, Any]:
     """Builds the Status object that reports an exit code."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}

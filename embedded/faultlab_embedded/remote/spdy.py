@@ -19,7 +19,7 @@ CANCEL = 5
 
 _VERSION = 3
 _SYN_STREAM, _SYN_REPLY, _RST_STREAM, _PING, _GOAWAY = 1, 2, 3, 6, 7
-_LAST = 0x01
+_FLAG_FIN = 0x01
 _WORDS = (
     "options|head|post|put|delete|trace|accept|accept-charset|accept-encoding|accept-language|accept-ranges|"
     "age|allow|authorization|cache-control|connection|content-base|content-encoding|content-language|"
@@ -48,7 +48,7 @@ class SpdyError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Opened:
+class StreamOpened:
     """The peer opened a stream, and waits for `Codec.reply`."""
 
     stream: int
@@ -84,7 +84,7 @@ class GoAway:
     """The peer will open no more streams."""
 
 
-Frame = Opened | Data | Reset | Ping | GoAway
+Frame = StreamOpened | Data | Reset | Ping | GoAway
 
 
 class Codec:
@@ -112,13 +112,13 @@ class Codec:
                 return
             body = bytes(self._buffer[8 : 8 + length])
             del self._buffer[: 8 + length]
-            last = bool(second >> 24 & _LAST)
+            last = bool(second >> 24 & _FLAG_FIN)
             if not first >> 31:
                 yield Data(first, body, last)
-            elif (frame := self._control(first, body, last)) is not None:
+            elif (frame := self._decode_control_frame(first, body, last)) is not None:
                 yield frame
 
-    def _control(self, first: int, body: bytes, last: bool) -> Frame | None:
+    def _decode_control_frame(self, first: int, body: bytes, last: bool) -> Frame | None:
         if first >> 16 & 0x7FFF != _VERSION:
             raise SpdyError(f"version {first >> 16 & 0x7FFF} of SPDY; this is version {_VERSION}")
         kind = first & 0xFFFF
@@ -133,9 +133,9 @@ class Codec:
             return Ping(number)
         if kind == _RST_STREAM:
             return Reset(number)
-        return Opened(number, self._headers(body[10:]), last)
+        return StreamOpened(number, self._decode_headers(body[10:]), last)
 
-    def _headers(self, block: bytes) -> dict[str, str]:
+    def _decode_headers(self, block: bytes) -> dict[str, str]:
         try:
             plain = self._inflate.decompress(block, MAX_HEADER_BYTES)
             if self._inflate.unconsumed_tail:
@@ -155,13 +155,15 @@ class Codec:
 
     def open(self, stream: int, headers: Mapping[str, str]) -> bytes:
         """Encodes a SYN_STREAM frame, which opens a stream. A client's stream ids are odd and increasing."""
-        return _frame(_SYN_STREAM, struct.pack(">IIH", stream, 0, 0) + self._block(headers))
+        return _encode_control_frame(
+            _SYN_STREAM, struct.pack(">IIH", stream, 0, 0) + self._encode_headers(headers)
+        )
 
     def reply(self, stream: int) -> bytes:
         """Encodes a SYN_REPLY frame, which accepts a stream that the peer opened."""
-        return _frame(_SYN_REPLY, struct.pack(">I", stream) + self._block({}))
+        return _encode_control_frame(_SYN_REPLY, struct.pack(">I", stream) + self._encode_headers({}))
 
-    def _block(self, headers: Mapping[str, str]) -> bytes:
+    def _encode_headers(self, headers: Mapping[str, str]) -> bytes:
         words: list[bytes] = []
         for name, value in headers.items():
             words += (name.encode("latin-1"), value.encode("latin-1"))
@@ -170,25 +172,25 @@ class Codec:
         return self._deflate.compress(plain) + self._deflate.flush(zlib.Z_SYNC_FLUSH)
 
 
-def data(stream: int, content: bytes, *, last: bool = False) -> bytes:
+def encode_data(stream: int, content: bytes, *, last: bool = False) -> bytes:
     """Encodes a data frame. `last` half-closes this side of the stream."""
-    return struct.pack(">II", stream, (_LAST if last else 0) << 24 | len(content)) + content
+    return struct.pack(">II", stream, (_FLAG_FIN if last else 0) << 24 | len(content)) + content
 
 
-def reset(stream: int, reason: int = CANCEL) -> bytes:
+def encode_reset(stream: int, reason: int = CANCEL) -> bytes:
     """Encodes a RST_STREAM frame, which closes both sides of a stream at once."""
-    return _frame(_RST_STREAM, struct.pack(">II", stream, reason))
+    return _encode_control_frame(_RST_STREAM, struct.pack(">II", stream, reason))
 
 
-def ping(number: int) -> bytes:
+def encode_ping(number: int) -> bytes:
     """Encodes a PING frame. A server's own ids are even."""
-    return _frame(_PING, struct.pack(">I", number))
+    return _encode_control_frame(_PING, struct.pack(">I", number))
 
 
-def go_away() -> bytes:
+def encode_go_away() -> bytes:
     """Encodes a GOAWAY frame, which announces that this side is closing the connection."""
-    return _frame(_GOAWAY, struct.pack(">II", 0, 0))
+    return _encode_control_frame(_GOAWAY, struct.pack(">II", 0, 0))
 
 
-def _frame(kind: int, body: bytes) -> bytes:
+def _encode_control_frame(kind: int, body: bytes) -> bytes:
     return struct.pack(">II", 1 << 31 | _VERSION << 16 | kind, len(body)) + body

@@ -21,68 +21,68 @@ _GROUPS = {
 }
 
 
-def definitions() -> dict[str, Schema]:
+def load_definitions() -> dict[str, Schema]:
     """Loads every definition by its OpenAPI name, with `$ref`s unresolved. Not cached, since it is large."""
     loaded: dict[str, Schema] = msgspec.json.decode(Path(__file__).with_name("builtin.json").read_bytes())
     return loaded
 
 
-def definition_name(group: str, version: str, kind: str) -> str:
+def get_definition_name(group: str, version: str, kind: str) -> str:
     """Returns a kind's OpenAPI definition name, such as `io.k8s.api.apps.v1.StatefulSet`."""
     prefix = _GROUPS.get(group) or f"io.k8s.api.{group.partition('.')[0]}"
     return f"{prefix}.{version}.{kind}"
 
 
-def schema_of(group: str, version: str, kind: str) -> Schema | None:
+def get_schema(group: str, version: str, kind: str) -> Schema | None:
     """Returns a kind's schema with every `$ref` resolved, or None for an unknown kind.
 
     The result is a graph that may have cycles (a CRD's schema does). It is shared, so do not modify it.
     """
-    return _resolved().get(definition_name(group, version, kind))
+    return _load_resolved().get(get_definition_name(group, version, kind))
 
 
-def object_meta() -> Schema:
+def get_object_meta_schema() -> Schema:
     """Returns the schema of `metadata`."""
-    return _resolved()[f"{META}.ObjectMeta"]
+    return _load_resolved()[f"{META}.ObjectMeta"]
 
 
 @cache
-def _resolved() -> dict[str, Schema]:
-    raw_definitions = definitions()
+def _load_resolved() -> dict[str, Schema]:
+    raw_definitions = load_definitions()
     resolved: dict[str, Schema] = {name: {} for name in raw_definitions}
     for name, schema in raw_definitions.items():
-        resolved[name].update(_resolve(_without_text(schema), resolved))
+        resolved[name].update(_resolve(_drop_description(schema), resolved))
         resolved[name][GO_TYPE] = ".".join(name.rsplit(".", 2)[1:])
     for schema in resolved.values():
-        _settle(schema, resolved, set())
+        _resolve_annotated_refs(schema, resolved, set())
     return resolved
 
 
-def _without_text(schema: Schema) -> Schema:
+def _drop_description(schema: Schema) -> Schema:
     return {key: value for key, value in schema.items() if key != "description"}
 
 
-def _resolve(schema: Schema, made: dict[str, Schema]) -> Schema:
+def _resolve(schema: Schema, resolved: dict[str, Schema]) -> Schema:
     """Returns a schema with its plain `$ref`s resolved.
 
     A `$ref` with sibling keys, such as a merge strategy, is left for `_resolve_annotated_refs`.
     """
-    result = _without_text(schema)
+    result = _drop_description(schema)
     if "$ref" in schema and isinstance(schema["$ref"], str):
-        return result if len(result) > 1 else made[schema["$ref"].removeprefix(REFERENCE)]
+        return result if len(result) > 1 else resolved[schema["$ref"].removeprefix(REFERENCE)]
     if "properties" in schema:
-        result["properties"] = {key: _resolve(value, made) for key, value in schema["properties"].items()}
+        result["properties"] = {key: _resolve(value, resolved) for key, value in schema["properties"].items()}
     for nested in ("items", "additionalProperties"):
         if isinstance(schema.get(nested), dict):
-            result[nested] = _resolve(schema[nested], made)
+            result[nested] = _resolve(schema[nested], resolved)
     return result
 
 
-def _settle(schema: Schema, made: dict[str, Schema], done: set[int]) -> None:
+def _resolve_annotated_refs(schema: Schema, resolved: dict[str, Schema], visited: set[int]) -> None:
     """Replaces each `$ref` that has sibling keys with its target plus those keys, in place."""
-    if id(schema) in done:
+    if id(schema) in visited:
         return
-    done.add(id(schema))
+    visited.add(id(schema))
     for holder in (schema.get("properties") or {}, schema):
         for key, child in holder.items():
             if not isinstance(child, dict) or (
@@ -91,5 +91,5 @@ def _settle(schema: Schema, made: dict[str, Schema], done: set[int]) -> None:
                 continue
             if isinstance(child.get("$ref"), str):
                 rest = {name: value for name, value in child.items() if name != "$ref"}
-                child = holder[key] = {**made[child["$ref"].removeprefix(REFERENCE)], **rest}
-            _settle(child, made, done)
+                child = holder[key] = {**resolved[child["$ref"].removeprefix(REFERENCE)], **rest}
+            _resolve_annotated_refs(child, resolved, visited)

@@ -23,15 +23,15 @@ def evaluate(text: str, activation: dict[str, Any]) -> tuple[Any, str | None]:
     import celpy
 
     try:
-        result = compiled(text).evaluate(activation)
+        result = compile_expression(text).evaluate(activation)
     except celpy.CELEvalError as error:
-        return None, _error_text(error)
+        return None, _describe_error(error)
     if isinstance(result, celpy.celtypes.BoolType):
         return bool(result), None
     return result, None
 
 
-def _error_text(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     """Describes an evaluation error, in Kubernetes' wording where that is known."""
     cause = error.__cause__
     while cause is not None and cause.__cause__ is not None:
@@ -46,7 +46,7 @@ def _error_text(error: Exception) -> str:
     return _NO_FIELD.sub(r"no such key: \1", text)
 
 
-class Optional:
+class CelOptional:
     """The `oldSelf` of a rule with optionalOldSelf, which supports hasValue(), value() and orValue(other)."""
 
     def __init__(self, held: Any) -> None:
@@ -55,18 +55,18 @@ class Optional:
 
 
 @lru_cache(maxsize=512)
-def compiled(text: str) -> Any:
+def compile_expression(text: str) -> Any:
     """Returns the compiled expression. Raises ValueError for a syntax error."""
     import celpy
 
-    environment = _environment()
+    environment = _get_environment()
     try:
-        return environment.program(_collapsed(environment.compile(text)), functions=_FUNCTIONS)
+        return environment.program(_collapse_tree(environment.compile(text)), functions=_FUNCTIONS)
     except celpy.CELParseError as error:
         raise ValueError(str(error.args[0] if error.args else error)) from error
 
 
-def _collapsed(tree: Any) -> Any:
+def _collapse_tree(tree: Any) -> Any:
     """Returns a parse tree without the nodes that only pass on their child's value. Changes it in place.
 
     The parser puts a node for each level of precedence above every operand. Four nodes in five are of that
@@ -75,12 +75,14 @@ def _collapsed(tree: Any) -> Any:
     while tree.data in _PRECEDENCE_LEVELS and len(tree.children) == 1:
         tree = tree.children[0]
     if tree.data != "member_object":  # For `Type{field: 1}` the interpreter relies on the full tree.
-        tree.children = [child if isinstance(child, str) else _collapsed(child) for child in tree.children]
+        tree.children = [
+            child if isinstance(child, str) else _collapse_tree(child) for child in tree.children
+        ]
     return tree
 
 
 @lru_cache(maxsize=1)
-def _environment() -> Any:
+def _get_environment() -> Any:
     import celpy
 
     # The interpreted runner: the compiled one of 0.5 gets `!has(...)` wrong.
@@ -93,7 +95,7 @@ def _has_value(optional: Any) -> Any:
     return celtypes.BoolType(optional.held is not None)
 
 
-def _value(optional: Any) -> Any:
+def _get_value(optional: Any) -> Any:
     from celpy import CELEvalError
 
     if optional.held is None:
@@ -103,7 +105,7 @@ def _value(optional: Any) -> Any:
 
 _FUNCTIONS = {
     "hasValue": _has_value,
-    "value": _value,
+    "value": _get_value,
     "orValue": lambda optional, other: other if optional.held is None else optional.held,
 }
 
@@ -123,7 +125,7 @@ def to_cel(value: Any, schema: Schema | None) -> Any:
         return _text_to_cel(value, schema.get("format"))
     if isinstance(value, list):
         items = schema.get("items")
-        return _list_type()(
+        return _get_list_type()(
             [to_cel(element, items if isinstance(items, dict) else None) for element in value]
         )
     return _object_to_cel(value, schema)
@@ -158,7 +160,7 @@ def _object_to_cel(value: dict[str, Any], schema: Schema) -> Any:
 
 
 @lru_cache(maxsize=1)
-def _list_type() -> Any:
+def _get_list_type() -> Any:
     """Returns a CEL list class that checks its index. Python's lists would accept -1 for the last item."""
     from celpy import celtypes
 
@@ -171,12 +173,12 @@ def _list_type() -> Any:
     return List
 
 
-def _text_to_cel(value: str, form: str | None) -> Any:
+def _text_to_cel(value: str, string_format: str | None) -> Any:
     from celpy import celtypes
 
-    if form == "date-time":
+    if string_format == "date-time":
         return celtypes.TimestampType(value)
-    if form == "duration":
+    if string_format == "duration":
         return celtypes.DurationType(value)
     return celtypes.StringType(value)
 

@@ -26,12 +26,12 @@ _PATH = re.compile(
 )
 
 
-def part_read_by(rule: str, value: Any) -> Any:
+def select_fields_read_by(rule: str, value: Any) -> Any:
     """Returns a copy of `value` reduced to the fields that the rule reads through `self` or `oldSelf`."""
-    return _part(value, _reads_of(rule))
+    return _select_fields(value, _parse_reads(rule))
 
 
-def _part(value: Any, reads: Reads) -> Any:
+def _select_fields(value: Any, reads: Reads) -> Any:
     if reads is None or not isinstance(value, dict):
         return value
     selected: dict[str, Any] = {}
@@ -39,23 +39,23 @@ def _part(value: Any, reads: Reads) -> Any:
         if key in reads and escape(key) != key:  # The keys of a map are not escaped.
             selected[key] = inner
         elif escape(key) in reads:
-            selected[key] = _part(inner, reads[escape(key)])
+            selected[key] = _select_fields(inner, reads[escape(key)])
     return selected
 
 
 @lru_cache(maxsize=512)
-def _reads_of(rule: str) -> Reads:
+def _parse_reads(rule: str) -> Reads:
     reads: Reads = {}
     for path in _PATH.finditer(rule):
         only_presence = bool(path["has"] and path["closed"])
-        reads = _with_path(reads, path["fields"].split(".")[1:], only_presence)
+        reads = _add_path(reads, path["fields"].split(".")[1:], only_presence)
     return reads
 
 
-def _with_path(reads: Reads, fields: list[str], only_presence: bool) -> Reads:
+def _add_path(reads: Reads, fields: list[str], only_presence: bool) -> Reads:
     """Returns `reads` extended by one field path. With `only_presence`, the field's value is not needed."""
     if reads is None:
         return None
     if not fields:
         return reads if only_presence else None
-    return {**reads, fields[0]: _with_path(reads.get(fields[0], {}), fields[1:], only_presence)}
+    return {**reads, fields[0]: _add_path(reads.get(fields[0], {}), fields[1:], only_presence)}

@@ -11,25 +11,25 @@ from collections.abc import Iterable
 from typing import Any
 
 from faultlab_embedded.schema.cel import RULES
-from faultlab_embedded.schema.celexpressions import compiled, escape
+from faultlab_embedded.schema.celexpressions import compile_expression, escape
 from faultlab_embedded.schema.structural import EMBEDDED, PRESERVE, Schema
 from faultlab_embedded.store.errors import FieldError
 
 _REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
 _ANY_SELF = re.compile(r"\b(?:self|oldSelf)\b")
 _FIELD_OF_SELF = re.compile(r"\b(?:self|oldSelf)\.([A-Za-z_][A-Za-z0-9_]*)\b(?!\s*\()")
-_TEXTS = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*\"""")
+_STRING_LITERAL = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*\"""")
 
 
-def rule_errors(schema: Schema, path: str) -> Iterable[FieldError]:
+def check_rules(schema: Schema, path: str) -> Iterable[FieldError]:
     """Yields the errors in the rules of a schema and of all schemas below it."""
     for index, rule in enumerate(schema.get(RULES) or ()):
         yield from _check(rule, schema, f"{path}.{RULES}[{index}]")
     for name, child in (schema.get("properties") or {}).items():
-        yield from rule_errors(child, f"{path}.properties[{name}]")
+        yield from check_rules(child, f"{path}.properties[{name}]")
     for name in ("items", "additionalProperties"):
         if isinstance(schema.get(name), dict):
-            yield from rule_errors(schema[name], f"{path}.{name}")
+            yield from check_rules(schema[name], f"{path}.{name}")
 
 
 def _check(rule: dict[str, Any], schema: Schema, where: str) -> Iterable[FieldError]:
@@ -43,29 +43,29 @@ def _check(rule: dict[str, Any], schema: Schema, where: str) -> Iterable[FieldEr
     if not text.strip():
         return
     for field in ("rule", "messageExpression"):
-        problem = _compile_error(rule.get(field) or "", schema)
+        problem = _find_compile_error(rule.get(field) or "", schema)
         if problem is not None:
-            yield FieldError.invalid(f"{where}.{field}", _shown(rule), problem)
+            yield FieldError.invalid(f"{where}.{field}", _to_go_struct(rule), problem)
             return
 
 
-def _compile_error(text: str, schema: Schema) -> str | None:
+def _find_compile_error(text: str, schema: Schema) -> str | None:
     if not text:
         return None
     try:
-        compiled(text)
+        compile_expression(text)
     except ValueError as error:
         return f"compilation failed: ERROR: <input>: Syntax error: {error}"
-    return _undefined_field(text, schema)
+    return _find_undefined_field(text, schema)
 
 
-def _undefined_field(text: str, schema: Schema) -> str | None:
+def _find_undefined_field(text: str, schema: Schema) -> str | None:
     """Returns Kubernetes' error for a field of `self` that the schema cannot have, or None."""
     open_ended = schema.get(PRESERVE) or schema.get(EMBEDDED) or "additionalProperties" in schema
     if schema.get("type") != "object" or open_ended:
         return None
     field_names = {escape(name) for name in schema.get("properties") or ()}
-    blanked = _TEXTS.sub(lambda literal: " " * len(literal.group()), text)
+    blanked = _STRING_LITERAL.sub(lambda literal: " " * len(literal.group()), text)
     if not _ANY_SELF.search(blanked):
         return None
     for match in _FIELD_OF_SELF.finditer(blanked):
@@ -78,7 +78,7 @@ def _undefined_field(text: str, schema: Schema) -> str | None:
     return None
 
 
-def _shown(rule: dict[str, Any]) -> dict[str, Any]:
+def _to_go_struct(rule: dict[str, Any]) -> dict[str, Any]:
     """Returns a rule as Go prints its ValidationRule struct."""
     return {
         "Rule": rule.get("rule") or "",

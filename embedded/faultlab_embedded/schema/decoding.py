@@ -18,11 +18,11 @@ from faultlab_embedded.schema.structural import INT_OR_STRING, PRESERVE, Schema
 
 GO_TYPE = "x-go-type"
 """The schema key under which `builtin` stores a definition's Go type name."""
-_LIMITS = {"int32": 2**31, "int64": 2**63}
-_SECONDS = "2006-01-02T15:04:05Z07:00"
-_MICROSECONDS = "2006-01-02T15:04:05.000000Z07:00"
-_LAYOUT = re.compile(r"2006|01|02|15|04|05|\.000000|Z07:00|.")
-_VALUES = {
+_INT_LIMITS = {"int32": 2**31, "int64": 2**63}
+_SECONDS_LAYOUT = "2006-01-02T15:04:05Z07:00"
+_MICROSECONDS_LAYOUT = "2006-01-02T15:04:05.000000Z07:00"
+_LAYOUT_ELEMENT = re.compile(r"2006|01|02|15|04|05|\.000000|Z07:00|.")
+_ELEMENT_PATTERNS = {
     "2006": r"\d{4}",
     "01": r"0[1-9]|1[0-2]",
     "02": r"\d\d",
@@ -35,7 +35,7 @@ _VALUES = {
 _NO_BASE64 = re.compile(r"[^A-Za-z0-9+/=\r\n]")
 
 
-def type_error(value: Any, schema: Schema, struct: str = "", path: str = "") -> str | None:
+def find_type_error(value: Any, schema: Schema, struct: str = "", path: str = "") -> str | None:
     """Returns Go's error for the first value, in document order, that has the wrong type; or None.
 
     `struct` is the innermost Go type around the value, and `path` the fields that lead to it.
@@ -43,47 +43,47 @@ def type_error(value: Any, schema: Schema, struct: str = "", path: str = "") -> 
     if value is None or schema.get(PRESERVE):
         return None
     if schema.get(INT_OR_STRING):
-        return _own_decoder(value, schema, struct, path)
+        return _check_int_or_string(value, schema, struct, path)
     kind = schema.get("type")
     if kind == "array" and isinstance(value, list):
-        return _of_array(value, schema, struct, path)
+        return _check_array(value, schema, struct, path)
     if kind in (None, "object") and isinstance(value, dict):
-        return _of_object(value, schema, struct, path)
+        return _check_object(value, schema, struct, path)
     if kind is None:
         return None
-    return _of_scalar(value, schema, struct, path)
+    return _check_scalar(value, schema, struct, path)
 
 
-def _of_array(value: list[Any], schema: Schema, struct: str, path: str) -> str | None:
+def _check_array(value: list[Any], schema: Schema, struct: str, path: str) -> str | None:
     items = schema.get("items") or {}
     for element in value:
-        if text := type_error(element, items, struct, path):
+        if text := find_type_error(element, items, struct, path):
             return text
     return None
 
 
-def _of_scalar(value: Any, schema: Schema, struct: str, path: str) -> str | None:
-    kind, actual = schema["type"], json_type(value)
+def _check_scalar(value: Any, schema: Schema, struct: str, path: str) -> str | None:
+    kind, actual = schema["type"], get_json_type(value)
     if (kind, actual) == ("string", "string"):
-        return _of_text(value, schema)
+        return _check_string(value, schema)
     if (kind, actual) in (("boolean", "bool"), ("number", "number")):
         return None
     if (kind, actual) == ("integer", "number"):
-        limit = _LIMITS[schema.get("format") or "int64"]
+        limit = _INT_LIMITS[schema.get("format") or "int64"]
         if isinstance(value, int) and -limit <= value < limit:
             return None
         actual = f"number {value}"
-    return mismatch(actual, go_type(schema), struct, path)
+    return format_type_mismatch(actual, get_go_type(schema), struct, path)
 
 
-def _of_object(value: dict[str, Any], schema: Schema, struct: str, path: str) -> str | None:
+def _check_object(value: dict[str, Any], schema: Schema, struct: str, path: str) -> str | None:
     properties, additional = schema.get("properties"), schema.get("additionalProperties")
     inner_struct = str(schema.get(GO_TYPE, struct)).rpartition(".")[2]
     for key, inner in value.items():
         if properties is not None and key in properties:
-            text = type_error(inner, properties[key], inner_struct, f"{path}.{key}" if path else key)
+            text = find_type_error(inner, properties[key], inner_struct, f"{path}.{key}" if path else key)
         elif isinstance(additional, dict):
-            text = type_error(inner, additional, struct, path)
+            text = find_type_error(inner, additional, struct, path)
         else:
             text = None
         if text:
@@ -91,7 +91,7 @@ def _of_object(value: dict[str, Any], schema: Schema, struct: str, path: str) ->
     return None
 
 
-def _own_decoder(value: Any, schema: Schema, struct: str, path: str) -> str | None:
+def _check_int_or_string(value: Any, schema: Schema, struct: str, path: str) -> str | None:
     """Checks a Quantity or IntOrString, which have their own decoders in Go."""
     if schema.get("format") == "quantity":
         try:
@@ -101,13 +101,13 @@ def _own_decoder(value: Any, schema: Schema, struct: str, path: str) -> str | No
         return None
     if isinstance(value, int | str) and not isinstance(value, bool):
         return None
-    actual = f"number {value}" if isinstance(value, float) else json_type(value)
-    return mismatch(actual, "int32", struct, path)
+    actual = f"number {value}" if isinstance(value, float) else get_json_type(value)
+    return format_type_mismatch(actual, "int32", struct, path)
 
 
-def _of_text(value: str, schema: Schema) -> str | None:
+def _check_string(value: str, schema: Schema) -> str | None:
     if schema.get("format") == "date-time":
-        return _time_error(value, _layout(schema)) if value else None
+        return _check_time(value, _get_time_layout(schema)) if value else None
     if schema.get("format") == "byte":
         try:
             base64.b64decode(value.replace("\n", "").replace("\r", ""), validate=True)
@@ -117,38 +117,38 @@ def _of_text(value: str, schema: Schema) -> str | None:
     return None
 
 
-def _time_error(value: str, layout: str) -> str | None:
+def _check_time(value: str, layout: str) -> str | None:
     """Returns the error of Go's time.Parse for a text, or None if it is valid."""
     rest = value
-    for element in _LAYOUT.findall(layout):
-        match = re.match(_VALUES.get(element, re.escape(element)), rest)
+    for element in _LAYOUT_ELEMENT.findall(layout):
+        match = re.match(_ELEMENT_PATTERNS.get(element, re.escape(element)), rest)
         if match is None:
-            detail = f"cannot parse {_quoted(rest)} as {_quoted(element)}"
-            return f"parsing time {_quoted(value)} as {_quoted(layout)}: {detail}"
+            detail = f"cannot parse {_quote(rest)} as {_quote(element)}"
+            return f"parsing time {_quote(value)} as {_quote(layout)}: {detail}"
         rest = rest[match.end() :]
         if element == "05" and ".000000" not in layout:
             rest = re.sub(r"^\.\d+", "", rest)
     if rest:
-        return f"parsing time {_quoted(value)}: extra text: {_quoted(rest)}"
+        return f"parsing time {_quote(value)}: extra text: {_quote(rest)}"
     try:
         datetime.fromisoformat(value)
     except ValueError:
-        return f"parsing time {_quoted(value)}: day out of range"
+        return f"parsing time {_quote(value)}: day out of range"
     return None
 
 
-def go_type(schema: Schema) -> str:
+def get_go_type(schema: Schema) -> str:
     """Returns the name of the Go type for a schema. Named string types are reported as `string`."""
     if GO_TYPE in schema:
         return str(schema[GO_TYPE])
     kind = schema.get("type")
     if kind == "array":
-        return "[]" + go_type(schema.get("items") or {})
+        return "[]" + get_go_type(schema.get("items") or {})
     if isinstance(additional := schema.get("additionalProperties"), dict):
         return (
             "v1.ResourceList"
             if additional.get("format") == "quantity"
-            else f"map[string]{go_type(additional)}"
+            else f"map[string]{get_go_type(additional)}"
         )
     if kind == "string":
         return "[]uint8" if schema.get("format") == "byte" else "string"
@@ -157,7 +157,7 @@ def go_type(schema: Schema) -> str:
     return {"boolean": "bool", "number": "float64"}.get(kind or "", "interface {}")
 
 
-def canonical(value: dict[str, Any], schema: Schema) -> None:
+def canonicalize(value: dict[str, Any], schema: Schema) -> None:
     """Normalizes a value without type errors to the form that Go's types write, in place.
 
     Nulls, empty lists and empty maps are omitted, and quantities and times get their canonical spelling.
@@ -177,7 +177,7 @@ def canonical(value: dict[str, Any], schema: Schema) -> None:
             else:
                 value[key] = ""  # a null in a map of strings becomes an empty string
             continue
-        value[key] = _canonical_value(inner, child)
+        value[key] = _canonicalize_value(inner, child)
         may_be_empty = child.get("type") != "array" and not isinstance(
             child.get("additionalProperties"), dict
         )
@@ -185,36 +185,36 @@ def canonical(value: dict[str, Any], schema: Schema) -> None:
             del value[key]
 
 
-def _canonical_value(value: Any, schema: Schema) -> Any:
+def _canonicalize_value(value: Any, schema: Schema) -> Any:
     if schema.get(PRESERVE):
         return value
     if isinstance(value, dict):
-        canonical(value, schema)
+        canonicalize(value, schema)
     elif isinstance(value, list):
         items = schema.get("items") or {}
-        return [_canonical_value(element, items) for element in value]
+        return [_canonicalize_value(element, items) for element in value]
     elif schema.get("format") == "quantity":
-        return quantity.canonical(value)
+        return quantity.canonicalize(value)
     elif schema.get("format") == "date-time" and value:
-        return _utc(value, _layout(schema))
+        return _format_utc(value, _get_time_layout(schema))
     return value
 
 
-def _utc(value: str, layout: str) -> str:
+def _format_utc(value: str, layout: str) -> str:
     time = datetime.fromisoformat(value).astimezone(UTC)
-    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ" if layout == _MICROSECONDS else "%Y-%m-%dT%H:%M:%SZ")
+    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ" if layout == _MICROSECONDS_LAYOUT else "%Y-%m-%dT%H:%M:%SZ")
 
 
-def _layout(schema: Schema) -> str:
-    return _MICROSECONDS if schema.get(GO_TYPE) == "v1.MicroTime" else _SECONDS
+def _get_time_layout(schema: Schema) -> str:
+    return _MICROSECONDS_LAYOUT if schema.get(GO_TYPE) == "v1.MicroTime" else _SECONDS_LAYOUT
 
 
-def mismatch(found: str, expected: str, struct: str, path: str) -> str:
+def format_type_mismatch(actual: str, expected: str, struct: str, path: str) -> str:
     """Reproduces Go's decoding error for a value of the wrong type."""
-    return f"json: cannot unmarshal {found} into Go struct field {struct}.{path} of type {expected}"
+    return f"json: cannot unmarshal {actual} into Go struct field {struct}.{path} of type {expected}"
 
 
-def json_type(value: Any) -> str:
+def get_json_type(value: Any) -> str:
     """Returns the JSON type of a value, as Go's decoder names it."""
     if isinstance(value, bool):
         return "bool"
@@ -225,5 +225,5 @@ def json_type(value: Any) -> str:
     return "array" if isinstance(value, list) else "object"
 
 
-def _quoted(text: str) -> str:
+def _quote(text: str) -> str:
     return f'"{text}"'

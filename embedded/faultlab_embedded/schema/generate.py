@@ -40,7 +40,7 @@ _SPECIAL = {
     "io.k8s.apimachinery.pkg.util.intstr.IntOrString": "int-or-string",
     "io.k8s.apimachinery.pkg.api.resource.Quantity": "quantity",
 }
-_KEPT = (
+_KEPT_KEYS = (
     "description",
     "type",
     "format",
@@ -67,7 +67,7 @@ def main(arguments: list[str]) -> int:
         name = pending.pop()
         if name not in kept:
             kept[name] = convert(source[name], name)
-            pending += referred(kept[name])
+            pending += iter_references(kept[name])
     lines = [f"{json.dumps(name)}: {json.dumps(schema)}" for name, schema in sorted(kept.items())]
     OUTPUT.write_text("{\n" + ",\n".join(lines) + "\n}\n")
     print(f"{OUTPUT}: {len(lines)} definitions")
@@ -87,7 +87,7 @@ def convert(schema: Schema, name: str = "") -> Schema:
     if name in _SPECIAL:
         described = {"description": schema["description"]} if "description" in schema else {}
         return {**described, "x-kubernetes-int-or-string": True, "format": _SPECIAL[name]}
-    result = {key: schema[key] for key in _KEPT if key in schema}
+    result = {key: schema[key] for key in _KEPT_KEYS if key in schema}
     for wrapped in schema.get("allOf") or ():
         result["$ref"] = wrapped["$ref"]
     if "$ref" in schema:
@@ -103,13 +103,13 @@ def convert(schema: Schema, name: str = "") -> Schema:
     return result
 
 
-def referred(schema: Any) -> Iterable[str]:
+def iter_references(schema: Any) -> Iterable[str]:
     """Yields the names of the definitions that a schema refers to."""
     if isinstance(schema, dict):
         if isinstance(schema.get("$ref"), str):
             yield schema["$ref"].removeprefix(REFERENCE)
         for value in schema.values():
-            yield from referred(value)
+            yield from iter_references(value)
 
 
 if __name__ == "__main__":

@@ -45,7 +45,7 @@ _FIELD = re.compile(
 )
 _STRUCT = re.compile(r"^type (\w+) struct \{\n(.*?)^\}", re.MULTILINE | re.DOTALL)
 _ALIAS = re.compile(r"^type (\w+) ([\w.\[\]]+)$", re.MULTILINE)
-_PLAIN = {
+_SCALARS = {
     "string": "string",
     "bool": "bool",
     "int32": "int",
@@ -82,7 +82,7 @@ def main(arguments: list[str]) -> int:
     while pending:
         name = pending.pop()
         if name in structs and name not in messages:
-            messages[name] = dict(_fields(name.partition(".")[0], structs[name], aliases))
+            messages[name] = dict(_parse_fields(name.partition(".")[0], structs[name], aliases))
             pending += [
                 field.partition("@")[2].rstrip("?") for field in messages[name].values() if "@" in field
             ]
@@ -98,7 +98,7 @@ def main(arguments: list[str]) -> int:
     return 0
 
 
-def _fields(package: str, body: str, aliases: dict[str, str]) -> Iterator[tuple[str, str]]:
+def _parse_fields(package: str, body: str, aliases: dict[str, str]) -> Iterator[tuple[str, str]]:
     """Yields (number, `NAME TYPE`) for each field of a Go struct.
 
     A trailing `?` means that an empty value is omitted. NAME is empty if the message's fields are inlined.
@@ -106,24 +106,24 @@ def _fields(package: str, body: str, aliases: dict[str, str]) -> Iterator[tuple[
     for match in _FIELD.finditer(body):
         kind = match["type"]
         omit_empty = "omitempty" in match["options"] and not kind.startswith("*")
-        described = _described(package, kind.removeprefix("*"), aliases)
+        described = _translate_type(package, kind.removeprefix("*"), aliases)
         yield match["number"], f"{match['name']} {described}{'?' if omit_empty else ''}"
 
 
-def _described(package: str, kind: str, aliases: dict[str, str]) -> str:
+def _translate_type(package: str, kind: str, aliases: dict[str, str]) -> str:
     """Translates a Go type to the notation of `protobuf.json`: a scalar, `@MESSAGE`, `[]TYPE` or `{}TYPE`."""
-    if kind in _PLAIN:
-        return _PLAIN[kind]
+    if kind in _SCALARS:
+        return _SCALARS[kind]
     if kind.startswith("[]"):
-        return "[]" + _described(package, kind[2:], aliases)
+        return "[]" + _translate_type(package, kind[2:], aliases)
     if kind.startswith("map["):
-        return "{}" + _described(package, kind.partition("]")[2], aliases)
+        return "{}" + _translate_type(package, kind.partition("]")[2], aliases)
     prefix, _, name = kind.rpartition(".")
     home = {"": package, "metav1": _META, "v1": "core/v1", "corev1": "core/v1"}.get(prefix, prefix)
     full = f"{home}.{name}"
     if full in aliases:
-        return _described(home, aliases[full], aliases)
-    return _PLAIN.get(full, f"@{full}")
+        return _translate_type(home, aliases[full], aliases)
+    return _SCALARS.get(full, f"@{full}")
 
 
 if __name__ == "__main__":

@@ -30,7 +30,7 @@ def compile_path(text: str) -> Callable[[Any], list[Any]]:
 
     Raises ValueError if unsupported.
     """
-    steps = list(_steps(text))
+    steps = list(_parse_steps(text))
 
     def find(value: Any) -> list[Any]:
         matches = [value]
@@ -44,7 +44,7 @@ def compile_path(text: str) -> Callable[[Any], list[Any]]:
     return find
 
 
-def _steps(text: str) -> Iterable[Step]:
+def _parse_steps(text: str) -> Iterable[Step]:
     body = text.strip().removeprefix("{").removesuffix("}").removeprefix("$")
     position = 0
     while position < len(body):
@@ -52,40 +52,42 @@ def _steps(text: str) -> Iterable[Step]:
         if token is None or token.end() == position:
             raise ValueError(f"JSONPath {text!r} is not understood at {body[position:]!r}")
         position = token.end()
-        yield _step(token)
+        yield _build_step(token)
 
 
-def _step(token: re.Match[str]) -> Step:
+def _build_step(token: re.Match[str]) -> Step:
     if (name := token["name"]) is not None:
-        return _field(name.replace("\\.", "."))
+        return _make_field_step(name.replace("\\.", "."))
     if (quoted := token["quoted"]) is not None:
-        return _field(quoted)
+        return _make_field_step(quoted)
     if (index := token["index"]) is not None:
-        return _item(int(index))
+        return _make_index_step(int(index))
     if token["every"] is not None:
-        return _every
+        return _select_all
     value = token["value"]
-    return _filter(compile_path(token["path"]), token["operator"], None if value is None else _literal(value))
+    return _make_filter_step(
+        compile_path(token["path"]), token["operator"], None if value is None else _parse_literal(value)
+    )
 
 
-def _field(name: str) -> Step:
+def _make_field_step(name: str) -> Step:
     return lambda value: [value[name]] if isinstance(value, dict) and name in value else []
 
 
-def _item(index: int) -> Step:
+def _make_index_step(index: int) -> Step:
     def select(value: Any) -> list[Any]:
         return [value[index]] if isinstance(value, list) and -len(value) <= index < len(value) else []
 
     return select
 
 
-def _every(value: Any) -> list[Any]:
+def _select_all(value: Any) -> list[Any]:
     if isinstance(value, list):
         return value
     return list(value.values()) if isinstance(value, dict) else []
 
 
-def _filter(path: Callable[[Any], list[Any]], operator: str | None, expected: Any) -> Step:
+def _make_filter_step(path: Callable[[Any], list[Any]], operator: str | None, expected: Any) -> Step:
     def matches(item: Any) -> bool:
         found = path(item)
         if operator is None:
@@ -95,7 +97,7 @@ def _filter(path: Callable[[Any], list[Any]], operator: str | None, expected: An
     return lambda value: [element for element in value if matches(element)] if isinstance(value, list) else []
 
 
-def _literal(text: str) -> Any:
+def _parse_literal(text: str) -> Any:
     if text[0] in "'\"":
         return text[1:-1]
     try:

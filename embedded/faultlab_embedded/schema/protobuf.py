@@ -18,7 +18,7 @@ Object = dict[str, Any]
 Table = dict[str, dict[str, str]]
 MAGIC = b"k8s\x00"
 _KINDS = ""
-_NOT_EMPTY = ("int-or-string", "quantity")
+_NEVER_OMITTED = ("int-or-string", "quantity")
 
 
 class NotProtobuf(ValueError):
@@ -30,7 +30,7 @@ class UnknownKind(ValueError):
 
 
 @functools.cache
-def _table() -> Table:
+def _load_table() -> Table:
     table: Table = json.loads(Path(__file__).with_name("protobuf.json").read_text())
     return table
 
@@ -40,30 +40,30 @@ def decode(raw: bytes) -> Object:
     if not raw.startswith(MAGIC):
         raise NotProtobuf("it does not begin with Kubernetes' four bytes for protobuf")
     try:
-        envelope = dict(_fields(raw[len(MAGIC) :]))
-        type_meta = {number: value.decode() for number, value in _fields(envelope[1])}
+        envelope = dict(_iter_fields(raw[len(MAGIC) :]))
+        type_meta = {number: value.decode() for number, value in _iter_fields(envelope[1])}
         version, kind = type_meta.get(1, ""), type_meta.get(2, "")
-        message = _table()[_KINDS].get(f"{version} {kind}")
+        message = _load_table()[_KINDS].get(f"{version} {kind}")
         if message is None and kind == "DeleteOptions":
             message = "meta/v1.DeleteOptions"
         if message is None:
             raise UnknownKind(f"{version} {kind}")
-        return {"apiVersion": version, "kind": kind, **_message(message, envelope.get(2, b""))}
+        return {"apiVersion": version, "kind": kind, **_decode_message(message, envelope.get(2, b""))}
     except (IndexError, KeyError, struct.error, AttributeError, TypeError, UnicodeDecodeError) as error:
         raise NotProtobuf(f"it is cut short or damaged ({type(error).__name__})") from error
 
 
-def _fields(data: bytes) -> Iterator[tuple[int, Any]]:
+def _iter_fields(data: bytes) -> Iterator[tuple[int, Any]]:
     """Yields the (number, value) of each field of a message. A value is an int or bytes."""
     offset = 0
     while offset < len(data):
-        tag, offset = _varint(data, offset)
+        tag, offset = _read_varint(data, offset)
         number, wire = tag >> 3, tag & 7
         if wire == 0:
-            value, offset = _varint(data, offset)
+            value, offset = _read_varint(data, offset)
             yield number, value - (1 << 64) if value >> 63 else value
         elif wire == 2:
-            length, offset = _varint(data, offset)
+            length, offset = _read_varint(data, offset)
             if offset + length > len(data):
                 raise IndexError
             yield number, data[offset : offset + length]
@@ -72,7 +72,7 @@ def _fields(data: bytes) -> Iterator[tuple[int, Any]]:
             offset += {1: 8, 5: 4}[wire]  # floating point, which the kinds served here do not have
 
 
-def _varint(data: bytes, offset: int) -> tuple[int, int]:
+def _read_varint(data: bytes, offset: int) -> tuple[int, int]:
     """Reads a varint at `offset`. Returns (value, offset after it)."""
     value = shift = 0
     while True:
@@ -86,10 +86,10 @@ def _varint(data: bytes, offset: int) -> tuple[int, int]:
             raise IndexError
 
 
-def _message(name: str, data: bytes) -> Object:
-    fields_by_number = _table()[name]
+def _decode_message(name: str, data: bytes) -> Object:
+    fields_by_number = _load_table()[name]
     result: Object = {}
-    for number, value in _fields(data):
+    for number, value in _iter_fields(data):
         if (entry := fields_by_number.get(str(number))) is None:
             continue  # newer than the table
         field, _, kind = entry.partition(" ")
@@ -99,52 +99,52 @@ def _message(name: str, data: bytes) -> Object:
         elif kind.startswith("[]"):
             result.setdefault(field, []).append(_decode_value(kind[2:], value))
         elif kind.startswith("{}"):
-            pair = dict(_fields(value))
+            pair = dict(_iter_fields(value))
             result.setdefault(field, {})[pair.get(1, b"").decode()] = _decode_value(
                 kind[2:], pair.get(2, b"")
             )
         else:
             decoded = _decode_value(kind, value)
-            if decoded is not None and (decoded or not omit_empty or kind in _NOT_EMPTY):
+            if decoded is not None and (decoded or not omit_empty or kind in _NEVER_OMITTED):
                 result[field] = decoded
     return result
 
 
 def _decode_value(kind: str, value: Any) -> Any:
     if kind.startswith("@"):
-        return _message(kind[1:], value)
+        return _decode_message(kind[1:], value)
     if kind.startswith("[]"):  # a list in a map or list is a message with one field
-        return [_decode_value(kind[2:], element) for _, element in _fields(value)]
-    return _PLAIN[kind](value)
+        return [_decode_value(kind[2:], element) for _, element in _iter_fields(value)]
+    return _SCALAR_DECODERS[kind](value)
 
 
-def _time(value: bytes) -> str | None:
+def _decode_time(value: bytes) -> str | None:
     if not value:
         return None
-    return datetime.fromtimestamp(dict(_fields(value)).get(1, 0), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return datetime.fromtimestamp(dict(_iter_fields(value)).get(1, 0), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def _micro_time(value: bytes) -> str | None:
+def _decode_micro_time(value: bytes) -> str | None:
     if not value:
         return None
-    parts = dict(_fields(value))
+    parts = dict(_iter_fields(value))
     time = datetime.fromtimestamp(parts.get(1, 0), UTC).replace(microsecond=parts.get(2, 0) // 1000)
     return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
-def _int_or_string(value: bytes) -> int | str:
-    parts = dict(_fields(value))
+def _decode_int_or_string(value: bytes) -> int | str:
+    parts = dict(_iter_fields(value))
     return parts.get(3, b"").decode() if parts.get(1) else int(parts.get(2, 0))
 
 
-_PLAIN: dict[str, Callable[[Any], Any]] = {
+_SCALAR_DECODERS: dict[str, Callable[[Any], Any]] = {
     "string": lambda value: value.decode(),
     "int": int,
     "bool": bool,
     "bytes": lambda value: base64.b64encode(value).decode(),
-    "raw": lambda value: json.loads(dict(_fields(value)).get(1) or b"null"),
-    "time": _time,
-    "micro-time": _micro_time,
-    "quantity": lambda value: dict(_fields(value)).get(1, b"0").decode(),
-    "int-or-string": _int_or_string,
+    "raw": lambda value: json.loads(dict(_iter_fields(value)).get(1) or b"null"),
+    "time": _decode_time,
+    "micro-time": _decode_micro_time,
+    "quantity": lambda value: dict(_iter_fields(value)).get(1, b"0").decode(),
+    "int-or-string": _decode_int_or_string,
 }

@@ -23,7 +23,7 @@ _DECIMAL = {
     "E": Decimal(10**18),
 }
 _QUANTITY = re.compile(r"([+-]?(?:\d+\.?\d*|\.\d+))(?:([KMGTPE]i)|([numkMGTPE]?)|[eE]([+-]?\d{1,3}))")
-_SMALLEST = Decimal("1e-9")
+_PRECISION = Decimal("1e-9")
 PATTERN_TEXT = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 
 
@@ -41,10 +41,10 @@ def parse(text: Any) -> Decimal:
         value = Decimal(number) * _DECIMAL[decimal]
     if abs(value) >= 10**19:  # Beyond int64, and beyond the precision of the rounding below.
         raise ValueError("quantities must be less than 10E")
-    return value.quantize(_SMALLEST, rounding=ROUND_UP) if value % _SMALLEST else value
+    return value.quantize(_PRECISION, rounding=ROUND_UP) if value % _PRECISION else value
 
 
-def canonical(text: Any) -> str:
+def canonicalize(text: Any) -> str:
     """Returns the canonical spelling: a whole number with the largest suffix that allows one.
 
     Raises ValueError like `parse`.
@@ -53,17 +53,17 @@ def canonical(text: Any) -> str:
     match = _QUANTITY.fullmatch(str(text))
     assert match is not None
     if match.group(4) is not None:
-        return _exponential(value)
+        return _format_with_exponent(value)
     if match.group(2) and value == value.to_integral_value() and abs(value) >= 1024:
         whole = int(value)
         for suffix, size in reversed(_BINARY.items()):
             if whole % size == 0:
                 return f"{whole // size}{suffix}"
         return str(whole)
-    return _with_suffix(value)
+    return _format_with_suffix(value)
 
 
-def _with_suffix(value: Decimal) -> str:
+def _format_with_suffix(value: Decimal) -> str:
     if value == 0:
         return "0"
     for suffix, size in reversed(_DECIMAL.items()):
@@ -73,7 +73,7 @@ def _with_suffix(value: Decimal) -> str:
     return str(value)
 
 
-def _exponential(value: Decimal) -> str:
+def _format_with_exponent(value: Decimal) -> str:
     """Formats a value with an exponent, which is a multiple of three and is omitted if 0."""
     if value == 0:
         return "0"

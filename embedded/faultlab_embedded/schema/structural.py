@@ -11,7 +11,7 @@ from typing import Any
 
 Schema = dict[str, Any]
 
-IMPLIED = ("apiVersion", "kind", "metadata")
+IMPLIED_FIELDS = ("apiVersion", "kind", "metadata")
 """Fields that every object and every embedded resource has, whether its schema says so or not."""
 PRESERVE = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"
@@ -34,7 +34,7 @@ def prune(value: Any, schema: Schema, *, root: bool = False, path: str = "") -> 
         return dropped
     properties = schema.get("properties") or {}
     additional = schema.get("additionalProperties")
-    implied = IMPLIED if root or schema.get(EMBEDDED) else ()
+    implied = IMPLIED_FIELDS if root or schema.get(EMBEDDED) else ()
     for key in list(value):
         child_path = f"{path}.{key}" if path else key
         if key in implied:
@@ -71,12 +71,12 @@ def prune_embedded(value: Any, schema: Schema, metadata: Schema, *, path: str = 
     return dropped
 
 
-def whole_numbers(value: Any) -> Any:
+def normalize_numbers(value: Any) -> Any:
     """Returns the value with whole floats turned into ints (2.0 to 2), as Go writes them."""
     if isinstance(value, dict):
-        return {key: whole_numbers(inner) for key, inner in value.items()}
+        return {key: normalize_numbers(inner) for key, inner in value.items()}
     if isinstance(value, list):
-        return [whole_numbers(element) for element in value]
+        return [normalize_numbers(element) for element in value]
     return int(value) if isinstance(value, float) and value.is_integer() and abs(value) < 1e21 else value
 
 

@@ -18,7 +18,7 @@ import re2
 from faultlab_embedded.schema.structural import EMBEDDED, INT_OR_STRING, Schema
 from faultlab_embedded.store.errors import FieldError
 
-NOWHERE = "<nil>"
+NO_FIELD = "<nil>"
 """The field path of errors that belong to no field, as kube-apiserver prints it."""
 
 
@@ -27,29 +27,29 @@ def validate(value: Any, schema: Schema, path: str = "") -> list[FieldError]:
     if value is None:
         if schema.get("nullable") or not schema.get("type"):
             return []
-        return [_wrong_type(path, value, schema["type"])]
+        return [_make_type_error(path, value, schema["type"])]
     expected = schema.get("type")
     if schema.get(INT_OR_STRING):
         if isinstance(value, bool) or not isinstance(value, int | str):
-            return [_wrong_type(path, value, "integer,string")]
+            return [_make_type_error(path, value, "integer,string")]
     elif expected and not _has_type(value, expected):
-        return [_wrong_type(path, value, expected)]
-    errors = list(_enum(value, schema, path))
+        return [_make_type_error(path, value, expected)]
+    errors = list(_validate_enum(value, schema, path))
     if isinstance(value, bool):
         pass
     elif isinstance(value, int | float):
-        errors += _number(value, schema, path)
+        errors += _validate_number(value, schema, path)
     elif isinstance(value, str):
-        errors += _string(value, schema, path)
+        errors += _validate_string(value, schema, path)
     elif isinstance(value, list):
-        errors += _array(value, schema, path)
+        errors += _validate_array(value, schema, path)
     elif isinstance(value, dict):
-        errors += _object(value, schema, path)
-    errors += _combined(value, schema, path)
+        errors += _validate_object(value, schema, path)
+    errors += _validate_combinators(value, schema, path)
     return errors
 
 
-def _object(value: dict[str, Any], schema: Schema, path: str) -> Iterable[FieldError]:
+def _validate_object(value: dict[str, Any], schema: Schema, path: str) -> Iterable[FieldError]:
     properties = schema.get("properties") or {}
     if schema.get(EMBEDDED):
         for name in ("apiVersion", "kind"):
@@ -71,21 +71,21 @@ def _object(value: dict[str, Any], schema: Schema, path: str) -> Iterable[FieldE
             yield FieldError.required(_join(path, name))
 
 
-def _array(value: list[Any], schema: Schema, path: str) -> Iterable[FieldError]:
+def _validate_array(value: list[Any], schema: Schema, path: str) -> Iterable[FieldError]:
     if (maximum := schema.get("maxItems")) is not None and len(value) > maximum:
         yield FieldError.too_many(path, len(value), maximum)
     if (minimum := schema.get("minItems")) is not None and len(value) < minimum:
         yield FieldError.invalid(path, len(value), f"{path} in body should have at least {minimum} items")
-    if schema.get("uniqueItems") and len(set(map(_identity, value))) < len(value):
+    if schema.get("uniqueItems") and len(set(map(_encode_canonically, value))) < len(value):
         yield FieldError.invalid(path, value, f"{path} in body shouldn't contain duplicates")
     items = schema.get("items")
     if isinstance(items, dict):
         for index, element in enumerate(value):
             yield from validate(element, items, f"{path}[{index}]")
-    yield from _list_type(value, schema, path)
+    yield from _validate_list_type(value, schema, path)
 
 
-def _list_type(value: list[Any], schema: Schema, path: str) -> Iterable[FieldError]:
+def _validate_list_type(value: list[Any], schema: Schema, path: str) -> Iterable[FieldError]:
     kind = schema.get("x-kubernetes-list-type")
     keys = schema.get("x-kubernetes-list-map-keys") or []
     if kind not in ("set", "map"):
@@ -97,53 +97,61 @@ def _list_type(value: list[Any], schema: Schema, path: str) -> Iterable[FieldErr
             if not isinstance(element, dict):
                 continue
             key_values = {key: element.get(key) for key in keys if key in element}
-        identity = _identity(key_values)
+        identity = _encode_canonically(key_values)
         if identity in seen_keys:
             yield FieldError.duplicate(f"{path}[{index}]", key_values)
         seen_keys.add(identity)
 
 
-def _number(value: float, schema: Schema, path: str) -> Iterable[FieldError]:
+def _validate_number(value: float, schema: Schema, path: str) -> Iterable[FieldError]:
     minimum, maximum = schema.get("minimum"), schema.get("maximum")
     if minimum is not None:
         exclusive = schema.get("exclusiveMinimum") is True
         if value < minimum or (exclusive and value == minimum):
             comparison = "greater than" if exclusive else "greater than or equal to"
-            yield FieldError.invalid(path, value, f"{path} in body should be {comparison} {_plain(minimum)}")
+            yield FieldError.invalid(
+                path, value, f"{path} in body should be {comparison} {_format_number(minimum)}"
+            )
     if maximum is not None:
         exclusive = schema.get("exclusiveMaximum") is True
         if value > maximum or (exclusive and value == maximum):
             comparison = "less than" if exclusive else "less than or equal to"
-            yield FieldError.invalid(path, value, f"{path} in body should be {comparison} {_plain(maximum)}")
+            yield FieldError.invalid(
+                path, value, f"{path} in body should be {comparison} {_format_number(maximum)}"
+            )
     step = schema.get("multipleOf")
     if step and abs(value / step - round(value / step)) > 1e-9:
-        yield FieldError.invalid(path, value, f"{path} in body should be a multiple of {_plain(step)}")
+        yield FieldError.invalid(
+            path, value, f"{path} in body should be a multiple of {_format_number(step)}"
+        )
     bits = {"int32": 31, "int64": 63}.get(schema.get("format", ""))
     if bits and isinstance(value, int) and not -(2**bits) <= value < 2**bits:
         yield FieldError.invalid(path, value, f"{path} in body must be of type {schema['format']}: {value}")
 
 
-def _string(value: str, schema: Schema, path: str) -> Iterable[FieldError]:
+def _validate_string(value: str, schema: Schema, path: str) -> Iterable[FieldError]:
     pattern = schema.get("pattern")
     if (max_length := schema.get("maxLength")) is not None and len(value) > max_length:
         yield FieldError.too_long(path, max_length)
     elif (min_length := schema.get("minLength")) is not None and len(value) < min_length:
         yield FieldError.invalid(path, value, f"{path} in body should be at least {min_length} chars long")
-    elif pattern and not _pattern(pattern).search(value):
+    elif pattern and not _compile_pattern(pattern).search(value):
         yield FieldError.invalid(path, value, f"{path} in body should match '{pattern}'")
     parse_format = _FORMATS.get(schema.get("format", ""))
-    if parse_format is not None and not _parses(parse_format, value):
+    if parse_format is not None and not _can_parse(parse_format, value):
         detail = f'{path} in body must be of type {schema["format"]}: "{value}"'
         yield FieldError.type_invalid(path, value, detail)
 
 
-def _enum(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
+def _validate_enum(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
     options = schema.get("enum")
-    if options is not None and not any(_identity(value) == _identity(option) for option in options):
+    if options is not None and not any(
+        _encode_canonically(value) == _encode_canonically(option) for option in options
+    ):
         yield FieldError.not_supported(path, value, [str(option) for option in options])
 
 
-def _combined(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
+def _validate_combinators(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
     """Validates allOf, anyOf, oneOf and not.
 
     A value that matches no alternative is also reported with the errors of the nearest one.
@@ -156,18 +164,18 @@ def _combined(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
     ):
         errors_by_option = [validate(value, option, path) for option in schema.get(keyword) or ()]
         if errors_by_option and all(errors_by_option):
-            yield _of_the_whole(path, text)
+            yield _make_fieldless_error(path, text)
             yield from min(errors_by_option, key=len)
         elif keyword == "oneOf" and (match_count := errors_by_option.count([])) > 1:
             text = f"must validate one and only one schema (oneOf). Found {match_count} valid alternatives"
-            yield _of_the_whole(path, text)
+            yield _make_fieldless_error(path, text)
     if (excluded := schema.get("not")) is not None and not validate(value, excluded, path):
-        yield _of_the_whole(path, "must not validate the schema (not)")
+        yield _make_fieldless_error(path, "must not validate the schema (not)")
 
 
-def _of_the_whole(path: str, text: str) -> FieldError:
+def _make_fieldless_error(path: str, text: str) -> FieldError:
     """Builds an error that kube-apiserver does not attribute to a field."""
-    return FieldError.invalid(NOWHERE, "", f'"{path}" {text}')
+    return FieldError.invalid(NO_FIELD, "", f'"{path}" {text}')
 
 
 _TYPES: dict[str, type | tuple[type, ...]] = {
@@ -188,7 +196,7 @@ def _has_type(value: Any, expected: str) -> bool:
     return isinstance(value, _TYPES[expected])
 
 
-def type_name(value: Any) -> str:
+def get_type_name(value: Any) -> str:
     """Returns the JSON Schema type name of a value."""
     if value is None:
         return "null"
@@ -198,8 +206,8 @@ def type_name(value: Any) -> str:
     return next(name for name, kind in names.items() if isinstance(value, kind))
 
 
-def _wrong_type(path: str, value: Any, expected: str) -> FieldError:
-    actual = type_name(value)
+def _make_type_error(path: str, value: Any, expected: str) -> FieldError:
+    actual = get_type_name(value)
     return FieldError.type_invalid(path, actual, f'{path} in body must be of type {expected}: "{actual}"')
 
 
@@ -207,11 +215,11 @@ def _join(path: str, name: str) -> str:
     return f"{path}.{name}" if path else name
 
 
-def _plain(number: float) -> str:
+def _format_number(number: float) -> str:
     return str(int(number)) if float(number).is_integer() else str(number)
 
 
-def _identity(value: Any) -> bytes:
+def _encode_canonically(value: Any) -> bytes:
     """Returns bytes that are equal for equal JSON values."""
     if isinstance(value, float) and value.is_integer():
         value = int(value)
@@ -219,12 +227,12 @@ def _identity(value: Any) -> bytes:
 
 
 @lru_cache(maxsize=512)
-def _pattern(text: str) -> Any:
+def _compile_pattern(text: str) -> Any:
     # RE2, as Kubernetes: the same syntax, and no pattern takes exponential time.
     return re2.compile(text)
 
 
-def _parses(parse: Callable[[str], object], value: str) -> bool:
+def _can_parse(parse: Callable[[str], object], value: str) -> bool:
     try:
         parse(value)
     except (ValueError, binascii.Error):
@@ -232,7 +240,7 @@ def _parses(parse: Callable[[str], object], value: str) -> bool:
     return True
 
 
-def _date_time(value: str) -> object:
+def _parse_date_time(value: str) -> object:
     if not re.match(r"^\d{4}-\d{2}-\d{2}[Tt ]", value):
         raise ValueError(value)
     parsed = datetime.fromisoformat(value.upper().replace("Z", "+00:00"))
@@ -241,7 +249,7 @@ def _date_time(value: str) -> object:
     return parsed
 
 
-def _duration(value: str) -> object:
+def _parse_duration(value: str) -> object:
     if not re.fullmatch(
         r"[-+]?(0|(\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)((\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h))*)",
         value,
@@ -251,9 +259,9 @@ def _duration(value: str) -> object:
 
 
 _FORMATS: dict[str, Callable[[str], object]] = {
-    "date-time": _date_time,
+    "date-time": _parse_date_time,
     "date": date.fromisoformat,
-    "duration": _duration,
+    "duration": _parse_duration,
     "byte": lambda value: base64.b64decode(value, validate=True),
     "ipv4": ipaddress.IPv4Address,
     "ipv6": ipaddress.IPv6Address,

@@ -12,12 +12,12 @@ from faultlab_embedded.schema.validation import validate
 from faultlab_embedded.store.errors import FieldError
 
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
-_FORBIDDEN = ("$ref", "definitions", "dependencies", "patternProperties", "additionalItems", "id")
+_FORBIDDEN_KEYS = ("$ref", "definitions", "dependencies", "patternProperties", "additionalItems", "id")
 
 
 def check_schema(schema: Schema, path: str, *, root: bool = True) -> Iterable[FieldError]:
     """Yields Kubernetes' errors for a schema, as far as this server relies on those checks."""
-    for key in _FORBIDDEN:
+    for key in _FORBIDDEN_KEYS:
         if key in schema:
             yield FieldError.forbidden(f"{path}.{key}", f"{key} is not supported in a structural schema")
     yield from _check_type(schema, path, root=root)
@@ -28,9 +28,7 @@ def check_schema(schema: Schema, path: str, *, root: bool = True) -> Iterable[Fi
         try:
             re2.compile(pattern)
         except re2.error as error:
-            detail = (
-                f"must be a valid regular expression, but isn't: error parsing regexp: {_error_text(error)}"
-            )
+            detail = f"must be a valid regular expression, but isn't: error parsing regexp: {_format_regex_error(error)}"
             yield FieldError.invalid(f"{path}.pattern", pattern, detail)
     if schema.get("x-kubernetes-list-type") == "map":
         yield from _check_keys(schema, path)
@@ -71,7 +69,7 @@ def _check_keys(schema: Schema, path: str) -> Iterable[FieldError]:
 
 def _check_default(schema: Schema, path: str) -> Iterable[FieldError]:
     default = schema["default"]
-    if unknown := prune(_copied(default), schema):
+    if unknown := prune(_deep_copy(default), schema):
         detail = f"must not have unknown fields, found {', '.join(unknown)}"
         yield FieldError.invalid(path, default, detail)
     plain = {key: value for key, value in schema.items() if key != "default"}
@@ -80,13 +78,13 @@ def _check_default(schema: Schema, path: str) -> Iterable[FieldError]:
         yield FieldError(error.reason, field, error.text)
 
 
-def _copied(value: Any) -> Any:
+def _deep_copy(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: _copied(inner) for key, inner in value.items()}
-    return [_copied(element) for element in value] if isinstance(value, list) else value
+        return {key: _deep_copy(inner) for key, inner in value.items()}
+    return [_deep_copy(element) for element in value] if isinstance(value, list) else value
 
 
-def _error_text(error: Exception) -> str:
+def _format_regex_error(error: Exception) -> str:
     """Rewords an RE2 error as Go's regexp, which is the same library in another language, would give it."""
     text = error.args[0] if error.args else ""
     text = text.decode(errors="replace") if isinstance(text, bytes) else str(text)

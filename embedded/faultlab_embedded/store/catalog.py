@@ -25,11 +25,11 @@ class ScalePaths:
 class Conversion(Protocol):
     """Converts objects for a view of another resource (`Resource.stored_as`)."""
 
-    def outgoing(self, obj: Object) -> Object:
+    def from_storage(self, obj: Object) -> Object:
         """Converts a stored object to the view's form."""
         ...
 
-    def incoming(self, obj: Object) -> Object:
+    def to_storage(self, obj: Object) -> Object:
         """Converts an object of the view to its stored form."""
         ...
 
@@ -63,7 +63,7 @@ class Resource:
     """Whether a delete returns the object even if it is gone. Kubernetes decides this for each kind."""
     selectable: frozenset[str] = frozenset()
     """Fields that a field selector may name, besides metadata.name and metadata.namespace."""
-    name_rule: Callable[[str, str], list[FieldError]] = names.subdomain
+    name_rule: Callable[[str, str], list[FieldError]] = names.check_dns_subdomain
     conversion: Conversion | None = None
     """Converts between this view and the stored objects. Set together with `stored_as`."""
     columns: dict[str, tuple[dict[str, Any], ...]] = field(default_factory=dict)
@@ -122,18 +122,18 @@ class Catalog:
             raise NotFound(f'the server doesn\'t have a resource type "{key}"')
         return resource
 
-    def at_path(self, group: str, version: str, plural: str) -> Resource:
+    def get_by_path(self, group: str, version: str, plural: str) -> Resource:
         """Returns the resource at `/apis/GROUP/VERSION/.../PLURAL`. Raises NotFound if there is none."""
         resource = self._by_key.get(f"{plural}.{group}" if group else plural)
         if resource is None or version not in resource.versions:
-            raise NotFound.path() if self.is_own_group(group) else NotServed()
+            raise NotFound.for_unknown_path() if self.is_builtin_group(group) else NotServed()
         return resource
 
-    def is_own_group(self, group: str) -> bool:
+    def is_builtin_group(self, group: str) -> bool:
         """Returns whether the group has a built-in resource, as opposed to only CRDs or nothing."""
         return any(resource.group == group and not resource.custom for resource in self._by_key.values())
 
-    def of_kind(self, api_version: str, kind: str) -> Resource:
+    def get_by_kind(self, api_version: str, kind: str) -> Resource:
         """Returns the resource for an apiVersion and kind. Raises NotFound if there is none."""
         group, _, version = api_version.rpartition("/")
         for resource in self._by_key.values():

@@ -19,7 +19,7 @@ ORPHANS_WARNING = (
     "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove "
     "them or set propagationPolicy=Orphan to suppress this warning"
 )
-_CONTAINERS = ("namespaces", "customresourcedefinitions.apiextensions.k8s.io")
+_CONTAINER_RESOURCES = ("namespaces", "customresourcedefinitions.apiextensions.k8s.io")
 """Resources that contain other objects. Kubernetes deletes them specially, without a grace period."""
 
 
@@ -66,15 +66,15 @@ def check_preconditions(kind: Resource, record: Record, options: DeleteOptions) 
         raise Conflict.of(qualified_kind, record.name, reason)
 
 
-def mark(resource: str, obj: Object, options: DeleteOptions, *, holds_content: bool) -> bool:
+def mark_for_deletion(resource: str, obj: Object, options: DeleteOptions, *, holds_content: bool) -> bool:
     """Marks an object as being deleted, in place. Returns True if it can be removed at once.
 
     `holds_content` is for a namespace or CRD that still has objects. A second delete may shorten the grace
     period, but never lengthen it.
     """
     meta = obj["metadata"]
-    _set_propagation(meta, options.propagation or default_propagation(resource, meta))
-    grace = grace_seconds(resource, obj, options.grace_seconds)
+    _set_propagation(meta, options.propagation or get_default_propagation(resource, meta))
+    grace = get_grace_seconds(resource, obj, options.grace_seconds)
     if "deletionTimestamp" in meta:
         grace = min(grace, int(meta.get("deletionGracePeriodSeconds") or 0))
     if grace == 0 and not meta.get("finalizers") and not holds_content:
@@ -90,12 +90,12 @@ def mark(resource: str, obj: Object, options: DeleteOptions, *, holds_content: b
     elif grace == meta.get("deletionGracePeriodSeconds", 0):
         return False
     meta["deletionTimestamp"] = now_rfc3339(grace)
-    if resource not in _CONTAINERS:
+    if resource not in _CONTAINER_RESOURCES:
         meta["deletionGracePeriodSeconds"] = grace
     return False
 
 
-def default_propagation(resource: str, meta: Object) -> str:
+def get_default_propagation(resource: str, meta: Object) -> str:
     """Returns the default propagation policy for dependents: only Jobs orphan theirs."""
     for propagation in ("Orphan", "Foreground"):
         if _FINALIZERS[propagation] in (meta.get("finalizers") or ()):
@@ -103,13 +103,13 @@ def default_propagation(resource: str, meta: Object) -> str:
     return "Orphan" if resource == JOBS else "Background"
 
 
-def may_go(meta: Object) -> bool:
+def can_be_removed(meta: Object) -> bool:
     """Returns whether an object is being deleted, and has neither finalizers nor a grace period left."""
     is_unblocked = "deletionTimestamp" in meta and not meta.get("finalizers")
     return is_unblocked and not meta.get("deletionGracePeriodSeconds")
 
 
-def grace_seconds(resource: str, obj: Object, requested: int | None) -> int:
+def get_grace_seconds(resource: str, obj: Object, requested: int | None) -> int:
     """Returns an object's grace period.
 
     Only unfinished pods on a node get one; a negative one counts as 1 s.

@@ -23,7 +23,7 @@ class ApiError(Exception):
         self.message = message
         self.details = details
 
-    def status(self) -> dict[str, Any]:
+    def to_status(self) -> dict[str, Any]:
         """Returns the error as a `v1.Status` object."""
         body: dict[str, Any] = {
             "kind": "Status",
@@ -60,8 +60,8 @@ class BadRequest(ApiError):
 class Undecodable(BadRequest):
     """An object that cannot be decoded as its kind (400). `why` is the message of Go's decoder."""
 
-    def __init__(self, sent: str, version: str, kind: str, why: str) -> None:
-        super().__init__(f'{sent} in version "{version}" cannot be handled as a {kind}: {why}')
+    def __init__(self, sent_kind: str, version: str, kind: str, why: str) -> None:
+        super().__init__(f'{sent_kind} in version "{version}" cannot be handled as a {kind}: {why}')
         self.why = why
 
 
@@ -84,7 +84,7 @@ class Forbidden(ApiError):
     @classmethod
     def of(cls, resource: str, name: str, why: str, causes: Sequence[dict[str, Any]] = ()) -> Forbidden:
         """Builds the error `configmaps "x" is forbidden: ...`."""
-        details = _details(resource, name)
+        details = _build_details(resource, name)
         if causes:
             details["causes"] = list(causes)
         return cls(f'{resource} "{name}" is forbidden: {why}', details=details)
@@ -99,10 +99,10 @@ class NotFound(ApiError):
     @classmethod
     def of(cls, resource: str, name: str) -> NotFound:
         """Builds the error `pods "x" not found`. `resource` is `plural[.group]`."""
-        return cls(f'{resource} "{name}" not found', details=_details(resource, name))
+        return cls(f'{resource} "{name}" not found', details=_build_details(resource, name))
 
     @classmethod
-    def path(cls) -> NotFound:
+    def for_unknown_path(cls) -> NotFound:
         """Builds kube-apiserver's error for an unknown path."""
         return cls("the server could not find the requested resource", details={})
 
@@ -139,13 +139,13 @@ class AlreadyExists(ApiError):
     reason = "AlreadyExists"
 
     @classmethod
-    def of(cls, resource: str, name: str, *, going: bool = False) -> AlreadyExists:
+    def of(cls, resource: str, name: str, *, terminating: bool = False) -> AlreadyExists:
         """Builds the error for a taken name.
 
         `terminating` means that the existing object is being deleted.
         """
-        head = "object is being deleted: " if going else ""
-        return cls(f'{head}{resource} "{name}" already exists', details=_details(resource, name))
+        head = "object is being deleted: " if terminating else ""
+        return cls(f'{head}{resource} "{name}" already exists', details=_build_details(resource, name))
 
 
 class Conflict(ApiError):
@@ -160,7 +160,8 @@ class Conflict(ApiError):
             "the object has been modified; please apply your changes to the latest version and try again"
         )
         return cls(
-            f'Operation cannot be fulfilled on {resource} "{name}": {why}', details=_details(resource, name)
+            f'Operation cannot be fulfilled on {resource} "{name}": {why}',
+            details=_build_details(resource, name),
         )
 
 
@@ -206,7 +207,7 @@ class GatewayTimeout(ApiError):
     reason = "Timeout"
 
     @classmethod
-    def ahead(cls, requested: int, current: int) -> GatewayTimeout:
+    def for_future_version(cls, requested: int, current: int) -> GatewayTimeout:
         cause = {"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}
         message = f"Timeout: Too large resource version: {requested}, current: {current}"
         return cls(message, details={"causes": [cause], "retryAfterSeconds": 1})
@@ -229,34 +230,36 @@ class FieldError:
 
     @classmethod
     def required(cls, field: str, detail: str = "") -> FieldError:
-        return cls("FieldValueRequired", field, _with("Required value", detail))
+        return cls("FieldValueRequired", field, _append_detail("Required value", detail))
 
     @classmethod
     def invalid(cls, field: str, value: Any, detail: str) -> FieldError:
-        return cls("FieldValueInvalid", field, f"Invalid value: {_show(value)}: {detail}")
+        return cls("FieldValueInvalid", field, f"Invalid value: {_format_value(value)}: {detail}")
 
     @classmethod
     def type_invalid(cls, field: str, value: Any, detail: str) -> FieldError:
-        return cls("FieldValueTypeInvalid", field, f"Invalid value: {_show(value)}: {detail}")
+        return cls("FieldValueTypeInvalid", field, f"Invalid value: {_format_value(value)}: {detail}")
 
     @classmethod
     def not_supported(cls, field: str, value: Any, supported: Sequence[str]) -> FieldError:
         options = ", ".join(json.dumps(option) for option in supported)
         return cls(
-            "FieldValueNotSupported", field, f"Unsupported value: {_show(value)}: supported values: {options}"
+            "FieldValueNotSupported",
+            field,
+            f"Unsupported value: {_format_value(value)}: supported values: {options}",
         )
 
     @classmethod
     def forbidden(cls, field: str, detail: str) -> FieldError:
-        return cls("FieldValueForbidden", field, _with("Forbidden", detail))
+        return cls("FieldValueForbidden", field, _append_detail("Forbidden", detail))
 
     @classmethod
     def not_found(cls, field: str, value: Any) -> FieldError:
-        return cls("FieldValueNotFound", field, f"Not found: {_show(value)}")
+        return cls("FieldValueNotFound", field, f"Not found: {_format_value(value)}")
 
     @classmethod
     def duplicate(cls, field: str, value: Any) -> FieldError:
-        return cls("FieldValueDuplicate", field, f"Duplicate value: {_show(value)}")
+        return cls("FieldValueDuplicate", field, f"Duplicate value: {_format_value(value)}")
 
     @classmethod
     def too_long(cls, field: str, limit: int) -> FieldError:
@@ -300,25 +303,27 @@ class PatchFailed(ApiError):
         super().__init__("the server rejected our request due to an error in our request", details={})
 
     @classmethod
-    def making(cls, obj: dict[str, Any], why: str) -> PatchFailed:
+    def for_undecodable_result(cls, obj: dict[str, Any], why: str) -> PatchFailed:
         """Builds the error for a patch whose result `obj` cannot be decoded, for the reason `why`."""
-        error = FieldError("FieldValueInvalid", "patch", f"Invalid value: {_show(_show(obj))}: {why}")
+        error = FieldError(
+            "FieldValueInvalid", "patch", f"Invalid value: {_format_value(_format_value(obj))}: {why}"
+        )
         failed = cls()
         failed.message = f' "" is invalid: {error}'
         failed.details = {"causes": [{"reason": error.reason, "message": error.text, "field": error.field}]}
         return failed
 
 
-def _details(resource: str, name: str) -> dict[str, Any]:
+def _build_details(resource: str, name: str) -> dict[str, Any]:
     plural, _, group = resource.partition(".")
     return {"name": name, **({"group": group} if group else {}), "kind": plural}
 
 
-def _with(head: str, detail: str) -> str:
+def _append_detail(head: str, detail: str) -> str:
     return f"{head}: {detail}" if detail else head
 
 
-def _show(value: Any) -> str:
+def _format_value(value: Any) -> str:
     text = json.dumps(value, separators=(",", ":"), ensure_ascii=False)
     if isinstance(value, dict | list):  # Go escapes HTML characters in everything but plain strings
         for char in "<>&":

@@ -23,7 +23,7 @@ _OPERATORS = {
     ">": "gt",
     "<": "lt",
 }
-_OPERATORS_SHOWN = "in, notin, =, ==, !=, gt, lt"
+_EXPECTED_OPERATORS = "in, notin, =, ==, !=, gt, lt"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,22 +37,22 @@ class Requirement:
 
 def parse_requirements(selector: str) -> list[Requirement]:
     """Parses a label selector into its requirements. Raises BadRequest, naming the unexpected token."""
-    return list(_Parser(selector).requirements())
+    return list(_SelectorParser(selector).parse())
 
 
-class _Parser:
+class _SelectorParser:
     def __init__(self, selector: str) -> None:
         # The pattern tokenizes any text, and ends with an empty token.
         self._tokens = [match.group(1) for match in _TOKEN.finditer(selector)]
         self._position = 0
 
-    def requirements(self) -> Iterator[Requirement]:
-        while self._ahead():
+    def parse(self) -> Iterator[Requirement]:
+        while self._peek():
             if not self._starts_requirement():
-                raise BadRequest(f"found '{self._ahead()}', expected: !, identifier, or 'end of string'")
+                raise BadRequest(f"found '{self._peek()}', expected: !, identifier, or 'end of string'")
             try:
-                yield self._requirement()
-            except _Unreadable as error:
+                yield self._parse_requirement()
+            except _RequirementError as error:
                 raise BadRequest(f"unable to parse requirement: {error}") from None
             token = self._take()
             if not token:
@@ -60,9 +60,9 @@ class _Parser:
             if token != ",":
                 raise BadRequest(f"found '{token}', expected: ',' or 'end of string'")
             if not self._starts_requirement():
-                raise BadRequest(f"found '{self._ahead()}', expected: identifier after ','")
+                raise BadRequest(f"found '{self._peek()}', expected: identifier after ','")
 
-    def _ahead(self) -> str:
+    def _peek(self) -> str:
         return self._tokens[self._position]
 
     def _take(self) -> str:
@@ -71,54 +71,54 @@ class _Parser:
         return token
 
     def _starts_requirement(self) -> bool:
-        return self._ahead() == "!" or _is_identifier(self._ahead())
+        return self._peek() == "!" or _is_identifier(self._peek())
 
-    def _requirement(self) -> Requirement:
-        negated = self._ahead() == "!"
+    def _parse_requirement(self) -> Requirement:
+        negated = self._peek() == "!"
         if negated:
             self._take()
         key = self._take()
         if not _is_identifier(key):
-            raise _Unreadable(f"found '{key}', expected: identifier")
-        _check(names.qualified("<nil>", key))
+            raise _RequirementError(f"found '{key}', expected: identifier")
+        _raise_if_any(names.check_qualified_name("<nil>", key))
         if negated:
             return Requirement(key, "doesnotexist")
-        if self._ahead() in ("", ","):
+        if self._peek() in ("", ","):
             return Requirement(key, "exists")
         operator = self._take()
         if operator not in _OPERATORS:
-            raise _Unreadable(f"found '{operator}', expected: {_OPERATORS_SHOWN}")
-        values = self._values() if operator in ("in", "notin") else (self._parse_value(),)
+            raise _RequirementError(f"found '{operator}', expected: {_EXPECTED_OPERATORS}")
+        values = self._parse_values() if operator in ("in", "notin") else (self._parse_value(),)
         if operator in "<>" and not re.fullmatch(r"[+-]?\d+", values[0]):
             detail = "for 'Gt', 'Lt' operators, the value must be an integer"
-            _check([FieldError.invalid("values[0]", values[0], detail)])
+            _raise_if_any([FieldError.invalid("values[0]", values[0], detail)])
         for index, value in enumerate(values):
-            _check(names.label_value(f"values[{index}][{key}]", value))
+            _raise_if_any(names.check_label_value(f"values[{index}][{key}]", value))
         return Requirement(key, _OPERATORS[operator], values)
 
     def _parse_value(self) -> str:
-        if self._ahead() in ("", ","):
+        if self._peek() in ("", ","):
             return ""
         value = self._take()
         if not _is_identifier(value):
-            raise _Unreadable(f"found '{value}', expected: identifier")
+            raise _RequirementError(f"found '{value}', expected: identifier")
         return value
 
-    def _values(self) -> tuple[str, ...]:
+    def _parse_values(self) -> tuple[str, ...]:
         """Parses a parenthesized list: `(a,b)` or `()`. A gap between commas is the empty value."""
         if (token := self._take()) != "(":
-            raise _Unreadable(f"found '{token}' expected: '('")
-        if not (_is_identifier(self._ahead()) or self._ahead() in (",", ")")):
-            raise _Unreadable(f"found '{self._ahead()}', expected: ',', ')' or identifier")
-        values = {self._take() if _is_identifier(self._ahead()) else ""}
+            raise _RequirementError(f"found '{token}' expected: '('")
+        if not (_is_identifier(self._peek()) or self._peek() in (",", ")")):
+            raise _RequirementError(f"found '{self._peek()}', expected: ',', ')' or identifier")
+        values = {self._take() if _is_identifier(self._peek()) else ""}
         while (token := self._take()) != ")":
             if token != ",":
-                raise _Unreadable(f"found '{token}', expected: ',' or ')'")
-            values.add(self._take() if _is_identifier(self._ahead()) else "")
+                raise _RequirementError(f"found '{token}', expected: ',' or ')'")
+            values.add(self._take() if _is_identifier(self._peek()) else "")
         return tuple(sorted(values))
 
 
-class _Unreadable(Exception):
+class _RequirementError(Exception):
     """A syntax error inside one requirement."""
 
 
@@ -126,8 +126,8 @@ def _is_identifier(token: str) -> bool:
     return bool(token) and token not in _SYMBOLS
 
 
-def _check(errors: list[FieldError]) -> None:
+def _raise_if_any(errors: list[FieldError]) -> None:
     if errors:
         first, *rest = errors
         details = "; ".join(error.text.partition(": ")[2].partition(": ")[2] for error in rest)
-        raise _Unreadable(f"{first}; {details}" if rest else str(first))
+        raise _RequirementError(f"{first}; {details}" if rest else str(first))

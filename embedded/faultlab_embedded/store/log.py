@@ -55,7 +55,7 @@ class Change:
     before: Record | None
     at: float
 
-    def last_seen(self) -> Record:
+    def build_previous_record(self) -> Record:
         """Returns the object as it was before the change, but with the change's version.
 
         This is sent to a watcher whose filter no longer matches the object.
@@ -67,7 +67,7 @@ class Change:
         return replace(self.before, version=self.version, raw=msgspec.json.encode(obj))
 
 
-class Log:
+class ChangeLog:
     """Changes in the order of their versions, bounded in number and age: the oldest are dropped."""
 
     def __init__(

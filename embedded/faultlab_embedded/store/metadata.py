@@ -10,8 +10,8 @@ from faultlab_embedded.store.strategy import Object
 FINALIZERS = "metadata.finalizers"
 OWNERS = "metadata.ownerReferences"
 _OWNER_FIELDS = ("apiVersion", "kind", "name", "uid", "controller", "blockOwnerDeletion")
-_COLLECTORS = ("orphan", "foregroundDeletion")
-_WITHOUT_DOMAIN = (*_COLLECTORS, "kubernetes")
+_GC_FINALIZERS = ("orphan", "foregroundDeletion")
+_STANDARD_FINALIZERS = (*_GC_FINALIZERS, "kubernetes")
 
 
 def check_metadata(kind: Resource, meta: Object, old: Object | None) -> list[FieldError]:
@@ -21,8 +21,8 @@ def check_metadata(kind: Resource, meta: Object, old: Object | None) -> list[Fie
         errors.append(FieldError.required("metadata.name", "name or generateName is required"))
     elif old is None:
         errors += kind.name_rule("metadata.name", str(meta["name"]))
-    errors += names.label_errors("metadata.labels", meta.get("labels"))
-    errors += names.annotation_errors("metadata.annotations", meta.get("annotations"))
+    errors += names.check_labels("metadata.labels", meta.get("labels"))
+    errors += names.check_annotations("metadata.annotations", meta.get("annotations"))
     errors += _check_owners(meta.get("ownerReferences") or [])
     errors += _check_finalizers(meta.get("finalizers") or [])
     if old is not None and "deletionTimestamp" in old:
@@ -39,7 +39,7 @@ def check_metadata(kind: Resource, meta: Object, old: Object | None) -> list[Fie
     return errors
 
 
-def without_twins(meta: Object) -> list[str]:
+def dedupe_owner_references(meta: Object) -> list[str]:
     """Drops duplicate owner references, in place. Returns warnings for the client."""
     owners = meta.get("ownerReferences") or []
     kept: list[Object] = []
@@ -59,22 +59,22 @@ def without_twins(meta: Object) -> list[str]:
     ]
 
 
-def finalizer_advice(meta: Object) -> list[str]:
+def warn_about_finalizers(meta: Object) -> list[str]:
     """Returns warnings about custom resource finalizers whose names may collide."""
     return [
         f'{FINALIZERS}: "{name}": prefer a domain-qualified finalizer name to avoid accidental conflicts '
         "with other finalizer writers"
         for name in meta.get("finalizers") or ()
-        if "/" not in name and name not in _WITHOUT_DOMAIN
+        if "/" not in name and name not in _STANDARD_FINALIZERS
     ]
 
 
 def _check_finalizers(finalizers: list[str]) -> list[FieldError]:
     errors: list[FieldError] = []
     for finalizer in finalizers:
-        errors += names.qualified(FINALIZERS, finalizer)
-    if all(name in finalizers for name in _COLLECTORS):
-        text = f"finalizer {' and '.join(_COLLECTORS)} cannot be both set"
+        errors += names.check_qualified_name(FINALIZERS, finalizer)
+    if all(name in finalizers for name in _GC_FINALIZERS):
+        text = f"finalizer {' and '.join(_GC_FINALIZERS)} cannot be both set"
         errors.append(FieldError.invalid(FINALIZERS, finalizers, text))
     return errors
 
@@ -90,17 +90,17 @@ def _check_owners(owners: list[Object]) -> list[FieldError]:
         errors += [FieldError.invalid(f"{OWNERS}.{field}", "", "must not be empty") for field in missing]
         if (version, owner.get("kind")) == ("v1", "Event"):
             text = "/v1, Kind=Event is disallowed from being an owner"
-            errors.append(FieldError.invalid(OWNERS, _shown(owner), text))
+            errors.append(FieldError.invalid(OWNERS, _to_go_order(owner), text))
     controllers = [f"{owner.get('kind')}/{owner.get('name')}" for owner in owners if owner.get("controller")]
     for other in controllers[1:]:
         text = (
             'Only one reference can have Controller set to true. Found "true" in references for '
             f"{controllers[0]} and {other}"
         )
-        errors.append(FieldError.invalid(OWNERS, [_shown(owner) for owner in owners], text))
+        errors.append(FieldError.invalid(OWNERS, [_to_go_order(owner) for owner in owners], text))
     return errors
 
 
-def _shown(owner: Object) -> Object:
+def _to_go_order(owner: Object) -> Object:
     """Returns an owner reference with its fields in the order in which Go writes them."""
     return {field: owner[field] for field in _OWNER_FIELDS if field in owner}

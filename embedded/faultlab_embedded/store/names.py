@@ -55,30 +55,30 @@ _LABEL_VALUE_TEXT = (
 )
 
 
-def subdomain(field: str, value: str) -> list[FieldError]:
+def check_dns_subdomain(field: str, value: str) -> list[FieldError]:
     """Validates a DNS subdomain (most objects' names) of at most 253 characters."""
-    return _matches(field, value, _SUBDOMAIN, 253, _SUBDOMAIN_TEXT)
+    return _check_pattern(field, value, _SUBDOMAIN, 253, _SUBDOMAIN_TEXT)
 
 
-def label(field: str, value: str) -> list[FieldError]:
+def check_dns_label(field: str, value: str) -> list[FieldError]:
     """Validates a DNS label (namespaces, containers, volumes, hostnames) of at most 63 characters."""
     text = "must not contain dots" if _SUBDOMAIN.fullmatch(value) else _LABEL_TEXT
-    return _matches(field, value, _LABEL, 63, text)
+    return _check_pattern(field, value, _LABEL, 63, text)
 
 
-def service_name(field: str, value: str) -> list[FieldError]:
+def check_service_name(field: str, value: str) -> list[FieldError]:
     """Validates a Service's name: a DNS label that starts with a letter."""
-    return _matches(field, value, _SERVICE, 63, _SERVICE_TEXT)
+    return _check_pattern(field, value, _SERVICE, 63, _SERVICE_TEXT)
 
 
-def path_segment(field: str, value: str) -> list[FieldError]:
+def check_path_segment(field: str, value: str) -> list[FieldError]:
     """Validates a name that only has to be usable in a URL's path (RBAC objects)."""
     if value in (".", ".."):
         return [FieldError.invalid(field, value, f"may not be '{value}'")]
     return [FieldError.invalid(field, value, f"may not contain '{char}'") for char in "/%" if char in value]
 
 
-def qualified(field: str, value: str) -> list[FieldError]:
+def check_qualified_name(field: str, value: str) -> list[FieldError]:
     """Validates a qualified name, `[prefix/]name`, such as the key of a label or annotation."""
     if value.count("/") > 1:
         return [FieldError.invalid(field, value, _KEY_TEXT)]
@@ -89,7 +89,7 @@ def qualified(field: str, value: str) -> list[FieldError]:
             FieldError.invalid(
                 field, value, "prefix part " + error.text.partition(": ")[2].partition(": ")[2]
             )
-            for error in subdomain(field, prefix)
+            for error in check_dns_subdomain(field, prefix)
         ]
     if not name:
         return [*errors, FieldError.invalid(field, value, "name part must be non-empty")]
@@ -100,29 +100,29 @@ def qualified(field: str, value: str) -> list[FieldError]:
     return errors
 
 
-def label_errors(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
+def check_labels(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
     """Validates the keys and values of a map of labels."""
     errors: list[FieldError] = []
     for key, value in (values or {}).items():
-        errors += qualified(field, key)
+        errors += check_qualified_name(field, key)
         if not isinstance(value, str):
             errors.append(FieldError.type_invalid(f"{field}.{key}", value, "must be a string"))
         else:
-            errors += label_value(field, value)
+            errors += check_label_value(field, value)
     return errors
 
 
-def label_value(field: str, value: str) -> list[FieldError]:
+def check_label_value(field: str, value: str) -> list[FieldError]:
     """Validates a label's value, of at most 63 characters."""
-    return _matches(field, value, _LABEL_VALUE, 63, _LABEL_VALUE_TEXT)
+    return _check_pattern(field, value, _LABEL_VALUE, 63, _LABEL_VALUE_TEXT)
 
 
-def annotation_errors(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
+def check_annotations(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
     """Validates a map of annotations: qualified keys, string values, and 256 KiB in total."""
     errors: list[FieldError] = []
     size = 0
     for key, value in (values or {}).items():
-        errors += qualified(field, key.lower())
+        errors += check_qualified_name(field, key.lower())
         if not isinstance(value, str):
             errors.append(FieldError.type_invalid(f"{field}.{key}", value, "must be a string"))
             continue
@@ -137,7 +137,9 @@ def generate(base: str) -> str:
     return base[:MAX_GENERATED_BASE] + "".join(random.choices(_SUFFIX_LETTERS, k=5))
 
 
-def _matches(field: str, value: str, pattern: re.Pattern[str], limit: int, text: str) -> list[FieldError]:
+def _check_pattern(
+    field: str, value: str, pattern: re.Pattern[str], limit: int, text: str
+) -> list[FieldError]:
     errors: list[FieldError] = []
     if len(value) > limit:
         errors.append(FieldError.invalid(field, value, f"must be no more than {limit} characters"))

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 import msgspec
 
-from faultlab_embedded.schema.decoding import json_type, mismatch
+from faultlab_embedded.schema.decoding import format_type_mismatch, get_json_type
 from faultlab_embedded.store import names
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import (
@@ -21,12 +21,14 @@ from faultlab_embedded.store.errors import (
     Undecodable,
 )
 from faultlab_embedded.store.log import Record
-from faultlab_embedded.store.metadata import check_metadata, finalizer_advice, without_twins
+from faultlab_embedded.store.metadata import check_metadata, dedupe_owner_references, warn_about_finalizers
 from faultlab_embedded.store.strategy import Object
 
-OTHER_NAMESPACE = "the namespace of the provided object does not match the namespace sent on the request"
-_LEFT_OUT_WHERE_EMPTY = ("labels", "annotations", "finalizers", "ownerReferences")
-KEPT_BY_SERVER = (
+NAMESPACE_MISMATCH_MESSAGE = (
+    "the namespace of the provided object does not match the namespace sent on the request"
+)
+_OMITTED_IF_EMPTY = ("labels", "annotations", "finalizers", "ownerReferences")
+SERVER_MANAGED_FIELDS = (
     "uid",
     "creationTimestamp",
     "deletionTimestamp",
@@ -40,7 +42,7 @@ def now_rfc3339(plus_seconds: int = 0) -> str:
     return (datetime.now(UTC) + timedelta(seconds=plus_seconds)).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def copy(obj: Object) -> Object:
+def deep_copy(obj: Object) -> Object:
     """Returns a deep copy made through JSON. Raises BadRequest for values that JSON cannot represent."""
     try:
         copied: Object = msgspec.json.decode(msgspec.json.encode(obj))
@@ -49,17 +51,17 @@ def copy(obj: Object) -> Object:
     return copied
 
 
-def metadata(obj: Object) -> Object:
+def ensure_metadata(obj: Object) -> Object:
     """Returns an object's metadata, adding it if missing. Raises BadRequest if it is not an object."""
     meta = obj.setdefault("metadata", {})
     if not isinstance(meta, dict):
         kind, version = str(obj.get("kind", "")), str(obj.get("apiVersion", "")).rpartition("/")[2]
-        why = mismatch(json_type(meta), "v1.ObjectMeta", kind, "metadata")
+        why = format_type_mismatch(get_json_type(meta), "v1.ObjectMeta", kind, "metadata")
         raise Undecodable(kind, version, kind, why)
     return meta
 
 
-def identify(kind: Resource, obj: Object) -> Object:
+def complete_identity(kind: Resource, obj: Object) -> Object:
     """Fills in a missing apiVersion, kind and namespace, and returns the metadata.
 
     Raises an API error if the apiVersion or kind is not the resource's.
@@ -69,7 +71,7 @@ def identify(kind: Resource, obj: Object) -> Object:
     if not obj.get("kind"):
         obj["kind"] = kind.kind
     check_type(kind, obj, [kind.api_version(version) for version in kind.versions])
-    meta = metadata(obj)
+    meta = ensure_metadata(obj)
     if not kind.namespaced:
         meta.pop("namespace", None)
     elif not meta.get("namespace"):
@@ -106,13 +108,13 @@ def check_type(kind: Resource, obj: Object, expected: Sequence[str]) -> None:
     raise Undecodable(sent_kind, version, kind.kind, why)
 
 
-def stamp(kind: Resource, meta: Object) -> None:
+def init_server_metadata(kind: Resource, meta: Object) -> None:
     """Sets the server-managed metadata of a new object: generated name, uid, creation time and generation."""
     if meta.get("resourceVersion"):
         raise Unclassified("resourceVersion should not be set on objects to be created")
     if not meta.get("name") and meta.get("generateName"):
         meta["name"] = names.generate(str(meta["generateName"]))
-    for server_side in (*KEPT_BY_SERVER, "selfLink", "resourceVersion"):
+    for server_side in (*SERVER_MANAGED_FIELDS, "selfLink", "resourceVersion"):
         meta.pop(server_side, None)
     meta["uid"] = str(uuid.uuid4())
     meta["creationTimestamp"] = now_rfc3339()
@@ -120,9 +122,9 @@ def stamp(kind: Resource, meta: Object) -> None:
         meta["generation"] = 1
 
 
-def keep(meta: Object, old: Object) -> None:
+def restore_server_metadata(meta: Object, old: Object) -> None:
     """Restores the server-managed metadata from `old`, since an update may not change it."""
-    for field in KEPT_BY_SERVER:
+    for field in SERVER_MANAGED_FIELDS:
         if field in old:
             meta[field] = old[field]
         else:
@@ -162,15 +164,20 @@ def check_identity(
     raise Conflict.of(kind.key, old.name, f"{head}, {location}, AdditionalErrorMsg: {why}")
 
 
-def leave_out_empty(meta: Object) -> None:
+def drop_empty_metadata(meta: Object) -> None:
     """Removes empty labels, annotations, finalizers and ownerReferences from metadata, in place."""
-    for field in _LEFT_OUT_WHERE_EMPTY:
+    for field in _OMITTED_IF_EMPTY:
         if field in meta and not meta[field]:
             del meta[field]
 
 
-def decode(
-    kind: Resource, obj: Object, *, strict: bool, warnings: list[str] | None, twice: Sequence[str] = ()
+def decode_object(
+    kind: Resource,
+    obj: Object,
+    *,
+    strict: bool,
+    warnings: list[str] | None,
+    duplicate_fields: Sequence[str] = (),
 ) -> None:
     """Decodes an object by its kind's schema, in place, dropping unknown fields.
 
@@ -180,19 +187,19 @@ def decode(
     version = obj["apiVersion"].rpartition("/")[2]
     unknown = kind.strategy(version).decode(obj)
     problems = [
-        *(f'duplicate field "{path}"' for path in twice),
+        *(f'duplicate field "{path}"' for path in duplicate_fields),
         *(f'unknown field "{path}"' for path in unknown),
     ]
     if problems and strict:
         raise Undecodable(kind.kind, version, kind.kind, f"strict decoding error: {', '.join(problems)}")
-    warning_texts = without_twins(obj["metadata"])
+    warning_texts = dedupe_owner_references(obj["metadata"])
     if kind.custom:
-        warning_texts += finalizer_advice(obj["metadata"])
+        warning_texts += warn_about_finalizers(obj["metadata"])
     if warnings is not None:
         warnings.extend([*problems, *warning_texts])
 
 
-def check(kind: Resource, obj: Object, before: Object | None, subresource: str | None) -> None:
+def validate_object(kind: Resource, obj: Object, before: Object | None, subresource: str | None) -> None:
     """Raises Invalid with all validation errors of an object. `before` is the object that it replaces."""
     errors = check_metadata(kind, obj["metadata"], before["metadata"] if before else None)
     version = obj["apiVersion"].rpartition("/")[2]
@@ -201,7 +208,9 @@ def check(kind: Resource, obj: Object, before: Object | None, subresource: str |
         raise Invalid.of(kind.kind, kind.group, obj["metadata"].get("name", ""), errors)
 
 
-def only(obj: Object, before: Object, subresource: str | None, *, has_status: bool) -> Object:
+def restrict_to_subresource(
+    obj: Object, before: Object, subresource: str | None, *, has_status: bool
+) -> Object:
     """Returns the object to store, keeping only the changes that the subresource may make.
 
     A status write changes only the status, and a write to the main resource everything but the status.

@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import partial
 from pathlib import Path
 
-from faultlab_embedded.kinds.catalog import builtin_catalog
+from faultlab_embedded.kinds.catalog import build_builtin_catalog
 from faultlab_embedded.kinds.core import ServiceStrategy
-from faultlab_embedded.network.services import Object, free_address, key_of
+from faultlab_embedded.network.services import Object, get_key, pick_free_address
 from faultlab_embedded.network.subnet import SUBNETS
 from faultlab_embedded.store.database import Database
 from faultlab_embedded.store.registry import Registry
@@ -21,7 +21,7 @@ def open_registry(path: Path | None, subnet: str = SUBNETS[0]) -> Registry:
     The system namespaces are created too. Services get their addresses from the pods' `subnet`. Raises
     InternalError for an unusable file.
     """
-    registry = Registry(builtin_catalog(), Database(path))
+    registry = Registry(build_builtin_catalog(), Database(path))
     services = registry.catalog.get("services").strategy()
     assert isinstance(services, ServiceStrategy)
     services.allocate = partial(_allocate, registry, subnet)
@@ -33,4 +33,4 @@ def open_registry(path: Path | None, subnet: str = SUBNETS[0]) -> Registry:
 
 def _allocate(registry: Registry, subnet: str, service: Object) -> str | None:
     taken = {other["spec"].get("clusterIP") for other in registry.list("services")}
-    return free_address(subnet, key_of(service), taken)
+    return pick_free_address(subnet, get_key(service), taken)

@@ -16,7 +16,7 @@ import msgspec
 
 from faultlab_embedded.store import deletion
 from faultlab_embedded.store.catalog import Catalog, Resource
-from faultlab_embedded.store.custom import CRDS, custom_resource
+from faultlab_embedded.store.custom import CRDS, build_custom_resource
 from faultlab_embedded.store.database import Database
 from faultlab_embedded.store.deletion import DeleteOptions, Removal
 from faultlab_embedded.store.errors import (
@@ -30,18 +30,18 @@ from faultlab_embedded.store.errors import (
     PatchFailed,
     Undecodable,
 )
-from faultlab_embedded.store.log import EventType, Log, Record
+from faultlab_embedded.store.log import ChangeLog, EventType, Record
 from faultlab_embedded.store.objects import (
-    OTHER_NAMESPACE,
-    check,
+    NAMESPACE_MISMATCH_MESSAGE,
     check_identity,
-    copy,
-    decode,
-    identify,
-    keep,
-    leave_out_empty,
-    only,
-    stamp,
+    complete_identity,
+    decode_object,
+    deep_copy,
+    drop_empty_metadata,
+    init_server_metadata,
+    restore_server_metadata,
+    restrict_to_subresource,
+    validate_object,
 )
 from faultlab_embedded.store.patches import apply
 from faultlab_embedded.store.patches.merge import merge
@@ -51,7 +51,7 @@ from faultlab_embedded.store.watch import Selection, Watcher
 logger = logging.getLogger(__name__)
 
 Records = list[Record]
-Place = tuple[str, str]
+ObjectKey = tuple[str, str]
 """An object's key within its resource: namespace (empty for cluster-scoped ones) and name."""
 
 NAMESPACES = "namespaces"
@@ -62,7 +62,7 @@ MAX_KEPT_EVENTS = 5_000
 
 
 @dataclass(frozen=True, slots=True)
-class Write:
+class WriteOptions:
     """The options of a write.
 
     - `manager`: the field manager, for managedFields.
@@ -76,10 +76,10 @@ class Write:
     dry_run: bool = False
     strict: bool = False
     warnings: list[str] | None = None
-    twice: tuple[str, ...] = ()
+    duplicate_fields: tuple[str, ...] = ()
 
 
-PLAIN = Write()
+DEFAULT_WRITE_OPTIONS = WriteOptions()
 BACKGROUND = DeleteOptions(propagation="Background")
 
 
@@ -90,15 +90,15 @@ class Registry:
         self.catalog = catalog
         self._database = database
         self._version = database.version
-        self._records: dict[str, dict[Place, Record]] = {}
+        self._records: dict[str, dict[ObjectKey, Record]] = {}
         for record in database.load():
             self._records.setdefault(record.resource, {})[record.namespace, record.name] = record
         for record in self._records.get(CRDS, {}).values():
-            catalog.add(custom_resource(record.decode()))
+            catalog.add(build_custom_resource(record.decode()))
         # The change logs start empty, so watches from an earlier version must restart.
         self._floor = self._version
-        self._logs: dict[str, Log] = {}
-        self._everything = Log(self._floor)
+        self._logs: dict[str, ChangeLog] = {}
+        self._everything = ChangeLog(self._floor)
 
     def close(self) -> None:
         """Flushes everything to disk. The registry must not be used afterwards."""
@@ -113,9 +113,9 @@ class Registry:
 
     def get(self, resource: str, namespace: str | None, name: str) -> Object:
         """Returns a copy of an object. Raises NotFound."""
-        return self.record(resource, namespace, name).decode()
+        return self.get_record(resource, namespace, name).decode()
 
-    def record(self, resource: str, namespace: str | None, name: str) -> Record:
+    def get_record(self, resource: str, namespace: str | None, name: str) -> Record:
         """Returns an object's stored record. Raises NotFound."""
         found = self.find(resource, namespace, name)
         if found is None:
@@ -140,9 +140,9 @@ class Registry:
         Without `namespace`, from all namespaces.
         """
         selection = Selection.parse(namespace, labels, fields)
-        return [record.decode() for record in self.records(resource, selection)]
+        return [record.decode() for record in self.iter_records(resource, selection)]
 
-    def records(self, resource: str, selection: Selection) -> Iterator[Record]:
+    def iter_records(self, resource: str, selection: Selection) -> Iterator[Record]:
         """Yields the selected objects as stored records."""
         self.catalog.get(resource)
         stored = self._records.get(resource, {})
@@ -150,21 +150,25 @@ class Registry:
 
     # Writing
 
-    def create(self, resource: str, obj: Object, write: Write = PLAIN) -> Object:
+    def create(self, resource: str, obj: Object, write: WriteOptions = DEFAULT_WRITE_OPTIONS) -> Object:
         """Stores and returns a new object.
 
         Raises AlreadyExists, Invalid or BadRequest; NotFound or Forbidden if its namespace is missing or
         terminating.
         """
         kind = self.catalog.get(resource)
-        obj = copy(obj)
-        meta = identify(kind, obj)
-        stamp(kind, meta)
+        obj = deep_copy(obj)
+        meta = complete_identity(kind, obj)
+        init_server_metadata(kind, meta)
         meta.pop("managedFields", None)
         return self._create(kind, obj, write)
 
     def update(
-        self, resource: str, obj: Object, subresource: str | None = None, write: Write = PLAIN
+        self,
+        resource: str,
+        obj: Object,
+        subresource: str | None = None,
+        write: WriteOptions = DEFAULT_WRITE_OPTIONS,
     ) -> Object:
         """Replaces an object, or only its status.
 
@@ -172,9 +176,9 @@ class Registry:
         the last write wins. A write that changes nothing keeps the resourceVersion.
         """
         kind = self.catalog.get(resource)
-        obj = copy(obj)
-        meta = identify(kind, obj)
-        old = self.record(resource, meta.get("namespace"), meta.get("name", ""))
+        obj = deep_copy(obj)
+        meta = complete_identity(kind, obj)
+        old = self.get_record(resource, meta.get("namespace"), meta.get("name", ""))
         return self._replace(kind, obj, old, subresource, write)
 
     def patch(
@@ -184,7 +188,7 @@ class Registry:
         name: str,
         patch: Object,
         subresource: str | None = None,
-        write: Write = PLAIN,
+        write: WriteOptions = DEFAULT_WRITE_OPTIONS,
     ) -> Object:
         """Applies a merge patch (RFC 7386) to an object, or only to its status."""
         return self.modify(resource, namespace, name, lambda obj: merge(obj, patch), subresource, write)
@@ -196,23 +200,23 @@ class Registry:
         name: str,
         change: Callable[[Object], Object],
         subresource: str | None = None,
-        write: Write = PLAIN,
+        write: WriteOptions = DEFAULT_WRITE_OPTIONS,
     ) -> Object:
         """Atomically reads an object, passes it to `change`, and stores the result."""
         kind = self.catalog.get(resource)
-        old = self.record(resource, namespace, name)
-        obj = copy(change(old.decode()))
+        old = self.get_record(resource, namespace, name)
+        obj = deep_copy(change(old.decode()))
         try:
-            return self._patched(kind, obj, old, subresource, write)
+            return self._store_patched(kind, obj, old, subresource, write)
         except Undecodable as error:
-            raise PatchFailed.making(obj, error.why) from None
+            raise PatchFailed.for_undecodable_result(obj, error.why) from None
 
-    def _patched(
-        self, kind: Resource, obj: Object, old: Record, subresource: str | None, write: Write
+    def _store_patched(
+        self, kind: Resource, obj: Object, old: Record, subresource: str | None, write: WriteOptions
     ) -> Object:
-        meta = identify(kind, obj)
+        meta = complete_identity(kind, obj)
         if meta.get("namespace", "") != old.namespace:
-            raise BadRequest(OTHER_NAMESPACE)
+            raise BadRequest(NAMESPACE_MISMATCH_MESSAGE)
         if meta.get("name") != old.name:
             raise BadRequest(
                 f"the name of the object ({meta.get('name')}) does not match the name on the URL ({old.name})"
@@ -221,14 +225,14 @@ class Registry:
 
     def apply(self, obj: Object, manager: str = "embedded") -> Object:
         """Creates or updates one object by server-side apply, with force."""
-        kind = self.catalog.of_kind(obj.get("apiVersion", ""), obj.get("kind", ""))
-        return self.apply_fields(kind.key, obj, Write(manager=manager), force=True)
+        kind = self.catalog.get_by_kind(obj.get("apiVersion", ""), obj.get("kind", ""))
+        return self.apply_fields(kind.key, obj, WriteOptions(manager=manager), force=True)
 
     def apply_fields(
         self,
         resource: str,
         obj: Object,
-        write: Write = PLAIN,
+        write: WriteOptions = DEFAULT_WRITE_OPTIONS,
         subresource: str | None = None,
         *,
         force: bool = False,
@@ -238,8 +242,8 @@ class Registry:
         Raises ApplyConflict.
         """
         kind = self.catalog.get(resource)
-        obj = copy(obj)
-        meta = identify(kind, obj)
+        obj = deep_copy(obj)
+        meta = complete_identity(kind, obj)
         if meta.get("managedFields"):
             raise BadRequest("metadata.managedFields must be nil")
         name = str(meta.get("name") or "")
@@ -247,13 +251,13 @@ class Registry:
         if old is None:
             if subresource is not None:
                 raise NotFound.of(resource, name)
-            applied = apply.first(kind, obj, write.manager)
+            applied = apply.create_from_apply(kind, obj, write.manager)
             for implied in ("resourceVersion", "uid"):
                 applied["metadata"].pop(implied, None)
-            stamp(kind, applied["metadata"])
+            init_server_metadata(kind, applied["metadata"])
             return self._create(kind, applied, write)
         applied = apply.merge_applied(kind, old.decode(), obj, write.manager, subresource, force=force)
-        return self._replace(kind, applied, old, subresource, write, owned=True, patching=True)
+        return self._replace(kind, applied, old, subresource, write, has_managed_fields=True, patching=True)
 
     def delete(
         self,
@@ -272,16 +276,21 @@ class Registry:
         return None if removal.gone else removal.obj
 
     def remove(
-        self, resource: str, namespace: str | None, name: str, options: DeleteOptions, write: Write = PLAIN
+        self,
+        resource: str,
+        namespace: str | None,
+        name: str,
+        options: DeleteOptions,
+        write: WriteOptions = DEFAULT_WRITE_OPTIONS,
     ) -> Removal:
         """Deletes an object with full DeleteOptions. Raises NotFound, or Conflict if a precondition fails."""
         kind = self.catalog.get(resource)
-        old = self.record(resource, namespace, name)
+        old = self.get_record(resource, namespace, name)
         deletion.check_preconditions(kind, old, options)
         before, obj = old.decode(), old.decode()
         kind.strategy().check_delete(obj)
-        content = self._content(kind, obj)
-        gone = deletion.mark(resource, obj, options, holds_content=bool(content))
+        content = self._list_contents(kind, obj)
+        gone = deletion.mark_for_deletion(resource, obj, options, holds_content=bool(content))
         if write.dry_run or options.dry_run:
             return Removal(obj, gone)
         if gone:
@@ -311,7 +320,7 @@ class Registry:
         if the reader falls further behind than the log reaches; watch again without `since` then.
         """
         selection = Selection.parse(namespace, labels, fields)
-        current = self._existing(resource, selection) if since is None else []
+        current = self._list_existing(resource, selection) if since is None else []
         watcher = self.follow(resource, self._version if since is None else since, selection)
         try:
             for record in current:
@@ -331,7 +340,7 @@ class Registry:
         everything = Selection.parse(None, None, None)
         seen: dict[str, Record] = {}
         while True:
-            before, seen = seen, {record.uid: record for record in self._existing(resource, everything)}
+            before, seen = seen, {record.uid: record for record in self._list_existing(resource, everything)}
             watcher = self.follow(resource, self._version, everything)
             try:
                 for record in before.values():
@@ -350,11 +359,11 @@ class Registry:
             finally:
                 watcher.close()
 
-    def _existing(self, resource: str, selection: Selection) -> Records:
+    def _list_existing(self, resource: str, selection: Selection) -> Records:
         keys = list(self._records) if resource == EVERYTHING else [resource]
         existing: Records = []
         for key in keys:
-            existing += self.records(key, selection)
+            existing += self.iter_records(key, selection)
         return existing
 
     def follow(self, resource: str, since: int, selection: Selection) -> Watcher:
@@ -363,21 +372,21 @@ class Registry:
         Raises Expired if that version is too old, and GatewayTimeout if it is in the future.
         """
         if since > self._version:
-            raise GatewayTimeout.ahead(since, self._version)
-        return Watcher(self._log(resource), since, selection)
+            raise GatewayTimeout.for_future_version(since, self._version)
+        return Watcher(self._get_log(resource), since, selection)
 
-    def _log(self, resource: str) -> Log:
+    def _get_log(self, resource: str) -> ChangeLog:
         if resource == EVERYTHING:
             return self._everything
         log = self._logs.get(resource)
         if log is None:
             self.catalog.get(resource)
-            log = self._logs[resource] = Log(self._floor)
+            log = self._logs[resource] = ChangeLog(self._floor)
         return log
 
     # How a write is done
 
-    def _create(self, kind: Resource, obj: Object, write: Write) -> Object:
+    def _create(self, kind: Resource, obj: Object, write: WriteOptions) -> Object:
         meta = obj["metadata"]
         namespace = meta["namespace"] if kind.namespaced else ""
         self._check_container(kind, namespace, str(meta.get("name", "")))
@@ -385,16 +394,18 @@ class Registry:
         strategy = kind.strategy(version)
         if kind.has_status:
             obj.pop("status", None)
-        decode(kind, obj, strict=write.strict, warnings=write.warnings, twice=write.twice)
-        leave_out_empty(meta)
+        decode_object(
+            kind, obj, strict=write.strict, warnings=write.warnings, duplicate_fields=write.duplicate_fields
+        )
+        drop_empty_metadata(meta)
         strategy.default(obj)
         strategy.prepare_create(obj)
-        check(kind, obj, None, None)
+        validate_object(kind, obj, None, None)
         obj["apiVersion"] = kind.api_version()
         existing = self._records.get(kind.key, {}).get((namespace, meta["name"]))
         if existing is not None:
             is_terminating = "deletionTimestamp" in existing.decode()["metadata"]
-            raise AlreadyExists.of(kind.key, meta["name"], going=is_terminating)
+            raise AlreadyExists.of(kind.key, meta["name"], terminating=is_terminating)
         return obj if write.dry_run else self._store(kind, "ADDED", obj, None)
 
     def _replace(
@@ -403,9 +414,9 @@ class Registry:
         obj: Object,
         old: Record,
         subresource: str | None,
-        write: Write,
+        write: WriteOptions,
         *,
-        owned: bool = False,
+        has_managed_fields: bool = False,
         patching: bool = False,
     ) -> Object:
         """Stores `obj` over `old`. With `has_managed_fields`, its managedFields are already up to date."""
@@ -413,33 +424,35 @@ class Registry:
         meta, old_meta = obj["metadata"], before["metadata"]
         check_identity(kind, meta, old, subresource, patching=patching)
         strategy = kind.strategy(obj["apiVersion"].rpartition("/")[2])
-        decode(kind, obj, strict=write.strict, warnings=write.warnings, twice=write.twice)
-        leave_out_empty(meta)
-        obj = only(obj, before, subresource, has_status=kind.has_status)
-        keep(obj["metadata"], old_meta)
+        decode_object(
+            kind, obj, strict=write.strict, warnings=write.warnings, duplicate_fields=write.duplicate_fields
+        )
+        drop_empty_metadata(meta)
+        obj = restrict_to_subresource(obj, before, subresource, has_status=kind.has_status)
+        restore_server_metadata(obj["metadata"], old_meta)
         strategy.default(obj)
         strategy.prepare_update(obj, before, subresource)
-        if not owned:
-            apply.follow_update(kind, before, obj, write.manager, subresource)
-        check(kind, obj, before, subresource)
+        if not has_managed_fields:
+            apply.track_update(kind, before, obj, write.manager, subresource)
+        validate_object(kind, obj, before, subresource)
         obj["apiVersion"] = kind.api_version()
         if obj == before:
             return obj
-        if kind.generation and strategy.counts_as_spec(obj) != strategy.counts_as_spec(before):
+        if kind.generation and strategy.get_generation_fields(obj) != strategy.get_generation_fields(before):
             obj["metadata"]["generation"] = old_meta.get("generation", 0) + 1
         if write.dry_run:
             return obj
-        if deletion.may_go(obj["metadata"]) and not self._content(kind, obj):
+        if deletion.can_be_removed(obj["metadata"]) and not self._list_contents(kind, obj):
             self._drop(kind, obj, old)
             return obj
         return self._store(kind, "MODIFIED", obj, old)
 
     def _store(self, kind: Resource, event: EventType, obj: Object, old: Record | None) -> Object:
-        record = self._next(kind, obj)
+        record = self._make_next_record(kind, obj)
         self._database.put(record)
         self._records.setdefault(kind.key, {})[record.namespace, record.name] = record
         if kind.key == CRDS:
-            self.catalog.add(custom_resource(obj))
+            self.catalog.add(build_custom_resource(obj))
         self._publish(event, record, old)
         if kind.key == EVENTS and old is None:
             self._forget_oldest_event(kind)
@@ -453,15 +466,15 @@ class Registry:
             self._drop(kind, oldest.decode(), oldest)
 
     def _drop(self, kind: Resource, obj: Object, old: Record) -> None:
-        record = self._next(kind, obj)
+        record = self._make_next_record(kind, obj)
         self._database.remove(record)
         del self._records[kind.key][old.namespace, old.name]
         self._publish("DELETED", record, old)
         if kind.key == CRDS:
-            self.catalog.remove(custom_resource(obj).key)
+            self.catalog.remove(build_custom_resource(obj).key)
         self._finish_container(kind, old.namespace)
 
-    def _next(self, kind: Resource, obj: Object) -> Record:
+    def _make_next_record(self, kind: Resource, obj: Object) -> Record:
         """Allocates the next resourceVersion, writes it into `obj`, and returns the object's record."""
         self._version += 1
         # apiVersion and kind come first, so that lists of built-in kinds can cut them from their items.
@@ -474,7 +487,7 @@ class Registry:
         return Record(kind.key, namespace, meta["name"], meta["uid"], self._version, labels, raw)
 
     def _publish(self, event: EventType, record: Record, old: Record | None) -> None:
-        self._log(record.resource).append(event, record, old)
+        self._get_log(record.resource).append(event, record, old)
         self._everything.append(event, record, old)
 
     # Checks
@@ -503,7 +516,7 @@ class Registry:
 
     # Namespaces and CRDs contain other objects, and are removed after them
 
-    def _content(self, kind: Resource, obj: Object) -> Records:
+    def _list_contents(self, kind: Resource, obj: Object) -> Records:
         """Returns the objects in a namespace, or of a CRD's kind. Other objects contain none."""
         if kind.key == NAMESPACES:
             name = obj["metadata"]["name"]
@@ -517,7 +530,7 @@ class Registry:
 
     def _finish_container(self, kind: Resource, namespace: str) -> None:
         """Removes a terminating namespace or CRD that was only waiting for its last object."""
-        waiting: list[Place] = []
+        waiting: list[ObjectKey] = []
         if kind.namespaced:
             waiting.append((NAMESPACES, namespace))
         if kind.custom:
@@ -528,8 +541,8 @@ class Registry:
                 continue
             obj = record.decode()
             container_kind = self.catalog.get(resource)
-            if deletion.may_go(obj["metadata"]) and not self._content(container_kind, obj):
+            if deletion.can_be_removed(obj["metadata"]) and not self._list_contents(container_kind, obj):
                 self._drop(container_kind, obj, record)
 
 
-__all__ = ["ApiError", "DeleteOptions", "Registry", "Removal", "Selection", "Watcher", "Write"]
+__all__ = ["ApiError", "DeleteOptions", "Registry", "Removal", "Selection", "Watcher", "WriteOptions"]

@@ -24,11 +24,13 @@ def parse_labels(selector: str | None) -> LabelMatch | None:
     """
     if selector is None or not selector.strip():
         return None
-    terms = [_expression(term.key, term.operator, term.values) for term in parse_requirements(selector)]
+    terms = [
+        _compile_requirement(term.key, term.operator, term.values) for term in parse_requirements(selector)
+    ]
     return lambda labels: all(term(labels) for term in terms)
 
 
-def match_labels(selector: Mapping[str, Any] | None) -> LabelMatch:
+def compile_label_selector(selector: Mapping[str, Any] | None) -> LabelMatch:
     """Returns a predicate over labels for a `LabelSelector` object (matchLabels, matchExpressions).
 
     As in Kubernetes, None matches nothing and an empty selector everything. Raises BadRequest for an unknown
@@ -36,11 +38,13 @@ def match_labels(selector: Mapping[str, Any] | None) -> LabelMatch:
     """
     if selector is None:
         return lambda _: False
-    terms = [_expression(key, "in", [value]) for key, value in (selector.get("matchLabels") or {}).items()]
+    terms = [
+        _compile_requirement(key, "in", [value]) for key, value in (selector.get("matchLabels") or {}).items()
+    ]
     for expression in selector.get("matchExpressions") or ():
         operator = str(expression.get("operator", "")).lower()
         values = expression.get("values") or []
-        terms.append(_expression(expression["key"], operator, values))
+        terms.append(_compile_requirement(expression["key"], operator, values))
     return lambda labels: all(term(labels) for term in terms)
 
 
@@ -50,7 +54,7 @@ def parse_fields(selector: str | None) -> FieldMatch | None:
         return None
     key_terms: list[tuple[bool, bool, str]] = []
     content_terms: list[tuple[str, bool, str]] = []
-    for path, equal, value in field_terms(selector):
+    for path, equal, value in parse_field_terms(selector):
         if path in ("metadata.name", "metadata.namespace"):
             key_terms.append((path == "metadata.name", equal, value))
         else:
@@ -68,16 +72,16 @@ def parse_fields(selector: str | None) -> FieldMatch | None:
     return matches
 
 
-def field_terms(selector: str) -> list[tuple[str, bool, str]]:
+def parse_field_terms(selector: str) -> list[tuple[str, bool, str]]:
     """Parses a field selector into (path, whether it must be equal, value) terms. Raises BadRequest.
 
     In a value, commas, equal signs and backslashes are escaped with a backslash.
     """
     terms = re.findall(r"(?:[^,\\]|\\.?)+", selector, re.DOTALL)
-    return [_field_term(term, selector) for term in terms]
+    return [_parse_field_term(term, selector) for term in terms]
 
 
-def _field_term(term: str, selector: str) -> tuple[str, bool, str]:
+def _parse_field_term(term: str, selector: str) -> tuple[str, bool, str]:
     match = re.match(r"(.*?)(!=|==|=)(.*)", term, re.DOTALL)
     if match is None:
         raise BadRequest(f"invalid selector: '{selector}'; can't understand '{term}'")
@@ -100,7 +104,7 @@ def _lookup(obj: Mapping[str, Any], path: str) -> str:
     return str(value)
 
 
-def _expression(key: str, operator: str, values: Sequence[str]) -> LabelMatch:
+def _compile_requirement(key: str, operator: str, values: Sequence[str]) -> LabelMatch:
     if operator == "in":
         return lambda labels: labels.get(key) in values if key in labels else False
     if operator == "notin":
@@ -110,13 +114,13 @@ def _expression(key: str, operator: str, values: Sequence[str]) -> LabelMatch:
     if operator == "doesnotexist":
         return lambda labels: key not in labels
     if operator in ("gt", "lt"):
-        return _comparison(key, operator, int(values[0]))
+        return _compile_comparison(key, operator, int(values[0]))
     raise BadRequest(
         f"{operator!r} is not a valid label selector operator: use In, NotIn, Exists, DoesNotExist"
     )
 
 
-def _comparison(key: str, operator: str, bound: int) -> LabelMatch:
+def _compile_comparison(key: str, operator: str, bound: int) -> LabelMatch:
     def matches(labels: Mapping[str, str]) -> bool:
         try:
             value = int(labels[key])

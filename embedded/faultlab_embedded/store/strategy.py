@@ -21,7 +21,7 @@ class Strategy:
     schema: Schema | None = None
     """The kind's schema with all references resolved. It decides how lists merge and how fields are owned."""
 
-    def published_schema(self) -> Schema:
+    def get_published_schema(self) -> Schema:
         """Returns the schema as OpenAPI publishes it."""
         return self.schema or {}
 
@@ -54,6 +54,6 @@ class Strategy:
         del obj, old, subresource
         return ()
 
-    def counts_as_spec(self, obj: Object) -> Object:
+    def get_generation_fields(self, obj: Object) -> Object:
         """Returns the fields of an object whose change increments `metadata.generation`."""
         return {key: value for key, value in obj.items() if key not in ("metadata", "status")}

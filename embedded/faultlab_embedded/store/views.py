@@ -14,7 +14,7 @@ def encode_as(resource: Resource, version: str, record: Record) -> bytes:
     # With several versions, an object may still be stored in an earlier storage version.
     if resource.stored_as is None and len(resource.strategies) == 1:
         return record.raw
-    return msgspec.json.encode(show_as(resource, version, record.decode()))
+    return msgspec.json.encode(to_served_version(resource, version, record.decode()))
 
 
 def encode_item(resource: Resource, version: str, record: Record) -> bytes:
@@ -27,13 +27,13 @@ def encode_item(resource: Resource, version: str, record: Record) -> bytes:
     return b"{" + raw[len(head) :] if raw.startswith(head) else raw
 
 
-def show_as(resource: Resource, version: str, obj: Object) -> Object:
+def to_served_version(resource: Resource, version: str, obj: Object) -> Object:
     """Converts a stored object to a served version."""
     if resource.conversion is not None:
-        return resource.conversion.outgoing(obj)
+        return resource.conversion.from_storage(obj)
     return {**obj, "apiVersion": resource.api_version(version)}
 
 
-def store_as(resource: Resource, obj: Object) -> Object:
+def to_stored_version(resource: Resource, obj: Object) -> Object:
     """Converts an object of a served version to the form that the registry stores."""
-    return obj if resource.conversion is None else resource.conversion.incoming(obj)
+    return obj if resource.conversion is None else resource.conversion.to_storage(obj)

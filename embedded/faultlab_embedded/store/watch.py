@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from faultlab_embedded.store.log import Change, EventType, Log, Record
+from faultlab_embedded.store.log import Change, ChangeLog, EventType, Record
 from faultlab_embedded.store.selectors import FieldMatch, LabelMatch, parse_fields, parse_labels
 
 WATCH_BATCH = 256
@@ -35,7 +35,7 @@ class Selection:
 class Watcher:
     """Follows one resource's changes through one selection."""
 
-    def __init__(self, log: Log, since: int, selection: Selection) -> None:
+    def __init__(self, log: ChangeLog, since: int, selection: Selection) -> None:
         self._log = log
         self._selection = selection
         self._position = log.position_after(since)
@@ -55,17 +55,17 @@ class Watcher:
             self._woken.clear()
             changes = self._log.read(self._position, WATCH_BATCH)
             self._position += len(changes)
-            if events := [event for change in changes if (event := self._seen(change)) is not None]:
+            if events := [event for change in changes if (event := self._to_event(change)) is not None]:
                 return events
             if not changes:
                 await self._woken.wait()
 
-    def _seen(self, change: Change) -> tuple[EventType, Record] | None:
+    def _to_event(self, change: Change) -> tuple[EventType, Record] | None:
         """Returns the event that this selection sees for a change, or None if it sees none."""
         matched_before = change.before is not None and self._selection.matches(change.before)
         matches_after = change.type != "DELETED" and self._selection.matches(change.record)
         if not matched_before and not matches_after:
             return None
         if not matches_after:
-            return "DELETED", change.last_seen()
+            return "DELETED", change.build_previous_record()
         return ("MODIFIED" if matched_before else "ADDED"), change.record

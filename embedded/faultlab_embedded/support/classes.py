@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 Object = Mapping[str, Any]
 
 
-class Use(NamedTuple):
+class FieldUse(NamedTuple):
     """One occurrence of a field in an object."""
 
     path: str
@@ -27,21 +27,21 @@ class Unsupported:
     """
 
     instead: str
-    when: Callable[[Use], bool] = lambda use: bool(use.value)
+    when: Callable[[FieldUse], bool] = lambda use: bool(use.value)
 
 
-def unless(*honoured: Any) -> Callable[[Use], bool]:
+def unless(*honoured: Any) -> Callable[[FieldUse], bool]:
     """Returns a `when` predicate that is true for any set value except the `honoured` ones."""
     return lambda use: use.value not in (None, "", *honoured)
 
 
-def always(_: Use) -> bool:
+def always(_: FieldUse) -> bool:
     """Returns True. The `when` of a field that requests something even if it is empty or zero."""
     return True
 
 
 @dataclass(frozen=True, slots=True)
-class Fields:
+class FieldSupport:
     """Classifies the fields of one type of the schema. Several names in one string are separated by spaces.
 
     The types of implemented fields need their own entry. The other two classes cover everything below the

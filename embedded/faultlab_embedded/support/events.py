@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from faultlab_embedded.controllers.runtime import Source, controller_of, own_key
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.controllers.runtime import Source, get_controller_of, map_to_self
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.registry import Registry
-from faultlab_embedded.support.findings import Finding, findings
+from faultlab_embedded.support.findings import Finding, find_unsupported_fields
 
-WATCHED = (
+RESOURCES_WITH_UNSUPPORTED_FIELDS = (
     "customresourcedefinitions.apiextensions.k8s.io",
     "daemonsets.apps",
     "deployments.apps",
@@ -30,7 +30,7 @@ WATCHED = (
 class UnsupportedReconciler:
     """Records one Event for each unsupported field of a resource's objects, when the field first appears."""
 
-    def __init__(self, registry: Registry, recorder: Recorder, resource: str) -> None:
+    def __init__(self, registry: Registry, recorder: EventRecorder, resource: str) -> None:
         self._registry = registry
         self._recorder = recorder
         self._resource = resource
@@ -38,7 +38,7 @@ class UnsupportedReconciler:
 
     def sources(self) -> list[Source]:
         """Returns the watch on the resource's objects."""
-        return [Source(self._resource, own_key)]
+        return [Source(self._resource, map_to_self)]
 
     def reconcile(self, namespace: str, name: str) -> None:
         """Records Events for the unsupported fields that are new in one object."""
@@ -47,9 +47,9 @@ class UnsupportedReconciler:
         if found is None:
             return
         obj = found.decode()
-        if obj["kind"] == "ReplicaSet" and controller_of(obj):
+        if obj["kind"] == "ReplicaSet" and get_controller_of(obj):
             return  # Its Deployment and its pods have the Events.
-        for finding in findings(obj):
+        for finding in find_unsupported_fields(obj):
             if (found.uid, finding) not in before:
                 text = f"the embedded world does not support {finding.path}: {finding.instead}"
                 self._recorder.warning(obj, "Unsupported", text)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from faultlab_embedded.schema.builtin import Schema, schema_of
+from faultlab_embedded.schema.builtin import Schema, get_schema
 from faultlab_embedded.schema.decoding import GO_TYPE
-from faultlab_embedded.support.classes import Object, Unsupported, Use
+from faultlab_embedded.support.classes import FieldUse, Object, Unsupported
 from faultlab_embedded.support.kinds import TYPES
 
 
@@ -32,19 +32,19 @@ class Finding(NamedTuple):
     """What happens instead, and what to do about it."""
 
 
-def findings(obj: Object) -> list[Finding]:
+def find_unsupported_fields(obj: Object) -> list[Finding]:
     """Returns the unsupported fields that a stored, defaulted object sets. A custom resource has none."""
     group, _, version = obj["apiVersion"].rpartition("/")
-    return list(_within(schema_of(group, version, obj["kind"]) or {}, "", (obj,)))
+    return list(_iter_findings(get_schema(group, version, obj["kind"]) or {}, "", (obj,)))
 
 
-def type_name(schema: Schema) -> str:
+def get_type_name(schema: Schema) -> str:
     """Returns a schema's type name, such as `PodSpec`, or "" for a plain value."""
     return str(schema.get(GO_TYPE, "")).rpartition(".")[2]
 
 
-def _within(schema: Schema, path: str, parents: tuple[Object, ...]) -> Iterator[Finding]:
-    own_type = type_name(schema)
+def _iter_findings(schema: Schema, path: str, parents: tuple[Object, ...]) -> Iterator[Finding]:
+    own_type = get_type_name(schema)
     if own_type not in TYPES:
         return
     implemented = TYPES[own_type].implemented.split()
@@ -53,12 +53,12 @@ def _within(schema: Schema, path: str, parents: tuple[Object, ...]) -> Iterator[
         if value is None:
             continue
         if unsupported := _UNSUPPORTED.get((own_type, name)):
-            if unsupported.when(Use(where, value, parents)):
+            if unsupported.when(FieldUse(where, value, parents)):
                 yield Finding(where, unsupported.instead)
         elif name in implemented and isinstance(value, dict):
-            yield from _within(schema["properties"][name], where, (*parents, value))
+            yield from _iter_findings(schema["properties"][name], where, (*parents, value))
         elif name in implemented and isinstance(value, list):
             for index, element in enumerate(value):
                 if isinstance(element, dict):
                     items = schema["properties"][name]["items"]
-                    yield from _within(items, f"{where}[{index}]", (*parents, element))
+                    yield from _iter_findings(items, f"{where}[{index}]", (*parents, element))

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from faultlab_embedded.support import pods
-from faultlab_embedded.support.classes import Fields, Unsupported, Use, always, unless
+from faultlab_embedded.support.classes import FieldSupport, FieldUse, Unsupported, always, unless
 
-RECORDS = {
+STORAGE_ONLY_KINDS = {
     "ControllerRevision Event Lease": "on Kubernetes too, it is data that clients write and read",
     "ClusterRole ClusterRoleBinding Role RoleBinding": "it grants rights, and every token has all of them",
 }
@@ -15,55 +15,55 @@ _FROM_OUTSIDE = "it is about traffic from outside, which only a type that gets t
 _ONLY_INDEXED = Unsupported("it needs completionMode Indexed, which is not supported", always)
 
 
-def _is_somebody_elses_slice(use: Use) -> bool:
+def _is_unmanaged_slice(use: FieldUse) -> bool:
     owners = use.parents[0]["metadata"].get("ownerReferences") or ()
     return bool(use.value) and not any(owner["kind"] == "Endpoints" for owner in owners)
 
 
-def _is_somebody_elses_volume(use: Use) -> bool:
+def _is_foreign_volume(use: FieldUse) -> bool:
     return use.value not in ("", f"pvc-{use.parents[0]['metadata'].get('uid')}")
 
 
-def _needs_two_addresses(use: Use) -> bool:
+def _needs_two_addresses(use: FieldUse) -> bool:
     return bool(use.value == "RequireDualStack" and use.parents[-1].get("clusterIP") != "None")
 
 
-def _differs_from_storage_version(use: Use) -> bool:
+def _differs_from_storage_version(use: FieldUse) -> bool:
     stored = next(version for version in use.parents[-2]["versions"] if version["storage"])
     return bool(use.value != stored.get(use.path.rpartition(".")[2]))
 
 
 _WORKLOADS = {
-    "Pod": Fields("spec"),
-    "Deployment": Fields("spec"),
-    "DeploymentSpec": Fields(
+    "Pod": FieldSupport("spec"),
+    "Deployment": FieldSupport("spec"),
+    "DeploymentSpec": FieldSupport(
         "minReadySeconds paused progressDeadlineSeconds replicas revisionHistoryLimit selector strategy "
         "template"
     ),
-    "DeploymentStrategy": Fields("rollingUpdate type"),
-    "RollingUpdateDeployment": Fields("maxSurge maxUnavailable"),
-    "ReplicaSet": Fields("spec"),
-    "ReplicaSetSpec": Fields("minReadySeconds replicas selector template"),
-    "StatefulSet": Fields("spec"),
-    "StatefulSetSpec": Fields(
+    "DeploymentStrategy": FieldSupport("rollingUpdate type"),
+    "RollingUpdateDeployment": FieldSupport("maxSurge maxUnavailable"),
+    "ReplicaSet": FieldSupport("spec"),
+    "ReplicaSetSpec": FieldSupport("minReadySeconds replicas selector template"),
+    "StatefulSet": FieldSupport("spec"),
+    "StatefulSetSpec": FieldSupport(
         "minReadySeconds ordinals persistentVolumeClaimRetentionPolicy podManagementPolicy replicas "
         "revisionHistoryLimit selector serviceName template updateStrategy volumeClaimTemplates"
     ),
-    "StatefulSetOrdinals": Fields("start"),
-    "StatefulSetPersistentVolumeClaimRetentionPolicy": Fields("whenDeleted whenScaled"),
-    "StatefulSetUpdateStrategy": Fields("rollingUpdate type"),
-    "RollingUpdateStatefulSetStrategy": Fields(
+    "StatefulSetOrdinals": FieldSupport("start"),
+    "StatefulSetPersistentVolumeClaimRetentionPolicy": FieldSupport("whenDeleted whenScaled"),
+    "StatefulSetUpdateStrategy": FieldSupport("rollingUpdate type"),
+    "RollingUpdateStatefulSetStrategy": FieldSupport(
         "partition", unsupported={"maxUnavailable": Unsupported("pods are replaced one by one", unless(1))}
     ),
-    "DaemonSet": Fields("spec"),
-    "DaemonSetSpec": Fields("minReadySeconds revisionHistoryLimit selector template updateStrategy"),
-    "DaemonSetUpdateStrategy": Fields("rollingUpdate type"),
-    "RollingUpdateDaemonSet": Fields(
+    "DaemonSet": FieldSupport("spec"),
+    "DaemonSetSpec": FieldSupport("minReadySeconds revisionHistoryLimit selector template updateStrategy"),
+    "DaemonSetUpdateStrategy": FieldSupport("rollingUpdate type"),
+    "RollingUpdateDaemonSet": FieldSupport(
         no_effect={"maxUnavailable": "any value allows for the one pod that there is"},
         unsupported={"maxSurge": Unsupported("the old pod goes before the new one comes", unless(0, "0%"))},
     ),
-    "Job": Fields("spec"),
-    "JobSpec": Fields(
+    "Job": FieldSupport("spec"),
+    "JobSpec": FieldSupport(
         "activeDeadlineSeconds backoffLimit completions managedBy manualSelector parallelism "
         "podFailurePolicy podReplacementPolicy selector suspend template ttlSecondsAfterFinished",
         unsupported={
@@ -71,17 +71,19 @@ _WORKLOADS = {
             "backoffLimitPerIndex maxFailedIndexes successPolicy": _ONLY_INDEXED,
         },
     ),
-    "PodFailurePolicy": Fields("rules"),
-    "PodFailurePolicyRule": Fields("action onExitCodes onPodConditions"),
-    "PodFailurePolicyOnExitCodesRequirement": Fields("containerName operator values"),
-    "PodFailurePolicyOnPodConditionsPattern": Fields("status type"),
-    "PodDisruptionBudget": Fields("spec"),
-    "PodDisruptionBudgetSpec": Fields("maxUnavailable minAvailable selector unhealthyPodEvictionPolicy"),
+    "PodFailurePolicy": FieldSupport("rules"),
+    "PodFailurePolicyRule": FieldSupport("action onExitCodes onPodConditions"),
+    "PodFailurePolicyOnExitCodesRequirement": FieldSupport("containerName operator values"),
+    "PodFailurePolicyOnPodConditionsPattern": FieldSupport("status type"),
+    "PodDisruptionBudget": FieldSupport("spec"),
+    "PodDisruptionBudgetSpec": FieldSupport(
+        "maxUnavailable minAvailable selector unhealthyPodEvictionPolicy"
+    ),
 }
 
 _NETWORK = {
-    "Service": Fields("spec"),
-    "ServiceSpec": Fields(
+    "Service": FieldSupport("spec"),
+    "ServiceSpec": FieldSupport(
         "clusterIP ports publishNotReadyAddresses selector sessionAffinity sessionAffinityConfig",
         no_effect={
             "allocateLoadBalancerNodePorts externalTrafficPolicy healthCheckNodePort loadBalancerClass "
@@ -100,30 +102,30 @@ _NETWORK = {
             ),
         },
     ),
-    "ServicePort": Fields("appProtocol name port protocol targetPort", {"nodePort": _FROM_OUTSIDE}),
-    "SessionAffinityConfig": Fields("clientIP"),
-    "ClientIPConfig": Fields(
+    "ServicePort": FieldSupport("appProtocol name port protocol targetPort", {"nodePort": _FROM_OUTSIDE}),
+    "SessionAffinityConfig": FieldSupport("clientIP"),
+    "ClientIPConfig": FieldSupport(
         unsupported={"timeoutSeconds": Unsupported("a client keeps its pod for good", unless(10800))}
     ),
-    "Endpoints": Fields("subsets"),
-    "EndpointSubset": Fields("addresses notReadyAddresses ports"),
-    "EndpointAddress": Fields("hostname ip nodeName targetRef"),
-    "ObjectReference": Fields("apiVersion fieldPath kind name namespace resourceVersion uid"),
-    "EndpointPort": Fields("appProtocol name port protocol"),
-    "EndpointSlice": Fields(
+    "Endpoints": FieldSupport("subsets"),
+    "EndpointSubset": FieldSupport("addresses notReadyAddresses ports"),
+    "EndpointAddress": FieldSupport("hostname ip nodeName targetRef"),
+    "ObjectReference": FieldSupport("apiVersion fieldPath kind name namespace resourceVersion uid"),
+    "EndpointPort": FieldSupport("appProtocol name port protocol"),
+    "EndpointSlice": FieldSupport(
         "addressType ports",
         unsupported={
-            "endpoints": Unsupported("no Service leads to them; write Endpoints", _is_somebody_elses_slice)
+            "endpoints": Unsupported("no Service leads to them; write Endpoints", _is_unmanaged_slice)
         },
     ),
-    "NetworkPolicy": Fields(
+    "NetworkPolicy": FieldSupport(
         unsupported={"spec": Unsupported("it is not enforced: every pod reaches every other", always)}
     ),
 }
 
 _STORAGE = {
-    "ConfigMap": Fields("binaryData data immutable"),
-    "Secret": Fields(
+    "ConfigMap": FieldSupport("binaryData data immutable"),
+    "Secret": FieldSupport(
         "data immutable stringData",
         unsupported={
             "type": Unsupported(
@@ -132,8 +134,8 @@ _STORAGE = {
             )
         },
     ),
-    "PersistentVolumeClaim": Fields("spec"),
-    "PersistentVolumeClaimSpec": Fields(
+    "PersistentVolumeClaim": FieldSupport("spec"),
+    "PersistentVolumeClaimSpec": FieldSupport(
         no_effect={
             "resources": "the size is shown, and a program notices it only when it tries to exceed it",
             "storageClassName": "every class gives a directory; a new StorageClass gets the Event",
@@ -145,10 +147,10 @@ _STORAGE = {
             "dataSource dataSourceRef": Unsupported("the volume starts empty"),
             "selector volumeAttributesClassName": Unsupported("the claim gets a new directory"),
             "volumeMode": Unsupported("the volume is a directory", unless("Filesystem")),
-            "volumeName": Unsupported("the claim gets a new directory", _is_somebody_elses_volume),
+            "volumeName": Unsupported("the claim gets a new directory", _is_foreign_volume),
         },
     ),
-    "StorageClass": Fields(
+    "StorageClass": FieldSupport(
         no_effect={
             "allowVolumeExpansion allowedTopologies mountOptions parameters reclaimPolicy "
             "volumeBindingMode": "settings for the provisioner, which gets the Event"
@@ -162,39 +164,39 @@ _STORAGE = {
 }
 
 _CLUSTER = {
-    "Namespace": Fields("spec"),
-    "NamespaceSpec": Fields(
+    "Namespace": FieldSupport("spec"),
+    "NamespaceSpec": FieldSupport(
         unsupported={
             "finalizers": Unsupported(
                 "deletion does not wait for them; use metadata.finalizers", unless([], ["kubernetes"])
             )
         }
     ),
-    "ServiceAccount": Fields(
+    "ServiceAccount": FieldSupport(
         "automountServiceAccountToken",
         no_effect={
             "imagePullSecrets": "images are local programs, and no registry is asked",
             "secrets": "Kubernetes reads it only under a deprecated annotation",
         },
     ),
-    "Node": Fields("spec"),
-    "NodeSpec": Fields(
+    "Node": FieldSupport("spec"),
+    "NodeSpec": FieldSupport(
         no_effect={
             "configSource externalID": "Kubernetes no longer reads it",
             "podCIDR podCIDRs providerID": "it is for network plugins and clouds, and there are none",
         },
         unsupported={"taints unschedulable": Unsupported("the node keeps its pods and takes new ones")},
     ),
-    "CustomResourceDefinition": Fields("spec"),
-    "CustomResourceDefinitionSpec": Fields(
+    "CustomResourceDefinition": FieldSupport("spec"),
+    "CustomResourceDefinitionSpec": FieldSupport(
         "conversion group names scope versions",
         unsupported={"preserveUnknownFields": Unsupported("use x-kubernetes-preserve-unknown-fields")},
     ),
-    "CustomResourceConversion": Fields(
+    "CustomResourceConversion": FieldSupport(
         "strategy",
         unsupported={"webhook": Unsupported("it is not called: conversion changes apiVersion alone")},
     ),
-    "CustomResourceDefinitionNames": Fields(
+    "CustomResourceDefinitionNames": FieldSupport(
         "categories kind plural shortNames singular",
         unsupported={
             "listKind": Unsupported(
@@ -202,7 +204,7 @@ _CLUSTER = {
             )
         },
     ),
-    "CustomResourceDefinitionVersion": Fields(
+    "CustomResourceDefinitionVersion": FieldSupport(
         "additionalPrinterColumns name schema served storage",
         unsupported={
             "deprecated deprecationWarning": Unsupported("clients get no warning"),
@@ -211,8 +213,8 @@ _CLUSTER = {
             ),
         },
     ),
-    "CustomResourceColumnDefinition": Fields("description format jsonPath name priority type"),
-    "CustomResourceValidation": Fields("openAPIV3Schema"),
+    "CustomResourceColumnDefinition": FieldSupport("description format jsonPath name priority type"),
+    "CustomResourceValidation": FieldSupport("openAPIV3Schema"),
 }
 
-TYPES: dict[str, Fields] = {**pods.TYPES, **_WORKLOADS, **_NETWORK, **_STORAGE, **_CLUSTER}
+TYPES: dict[str, FieldSupport] = {**pods.TYPES, **_WORKLOADS, **_NETWORK, **_STORAGE, **_CLUSTER}

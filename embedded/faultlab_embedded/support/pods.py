@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from faultlab_embedded.support.classes import Fields, Object, Unsupported, Use, always, unless
+from faultlab_embedded.support.classes import FieldSupport, FieldUse, Object, Unsupported, always, unless
 
-_CEILING = "a restriction that a program notices only when it tries to get past it"
+_ONLY_A_RESTRICTION = "a restriction that a program notices only when it tries to get past it"
 _ONE_NODE = "a choice among nodes, and there is one"
 _NEVER_FULL = "it matters only on a full node, and this one takes every pod"
 _NO_PULLS = "images are local programs, and no registry is asked"
@@ -17,44 +17,49 @@ _NO_VOLUME = Unsupported(
 )
 
 
-def _pod_spec(use: Use) -> Object:
+def _get_pod_spec(use: FieldUse) -> Object:
     return next(parent for parent in reversed(use.parents) if "containers" in parent)
 
 
-def _containers(use: Use) -> list[Object]:
+def _get_affected_containers(use: FieldUse) -> list[Object]:
     """Returns the container that a field belongs to, or all containers if the field is the pod's."""
-    spec = _pod_spec(use)
+    spec = _get_pod_spec(use)
     containers = [*spec["containers"], *(spec.get("initContainers") or ())]
     parent_ids = {id(parent) for parent in use.parents}
     return [container for container in containers if id(container) in parent_ids] or containers
 
 
-def _security(use: Use, name: str) -> list[Any]:
+def _get_security_values(use: FieldUse, name: str) -> list[Any]:
     """Returns the effective value of a security context setting for each container that the field affects."""
-    inherited = (_pod_spec(use).get("securityContext") or {}).get(name)
-    return [(container.get("securityContext") or {}).get(name, inherited) for container in _containers(use)]
+    inherited = (_get_pod_spec(use).get("securityContext") or {}).get(name)
+    return [
+        (container.get("securityContext") or {}).get(name, inherited)
+        for container in _get_affected_containers(use)
+    ]
 
 
-def _may_be_root(use: Use) -> bool:
-    return bool(use.value) and not all(_security(use, "runAsUser"))
+def _may_be_root(use: FieldUse) -> bool:
+    return bool(use.value) and not all(_get_security_values(use, "runAsUser"))
 
 
-def _forbids_root_in_vain(use: Use) -> bool:
+def _is_non_root_unenforced(use: FieldUse) -> bool:
     """Returns whether runAsNonRoot is set for a container that may still run as root."""
-    settings = zip(_security(use, "runAsNonRoot"), _security(use, "runAsUser"), strict=True)
+    settings = zip(
+        _get_security_values(use, "runAsNonRoot"), _get_security_values(use, "runAsUser"), strict=True
+    )
     return bool(use.value) and any(non_root and not user for non_root, user in settings)
 
 
-def _is_no_sidecar(use: Use) -> bool:
+def _is_not_sidecar(use: FieldUse) -> bool:
     return use.value != "Always" or ".initContainers[" not in use.path
 
 
-def _is_mapped(use: Use) -> bool:
+def _is_set_without_host_network(use: FieldUse) -> bool:
     """Returns whether the field is set in a pod without hostNetwork."""
-    return bool(use.value) and not _pod_spec(use).get("hostNetwork")
+    return bool(use.value) and not _get_pod_spec(use).get("hostNetwork")
 
 
-def _needs_more_nodes(use: Use) -> bool:
+def _needs_more_nodes(use: FieldUse) -> bool:
     return any(
         constraint.get("whenUnsatisfiable") == "DoNotSchedule"
         and (constraint.get("topologyKey") != "kubernetes.io/hostname" or constraint.get("minDomains", 1) > 1)
@@ -62,31 +67,31 @@ def _needs_more_nodes(use: Use) -> bool:
     )
 
 
-def _names_hardware(use: Use) -> bool:
+def _names_hardware(use: FieldUse) -> bool:
     return not set(use.value) <= {"cpu", "memory", "ephemeral-storage"}
 
 
 _SECURITY_WITHOUT_EFFECT = {
-    "seLinuxOptions": _CEILING,
+    "seLinuxOptions": _ONLY_A_RESTRICTION,
     "windowsOptions": "kubelet ignores it on Linux too",
 }
 _SECURITY_UNSUPPORTED = {
     "runAsNonRoot": Unsupported(
-        "it is not checked, and the container may run as root; set runAsUser", _forbids_root_in_vain
+        "it is not checked, and the container may run as root; set runAsUser", _is_non_root_unenforced
     ),
 }
-_PROFILE = Fields(
-    no_effect={"type": _CEILING},
+_PROFILE = FieldSupport(
+    no_effect={"type": _ONLY_A_RESTRICTION},
     unsupported={"localhostProfile": Unsupported("the profile is not applied")},
 )
-_AFFINITY = Fields(
+_AFFINITY = FieldSupport(
     no_effect={"preferredDuringSchedulingIgnoredDuringExecution": _ONE_NODE},
     unsupported={"requiredDuringSchedulingIgnoredDuringExecution": _PLACED_ANYWAY},
 )
 
-TYPES: dict[str, Fields] = {
-    "PodTemplateSpec": Fields("metadata spec"),
-    "PodSpec": Fields(
+TYPES: dict[str, FieldSupport] = {
+    "PodTemplateSpec": FieldSupport("metadata spec"),
+    "PodSpec": FieldSupport(
         "activeDeadlineSeconds affinity automountServiceAccountToken containers dnsConfig enableServiceLinks "
         "hostAliases hostNetwork hostPID hostname initContainers nodeName nodeSelector priorityClassName "
         "readinessGates restartPolicy schedulingGates securityContext serviceAccount serviceAccountName "
@@ -101,7 +106,9 @@ TYPES: dict[str, Fields] = {
                 "Services' names resolve and no others", unless("ClusterFirst", "ClusterFirstWithHostNet")
             ),
             "ephemeralContainers": Unsupported("they do not run; use `kubectl exec`"),
-            "hostIPC": Unsupported("the pod shares the node's IPC only with hostNetwork", _is_mapped),
+            "hostIPC": Unsupported(
+                "the pod shares the node's IPC only with hostNetwork", _is_set_without_host_network
+            ),
             "hostUsers": Unsupported("the pod gets no user namespace of its own", unless(True)),
             "hostnameOverride setHostnameAsFQDN": Unsupported(
                 "the host name is `hostname` or the pod's name"
@@ -118,19 +125,19 @@ TYPES: dict[str, Fields] = {
             "topologySpreadConstraints": Unsupported(_PLACED_ANYWAY.instead, _needs_more_nodes),
         },
     ),
-    "Affinity": Fields("nodeAffinity podAffinity podAntiAffinity"),
+    "Affinity": FieldSupport("nodeAffinity podAffinity podAntiAffinity"),
     "NodeAffinity": _AFFINITY,
     "PodAffinity": _AFFINITY,
     "PodAntiAffinity": _AFFINITY,
-    "HostAlias": Fields("hostnames ip"),
-    "PodDNSConfig": Fields(
+    "HostAlias": FieldSupport("hostnames ip"),
+    "PodDNSConfig": FieldSupport(
         no_effect={"options": "they tune queries, and names come from /etc/hosts"},
         unsupported={"nameservers searches": Unsupported("names come from /etc/hosts; use hostAliases")},
     ),
-    "PodReadinessGate": Fields("conditionType"),
-    "PodSchedulingGate": Fields("name"),
+    "PodReadinessGate": FieldSupport("conditionType"),
+    "PodSchedulingGate": FieldSupport("name"),
     # Security
-    "PodSecurityContext": Fields(
+    "PodSecurityContext": FieldSupport(
         "appArmorProfile runAsGroup runAsUser seccompProfile",
         no_effect={
             **_SECURITY_WITHOUT_EFFECT,
@@ -144,7 +151,7 @@ TYPES: dict[str, Fields] = {
             "sysctls": Unsupported("they are not set"),
         },
     ),
-    "SecurityContext": Fields(
+    "SecurityContext": FieldSupport(
         "allowPrivilegeEscalation appArmorProfile capabilities privileged readOnlyRootFilesystem runAsGroup "
         "runAsUser seccompProfile",
         no_effect=_SECURITY_WITHOUT_EFFECT,
@@ -153,32 +160,36 @@ TYPES: dict[str, Fields] = {
             "procMount": Unsupported("/proc/sys stays read-only unless it is privileged", unless("Default")),
         },
     ),
-    "Capabilities": Fields(
+    "Capabilities": FieldSupport(
         no_effect={"add": "root has all of them, and other users get none on Kubernetes either"},
         unsupported={"drop": Unsupported("root keeps its capabilities; set runAsUser", _may_be_root)},
     ),
     "AppArmorProfile": _PROFILE,
     "SeccompProfile": _PROFILE,
     # Containers
-    "Container": Fields(
+    "Container": FieldSupport(
         "args command env envFrom image lifecycle livenessProbe name ports readinessProbe resources "
         "securityContext startupProbe stdin stdinOnce terminationMessagePath terminationMessagePolicy tty "
         "volumeMounts workingDir",
         no_effect={"imagePullPolicy": _NO_PULLS, "resizePolicy": "pods/resize is not served"},
         unsupported={
             "restartPolicy": Unsupported(
-                "the pod's policy holds; only `Always` in an init container counts", _is_no_sidecar
+                "the pod's policy holds; only `Always` in an init container counts", _is_not_sidecar
             ),
             "restartPolicyRules": Unsupported("the pod's restartPolicy holds"),
             "volumeDevices": Unsupported("there are no block devices; use volumeMounts"),
         },
     ),
-    "ContainerPort": Fields(
+    "ContainerPort": FieldSupport(
         "containerPort name protocol",
         no_effect={"hostIP": "it only qualifies hostPort"},
-        unsupported={"hostPort": Unsupported("no port of the node is opened; use port-forward", _is_mapped)},
+        unsupported={
+            "hostPort": Unsupported(
+                "no port of the node is opened; use port-forward", _is_set_without_host_network
+            )
+        },
     ),
-    "ResourceRequirements": Fields(
+    "ResourceRequirements": FieldSupport(
         unsupported={
             "claims": _NO_DEVICES,
             # Amounts of CPU, memory and disk are shown and handed to the downward API. The lab's own pods
@@ -186,41 +197,41 @@ TYPES: dict[str, Fields] = {
             "limits requests": Unsupported("the node has no devices or huge pages to give", _names_hardware),
         }
     ),
-    "EnvVar": Fields("name value valueFrom"),
-    "EnvVarSource": Fields(
+    "EnvVar": FieldSupport("name value valueFrom"),
+    "EnvVarSource": FieldSupport(
         "configMapKeyRef fieldRef resourceFieldRef secretKeyRef",
         unsupported={"fileKeyRef": Unsupported("the container does not start; use a ConfigMap or Secret")},
     ),
-    "EnvFromSource": Fields("configMapRef prefix secretRef"),
-    "ConfigMapKeySelector": Fields("key name optional"),
-    "SecretKeySelector": Fields("key name optional"),
-    "ConfigMapEnvSource": Fields("name optional"),
-    "SecretEnvSource": Fields("name optional"),
-    "ObjectFieldSelector": Fields("apiVersion fieldPath"),
-    "ResourceFieldSelector": Fields("containerName divisor resource"),
-    "Lifecycle": Fields(
+    "EnvFromSource": FieldSupport("configMapRef prefix secretRef"),
+    "ConfigMapKeySelector": FieldSupport("key name optional"),
+    "SecretKeySelector": FieldSupport("key name optional"),
+    "ConfigMapEnvSource": FieldSupport("name optional"),
+    "SecretEnvSource": FieldSupport("name optional"),
+    "ObjectFieldSelector": FieldSupport("apiVersion fieldPath"),
+    "ResourceFieldSelector": FieldSupport("containerName divisor resource"),
+    "Lifecycle": FieldSupport(
         "postStart preStop", unsupported={"stopSignal": Unsupported("the image's stop signal is sent")}
     ),
-    "LifecycleHandler": Fields(
+    "LifecycleHandler": FieldSupport(
         "exec httpGet sleep",
         unsupported={"tcpSocket": Unsupported("the hook does nothing; use exec, httpGet or sleep")},
     ),
-    "Probe": Fields(
+    "Probe": FieldSupport(
         "exec failureThreshold httpGet initialDelaySeconds periodSeconds successThreshold tcpSocket "
         "terminationGracePeriodSeconds timeoutSeconds",
         unsupported={"grpc": Unsupported("the probe cannot pass; use tcpSocket or exec", always)},
     ),
-    "ExecAction": Fields("command"),
-    "HTTPGetAction": Fields("host httpHeaders path port scheme"),
-    "HTTPHeader": Fields("name value"),
-    "SleepAction": Fields("seconds"),
-    "TCPSocketAction": Fields("host port"),
+    "ExecAction": FieldSupport("command"),
+    "HTTPGetAction": FieldSupport("host httpHeaders path port scheme"),
+    "HTTPHeader": FieldSupport("name value"),
+    "SleepAction": FieldSupport("seconds"),
+    "TCPSocketAction": FieldSupport("host port"),
     # Volumes
-    "VolumeMount": Fields(
+    "VolumeMount": FieldSupport(
         "mountPath name readOnly recursiveReadOnly subPath subPathExpr",
         unsupported={"mountPropagation": Unsupported("later mounts are not passed on", unless("None"))},
     ),
-    "Volume": Fields(
+    "Volume": FieldSupport(
         "configMap downwardAPI emptyDir hostPath name persistentVolumeClaim projected secret",
         unsupported={
             "awsElasticBlockStore azureDisk azureFile cephfs cinder csi ephemeral fc flexVolume flocker "
@@ -228,26 +239,26 @@ TYPES: dict[str, Fields] = {
             "rbd scaleIO storageos vsphereVolume": _NO_VOLUME
         },
     ),
-    "EmptyDirVolumeSource": Fields(
-        no_effect={"sizeLimit": _CEILING},
+    "EmptyDirVolumeSource": FieldSupport(
+        no_effect={"sizeLimit": _ONLY_A_RESTRICTION},
         unsupported={"medium": Unsupported("the volume is an ordinary directory", unless("Memory"))},
     ),
-    "HostPathVolumeSource": Fields("path type"),
-    "PersistentVolumeClaimVolumeSource": Fields("claimName readOnly"),
-    "ConfigMapVolumeSource": Fields("defaultMode items name optional"),
-    "SecretVolumeSource": Fields("defaultMode items optional secretName"),
-    "KeyToPath": Fields("key mode path"),
-    "DownwardAPIVolumeSource": Fields("defaultMode items"),
-    "DownwardAPIVolumeFile": Fields("fieldRef mode path resourceFieldRef"),
-    "ProjectedVolumeSource": Fields("defaultMode sources"),
-    "VolumeProjection": Fields(
+    "HostPathVolumeSource": FieldSupport("path type"),
+    "PersistentVolumeClaimVolumeSource": FieldSupport("claimName readOnly"),
+    "ConfigMapVolumeSource": FieldSupport("defaultMode items name optional"),
+    "SecretVolumeSource": FieldSupport("defaultMode items optional secretName"),
+    "KeyToPath": FieldSupport("key mode path"),
+    "DownwardAPIVolumeSource": FieldSupport("defaultMode items"),
+    "DownwardAPIVolumeFile": FieldSupport("fieldRef mode path resourceFieldRef"),
+    "ProjectedVolumeSource": FieldSupport("defaultMode sources"),
+    "VolumeProjection": FieldSupport(
         "configMap downwardAPI secret serviceAccountToken",
         unsupported={"clusterTrustBundle podCertificate": _NO_VOLUME},
     ),
-    "ConfigMapProjection": Fields("items name optional"),
-    "SecretProjection": Fields("items name optional"),
-    "DownwardAPIProjection": Fields("items"),
-    "ServiceAccountTokenProjection": Fields(
+    "ConfigMapProjection": FieldSupport("items name optional"),
+    "SecretProjection": FieldSupport("items name optional"),
+    "DownwardAPIProjection": FieldSupport("items"),
+    "ServiceAccountTokenProjection": FieldSupport(
         "path",
         no_effect={"expirationSeconds": "tokens stay valid, as if they were renewed in time"},
         unsupported={"audience": Unsupported("the token is the one for the API server")},

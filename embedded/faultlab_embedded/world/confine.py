@@ -14,15 +14,15 @@ from faultlab_embedded.node.runtime import syscalls as sc
 _MAX_FILES = 65_536
 
 
-def outer_pid() -> int:
+def get_outer_pid() -> int:
     """Returns this process's PID as the machine sees it. Call it before `confine` mounts a new /proc."""
     return int(os.readlink("/proc/self"))
 
 
-def parent_is_gone(life: int) -> bool:
+def is_parent_gone(lifeline_fd: int) -> bool:
     """Returns whether the supervisor died before the parent-death signal was set up."""
     poll = select.poll()
-    poll.register(life, 0)
+    poll.register(lifeline_fd, 0)
     return bool(poll.poll(0))
 
 

@@ -15,9 +15,9 @@ from pathlib import Path
 
 from faultlab_embedded.apiserver.credentials import (
     Certificates,
-    kubeconfig,
     make_certificates,
     new_token,
+    render_kubeconfig,
     write_private,
 )
 
@@ -37,20 +37,20 @@ class Credentials:
     tokens: MutableMapping[str, str]
     """User names by bearer token. Grows as tokens are issued to pods."""
 
-    def account_token(self, namespace: str, account: str) -> str:
+    def issue_account_token(self, namespace: str, account: str) -> str:
         """Issues a ServiceAccount's token, which stays the same across restarts of the world."""
         user = f"system:serviceaccount:{namespace}:{account}"
         token = hmac.new(self.secret, user.encode(), hashlib.sha256).hexdigest()
         self.tokens[token] = user
         return token
 
-    def server_context(self) -> ssl.SSLContext:
+    def make_server_context(self) -> ssl.SSLContext:
         """Builds the TLS context for the API server's listening sockets."""
-        return self.certificates.server_context(self.directory)
+        return self.certificates.make_server_context(self.directory)
 
     def write_kubeconfig(self, path: Path, url: str) -> None:
         """Atomically writes the admin's kubeconfig, with mode 0600."""
-        text = kubeconfig(url, self.certificates.ca, self.admin_token, namespace=DEFAULT_NAMESPACE)
+        text = render_kubeconfig(url, self.certificates.ca, self.admin_token, namespace=DEFAULT_NAMESPACE)
         write_private(path, text.encode())
 
 
@@ -60,12 +60,12 @@ def load(directory: Path, node_address: str) -> Credentials:
     directory.chmod(0o700)
     certificates = make_certificates([node_address])
     certificates.write(directory)
-    admin = _kept(directory / "token", new_token)
-    secret = _kept(directory / "secret", new_token).encode()
+    admin = _read_or_create(directory / "token", new_token)
+    secret = _read_or_create(directory / "secret", new_token).encode()
     return Credentials(directory, certificates, admin, secret, {admin: ADMIN})
 
 
-def _kept(path: Path, make: Callable[[], str]) -> str:
+def _read_or_create(path: Path, make: Callable[[], str]) -> str:
     if not path.exists():
         write_private(path, make().encode())
     return path.read_text()

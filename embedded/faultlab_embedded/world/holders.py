@@ -7,21 +7,21 @@ import os
 from collections.abc import Callable
 from contextlib import suppress
 
-from faultlab_embedded.world.holding import short_path
-from faultlab_embedded.world.home import Home
+from faultlab_embedded.world.holding import open_short_path
+from faultlab_embedded.world.home import WorldHome
 
-FIRST_HOLDER_S = 15.0
+FIRST_HOLDER_TIMEOUT_S = 15.0
 _MAX_HOLDERS = 64
 
 
-class Holders:
+class HolderServer:
     """Serves HOME/hold.sock.
 
     `on_last_gone` is called at most once, and never while the world is persistent.
     """
 
     def __init__(
-        self, home: Home, persist: bool, on_last_gone: Callable[[], None], on_persist: Callable[[], None]
+        self, home: WorldHome, persist: bool, on_last_gone: Callable[[], None], on_persist: Callable[[], None]
     ) -> None:
         self._home = home
         self._on_last_gone = on_last_gone
@@ -32,16 +32,16 @@ class Holders:
 
     async def serve(self) -> None:
         """Starts listening. A world that is not persistent ends if no holder connects within 15 s."""
-        name, fd = short_path(self._home.hold_socket)
+        name, fd = open_short_path(self._home.hold_socket)
         try:
             with suppress(FileNotFoundError):
                 self._home.hold_socket.unlink()
-            await asyncio.start_unix_server(self._talk, name)
+            await asyncio.start_unix_server(self._handle_client, name)
         finally:
             os.close(fd)
-        asyncio.get_running_loop().call_later(FIRST_HOLDER_S, self._end_if_alone)
+        asyncio.get_running_loop().call_later(FIRST_HOLDER_TIMEOUT_S, self._end_if_unheld)
 
-    async def _talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _handle_client(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         holding = False
         try:
             while line := (await reader.readline()).decode(errors="replace").strip():
@@ -68,9 +68,9 @@ class Holders:
             writer.close()
             if holding:
                 self._count -= 1
-                self._end_if_alone()
+                self._end_if_unheld()
 
-    def _end_if_alone(self) -> None:
+    def _end_if_unheld(self) -> None:
         if not self._count and not self.persist and not self._ended:
             self._ended = True
             self._on_last_gone()

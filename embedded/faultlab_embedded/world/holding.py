@@ -14,10 +14,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from faultlab_embedded.world.errors import NotRunning
-from faultlab_embedded.world.home import Home, WorldInfo
+from faultlab_embedded.world.home import WorldHome, WorldInfo
 
 _TIMEOUT_S = 5.0
-_END_S = 8.0
+_END_TIMEOUT_S = 8.0
 
 
 @contextmanager
@@ -27,54 +27,54 @@ def hold(home: Path) -> Iterator[WorldInfo]:
     When the last holder of a non-persistent world leaves the block, it waits until the world and its state
     are gone.
     """
-    world_home = Home(home.resolve())
+    world_home = WorldHome(home.resolve())
     info = world_home.read_info()
     if info is None or not world_home.is_alive():
         raise NotRunning(f"no world runs in {world_home.path}; start one with `faultlab up`")
     with _connect(world_home) as connection:
-        if _ask(connection, "hold") != "held":
+        if _send_command(connection, "hold") != "held":
             raise NotRunning(f"the world in {world_home.path} is about to end, or has too many holders")
         try:
             yield info
         finally:
             reply = "ending"
             with suppress(OSError):
-                reply = _ask(connection, "bye")
+                reply = _send_command(connection, "bye")
     if reply != "staying":
-        world_home.wait_dead(_END_S)
-        with world_home.taking_turns(_END_S):
+        world_home.wait_dead(_END_TIMEOUT_S)
+        with world_home.lock_start_stop(_END_TIMEOUT_S):
             if not world_home.is_alive():
                 world_home.tidy()  # the supervisor has done it, unless it was killed
 
 
-def request_persist(place: Home) -> None:
+def request_persist(home: WorldHome) -> None:
     """Makes a running world persistent. Raises NotRunning."""
-    with _connect(place) as connection:
-        _ask(connection, "persist")
+    with _connect(home) as connection:
+        _send_command(connection, "persist")
 
 
-def short_path(path: Path) -> tuple[str, int]:
+def open_short_path(path: Path) -> tuple[str, int]:
     """Returns (a path to the socket that fits into 107 bytes, the descriptor that must stay open for it)."""
     fd = os.open(path.parent, os.O_PATH | os.O_CLOEXEC)
     return f"/proc/self/fd/{fd}/{path.name}", fd
 
 
-def _connect(place: Home) -> socket.socket:
+def _connect(home: WorldHome) -> socket.socket:
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     connection.settimeout(_TIMEOUT_S)
-    name, fd = short_path(place.hold_socket)
+    name, fd = open_short_path(home.hold_socket)
     try:
         connection.connect(name)
     except OSError as error:
         connection.close()
-        raise NotRunning(f"the world in {place.path} does not answer ({error.strerror})") from error
+        raise NotRunning(f"the world in {home.path} does not answer ({error.strerror})") from error
     finally:
         os.close(fd)
     return connection
 
 
-def _ask(connection: socket.socket, word: str) -> str:
-    connection.sendall(f"{word}\n".encode())
+def _send_command(connection: socket.socket, command: str) -> str:
+    connection.sendall(f"{command}\n".encode())
     reply = b""
     while not reply.endswith(b"\n"):
         chunk = connection.recv(64)

@@ -56,7 +56,7 @@ class WorldInfo:
 
 
 @dataclass(frozen=True, slots=True)
-class Home:
+class WorldHome:
     """The paths and locks in a world's home directory; see the module's docstring."""
 
     path: Path
@@ -147,7 +147,7 @@ class Home:
         os.pwrite(fd, str(os.getpid()).encode(), 0)
         return fd
 
-    def supervisor_pid(self) -> int | None:
+    def read_supervisor_pid(self) -> int | None:
         """Returns the PID in `alive`, or None. It is meaningful only while `is_alive`."""
         try:
             return int(self.alive.read_text())
@@ -155,7 +155,7 @@ class Home:
             return None
 
     @contextmanager
-    def taking_turns(self, timeout_s: float) -> Iterator[None]:
+    def lock_start_stop(self, timeout_s: float) -> Iterator[None]:
         """Holds the lock for starting and stopping.
 
         Raises WorldError if it is not free within `timeout_s`.
@@ -210,7 +210,7 @@ class Home:
             else:
                 entry.unlink(missing_ok=True)
 
-    def log_tail(self, lines: int = 15) -> str:
+    def read_log_tail(self, lines: int = 15) -> str:
         """Returns the last lines of the world's log, for error messages."""
         try:
             text = self.log.read_bytes()[-8192:].decode(errors="replace")

@@ -19,17 +19,17 @@ from faultlab_embedded.network.subnet import choose_subnet
 from faultlab_embedded.node.images import ImageTable
 from faultlab_embedded.world.errors import NamespacesForbidden, NotLinux, PortTaken, StartFailed
 from faultlab_embedded.world.holding import request_persist
-from faultlab_embedded.world.home import Home, WorldInfo
-from faultlab_embedded.world.lifecycle import end
+from faultlab_embedded.world.home import WorldHome, WorldInfo
+from faultlab_embedded.world.lifecycle import terminate_world
 
 Object = Mapping[str, Any]
 LOOPBACK = "127.0.0.1"
-_TURN_S = 60.0
+_LOCK_TIMEOUT_S = 60.0
 _MAX_LOG_BYTES = 5 * 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class WorldConfig:
     """The configuration that the launcher passes to the world's process; descriptors are inherited."""
 
     home: str
@@ -80,9 +80,9 @@ def up(
     """
     if sys.platform != "linux":
         raise NotLinux(sys.platform)
-    world_home = Home(home.resolve())
-    with world_home.taking_turns(_TURN_S):
-        if world_home.is_alive() and (running := _ready_info(world_home, timeout_s)):
+    world_home = WorldHome(home.resolve())
+    with world_home.lock_start_stop(_LOCK_TIMEOUT_S):
+        if world_home.is_alive() and (running := _wait_until_ready(world_home, timeout_s)):
             if persist and not running.persist:
                 request_persist(world_home)
                 return world_home.read_info() or running
@@ -105,21 +105,21 @@ def up(
         )
 
 
-def _ready_info(place: Home, timeout_s: float) -> WorldInfo | None:
+def _wait_until_ready(home: WorldHome, timeout_s: float) -> WorldInfo | None:
     """Waits until a live world is ready and returns its info. Returns None if the world ends instead."""
     deadline = time.monotonic() + timeout_s
-    while place.is_alive():
-        info = place.read_info()
+    while home.is_alive():
+        info = home.read_info()
         if info is not None:
             return info
         if time.monotonic() > deadline:
-            raise StartFailed(f"the world in {place.path} neither becomes ready nor ends; see {place.log}")
+            raise StartFailed(f"the world in {home.path} neither becomes ready nor ends; see {home.log}")
         time.sleep(0.02)
     return None
 
 
 def _start(
-    place: Home,
+    home: WorldHome,
     objects: Sequence[Object],
     definitions: Sequence[str],
     static_pods: Sequence[Object],
@@ -134,16 +134,16 @@ def _start(
     # Imported here, because it loads the C library in a way that Windows does not have.
     from faultlab_embedded.node.runtime.syscalls import memfd_create
 
-    _rotate_log(place.log)
+    _rotate_log(home.log)
     ready_read, ready_write = os.pipe()
     config_fd = memfd_create("order")
     with (
         _listen(api_port, "the API") as api,
         _listen(pages_port, "the pages") as pages,
-        place.log.open("ab") as log,
+        home.log.open("ab") as log,
     ):
-        config = Order(
-            home=str(place.path),
+        config = WorldConfig(
+            home=str(home.path),
             objects=list(objects),
             definitions=list(definitions),
             static_pods=list(static_pods),
@@ -172,33 +172,33 @@ def _start(
     os.close(config_fd)
     try:
         try:
-            report = _read_answer(ready_read, timeout_s)
+            report = _read_startup_report(ready_read, timeout_s)
         finally:
             # Close before `end`: a supervisor that `end` cannot find yet notices this, and exits.
             os.close(ready_read)
     except BaseException:
-        end(place)
+        terminate_world(home)
         raise
     finally:
         starter.wait()
-    return _judge(place, report, timeout_s)
+    return _check_startup_report(home, report, timeout_s)
 
 
-def _judge(place: Home, answer: dict[str, Any], timeout_s: float) -> WorldInfo:
+def _check_startup_report(home: WorldHome, report: dict[str, Any], timeout_s: float) -> WorldInfo:
     """Returns the world's info if the startup report says ready. Otherwise stops the world and raises."""
-    if answer.get("ready"):
-        info = place.read_info()
+    if report.get("ready"):
+        info = home.read_info()
         if info is not None:
             return info
-        answer = {"error": "it said that it was ready and left no world.json"}
-    end(place)
-    if answer.get("kind") == "namespaces":
-        raise NamespacesForbidden(str(answer["error"]))
-    reason = answer.get("error") or f"no answer within {timeout_s:.0f} s"
-    raise StartFailed(f"the world did not start: {reason}\nThe end of {place.log}:\n{place.log_tail()}")
+        report = {"error": "it said that it was ready and left no world.json"}
+    terminate_world(home)
+    if report.get("kind") == "namespaces":
+        raise NamespacesForbidden(str(report["error"]))
+    reason = report.get("error") or f"no answer within {timeout_s:.0f} s"
+    raise StartFailed(f"the world did not start: {reason}\nThe end of {home.log}:\n{home.read_log_tail()}")
 
 
-def _listen(port: int, what: str) -> socket.socket:
+def _listen(port: int, purpose: str) -> socket.socket:
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
@@ -206,13 +206,13 @@ def _listen(port: int, what: str) -> socket.socket:
     except OSError as error:
         listener.close()
         raise PortTaken(
-            f"port {port} on {LOOPBACK}, wanted for {what}: {error.strerror}; choose another or 0"
+            f"port {port} on {LOOPBACK}, wanted for {purpose}: {error.strerror}; choose another or 0"
         ) from error
     listener.listen(512)
     return listener
 
 
-def _read_answer(fd: int, timeout_s: float) -> dict[str, Any]:
+def _read_startup_report(fd: int, timeout_s: float) -> dict[str, Any]:
     """Reads the world's startup report, one line of JSON. Returns {} if none comes in time."""
     deadline = time.monotonic() + timeout_s
     data = b""

@@ -8,16 +8,16 @@ from contextlib import suppress
 from pathlib import Path
 
 from faultlab_embedded.world.errors import StopFailed
-from faultlab_embedded.world.home import Home, WorldInfo
+from faultlab_embedded.world.home import WorldHome, WorldInfo
 
-_TURN_S = 60.0
-_TERM_S = 8.0
-_KILL_S = 3.0
+_LOCK_TIMEOUT_S = 60.0
+_SIGTERM_TIMEOUT_S = 8.0
+_SIGKILL_TIMEOUT_S = 3.0
 
 
 def status(home: Path) -> WorldInfo | None:
     """Returns the info of the world that is running and ready in `home`, or None."""
-    world_home = Home(home.resolve())
+    world_home = WorldHome(home.resolve())
     return world_home.read_info() if world_home.is_alive() else None
 
 
@@ -26,26 +26,26 @@ def down(home: Path, *, purge: bool = False) -> bool:
 
     Its state (objects, claims, logs) is kept for the next `up`, unless `purge` is set. Raises StopFailed.
     """
-    world_home = Home(home.resolve())
+    world_home = WorldHome(home.resolve())
     if not world_home.path.is_dir():
         return False
-    with world_home.taking_turns(_TURN_S):
+    with world_home.lock_start_stop(_LOCK_TIMEOUT_S):
         was_alive = world_home.is_alive()
         if was_alive:
-            end(world_home)
+            terminate_world(world_home)
         world_home.tidy()
         if purge:
             world_home.purge()
         return was_alive
 
 
-def end(place: Home) -> None:
+def terminate_world(home: WorldHome) -> None:
     """Sends SIGTERM, then SIGKILL, until the world is gone. Raises StopFailed."""
-    for number, timeout_s in ((signal.SIGTERM, _TERM_S), (signal.SIGKILL, _KILL_S)):
-        pid = place.supervisor_pid()
-        if pid is not None and place.is_alive():
+    for number, timeout_s in ((signal.SIGTERM, _SIGTERM_TIMEOUT_S), (signal.SIGKILL, _SIGKILL_TIMEOUT_S)):
+        pid = home.read_supervisor_pid()
+        if pid is not None and home.is_alive():
             with suppress(ProcessLookupError):
                 os.kill(pid, number)
-        if place.wait_dead(timeout_s):
+        if home.wait_dead(timeout_s):
             return
-    raise StopFailed(f"the world in {place.path} (supervisor {place.supervisor_pid()}) does not end")
+    raise StopFailed(f"the world in {home.path} (supervisor {home.read_supervisor_pid()}) does not end")

@@ -22,7 +22,7 @@ from faultlab_embedded.apiserver.backend import NodeBackend
 from faultlab_embedded.apiserver.formats import errors_as_status
 from faultlab_embedded.apiserver.subresources.proxy import Proxy, parse_address
 from faultlab_embedded.apiserver.target import parse_target
-from faultlab_embedded.kinds.podspec import lasting_containers
+from faultlab_embedded.kinds.podspec import list_long_running_containers
 from faultlab_embedded.store.errors import Forbidden, NotFound, ServiceUnavailable
 from faultlab_embedded.store.registry import Registry
 
@@ -36,15 +36,15 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 def build_pages(registry: Registry, backend: NodeBackend, front: str = "") -> web.Application:
     """Builds the pages application; see the module's docstring. `front` is `NAMESPACE/POD:PORT`."""
-    pages = _Pages(registry, backend, front)
-    app = web.Application(middlewares=[errors_as_status, only_local], client_max_size=MAX_BODY_BYTES)
+    pages = _PageHandlers(registry, backend, front)
+    app = web.Application(middlewares=[errors_as_status, reject_cross_site], client_max_size=MAX_BODY_BYTES)
     app.router.add_get("/pods", pages.index)
     path = "/api/v1/{tail:namespaces/[^/]+/(?:pods|services)/[^/]+/proxy(?:/.*)?}"
     for method in METHODS:
         app.router.add_route(method, path, pages.forward)
     if front:
         for method in METHODS:
-            app.router.add_route(method, "/{tail:(?!api/|apis/).*}", pages.to_front)
+            app.router.add_route(method, "/{tail:(?!api/|apis/).*}", pages.forward_to_front)
     else:
         app.router.add_get("/", pages.index)
     app.cleanup_ctx.append(pages.proxy.session)
@@ -60,7 +60,7 @@ def is_loopback(authority: str) -> bool:
 
 
 @web.middleware
-async def only_local(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def reject_cross_site(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Rejects with 403 any request that another site made a browser send."""
     origin = request.headers.get("Origin")
     if not is_loopback(request.headers.get("Host", "")):
@@ -76,16 +76,16 @@ async def only_local(request: web.Request, handler: Handler) -> web.StreamRespon
     return await handler(request)
 
 
-class _Pages:
+class _PageHandlers:
     def __init__(self, registry: Registry, backend: NodeBackend, front: str) -> None:
         self._front = front.partition("/")
         self._registry = registry
         self.proxy = Proxy(registry, backend)
 
-    async def to_front(self, request: web.Request) -> web.StreamResponse:
+    async def forward_to_front(self, request: web.Request) -> web.StreamResponse:
         """Forwards a non-API path to the front pod. If that is unavailable, `/` shows the index."""
         try:
-            return await self.proxy.pass_on(request, self._front[0], self._front[2])
+            return await self.proxy.forward_to_pod(request, self._front[0], self._front[2])
         except (NotFound, ServiceUnavailable):
             if request.rel_url.raw_path != "/":
                 raise
@@ -98,13 +98,13 @@ class _Pages:
             if (pod.get("status") or {}).get("phase") != "Running":
                 continue
             meta = pod["metadata"]
-            for container in lasting_containers(pod["spec"]):
+            for container in list_long_running_containers(pod["spec"]):
                 for port in container.get("ports") or ():
                     number = str(port["containerPort"])
                     if number in PORTS:
                         links.append((number, meta["namespace"], meta["name"], port.get("name", "")))
         links.sort()
-        items = "\n".join(_item(*link) for link in links)
+        items = "\n".join(_render_link(*link) for link in links)
         body = f"<ul>{items}</ul>" if items else f"<p>No pod with port {' or '.join(PORTS)} runs.</p>"
         style = "<style>:root{color-scheme:light dark} body{font:16px/1.6 system-ui;margin:2em}</style>"
         text = f"<!doctype html><title>Pages</title>{style}<h1>Pages of the embedded world</h1>{body}\n"
@@ -120,7 +120,7 @@ class _Pages:
         return await self.proxy.handle(request, target)
 
 
-def _item(port: str, namespace: str, name: str, port_name: str) -> str:
+def _render_link(port: str, namespace: str, name: str, port_name: str) -> str:
     link = html.escape(f"/api/v1/namespaces/{namespace}/pods/{name}:{port}/proxy/")
     label = f"port {port}, {port_name}" if port_name else f"port {port}"
     return f'<li><a href="{link}">{html.escape(f"{namespace}/{name}")}</a> ({html.escape(label)})'

@@ -21,27 +21,27 @@ import yaml
 from aiohttp import web
 
 from faultlab_embedded.apiserver.app import SHUTDOWN_TIMEOUT_S, build_app
-from faultlab_embedded.apiserver.settings import Settings
+from faultlab_embedded.apiserver.settings import ApiServerSettings
 from faultlab_embedded.controllers.manager import ControllerManager
 from faultlab_embedded.images.client import ImageClient
-from faultlab_embedded.network.bridge import Bridge, in_own_thread
+from faultlab_embedded.network.bridge import Bridge, run_in_own_thread
 from faultlab_embedded.network.proxy import ServiceProxy
 from faultlab_embedded.node.context import NodeContext
-from faultlab_embedded.node.hosts import HostsKeeper
+from faultlab_embedded.node.hosts import HostsFileWriter
 from faultlab_embedded.node.images import ImageTable
 from faultlab_embedded.node.kubelet import Kubelet
 from faultlab_embedded.node.paths import NODE_NAME
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.node.runtime.launch import Launcher
-from faultlab_embedded.node.runtime.pull import Puller
+from faultlab_embedded.node.runtime.pull import ImagePuller
 from faultlab_embedded.node.runtime.reaper import Reaper
-from faultlab_embedded.node.storage.claims import Claims
-from faultlab_embedded.node.storage.volumes import Access
+from faultlab_embedded.node.storage.claims import ClaimStorage
+from faultlab_embedded.node.storage.volumes import ApiAccess
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.world import confine, credentials
-from faultlab_embedded.world.holders import Holders
-from faultlab_embedded.world.home import Home, WorldInfo
+from faultlab_embedded.world.holders import HolderServer
+from faultlab_embedded.world.home import WorldHome, WorldInfo
 from faultlab_embedded.world.pages import build_pages
 from faultlab_embedded.world.startup import report_startup
 
@@ -50,10 +50,10 @@ STOP_GRACE_S = 2.0
 _FIRST_KINDS = ("Namespace", "CustomResourceDefinition", "ServiceAccount")
 log = logging.getLogger(__name__)
 
-Order = Mapping[str, Any]
+WorldConfigDict = Mapping[str, Any]
 
 
-def run(order: Order, life: int) -> int:
+def run(config: WorldConfigDict, lifeline_fd: int) -> int:
     """Runs the world until it is stopped, and returns the exit code.
 
     `lifeline_fd` is a pipe that closes when the supervisor exits.
@@ -62,49 +62,51 @@ def run(order: Order, life: int) -> int:
         stream=sys.stderr, level=logging.WARNING, format="%(asctime)s %(levelname)s %(name)s: %(message)s"
     )
     logging.getLogger("faultlab_embedded").setLevel(logging.INFO)
-    if confine.parent_is_gone(life):
+    if confine.is_parent_gone(lifeline_fd):
         return 1
-    world_pid = confine.outer_pid()
-    home = Home(Path(order["home"]))
+    world_pid = confine.get_outer_pid()
+    home = WorldHome(Path(config["home"]))
     confine.confine(home.path)
-    asyncio.run(_World(home, order, world_pid, life).run())
+    asyncio.run(_World(home, config, world_pid, lifeline_fd).run())
     return 0
 
 
 class _World:
-    def __init__(self, home: Home, order: Order, world_pid: int, life: int) -> None:
+    def __init__(self, home: WorldHome, config: WorldConfigDict, world_pid: int, lifeline_fd: int) -> None:
         self._home = home
-        self._order = order
+        self._config = config
         self._world_pid = world_pid
-        self._life = life
+        self._lifeline_fd = lifeline_fd
         self._stop = asyncio.Event()
         self._runners: list[web.AppRunner] = []
         self._info: WorldInfo | None = None
 
     async def run(self) -> None:
         loop = asyncio.get_running_loop()
-        loop.add_reader(self._life, os._exit, 1)  # the supervisor is gone; every pod goes with this process
+        loop.add_reader(
+            self._lifeline_fd, os._exit, 1
+        )  # the supervisor is gone; every pod goes with this process
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._stop.set)
         reaper = Reaper()
         reaper.install()
-        bridge = Bridge(self._order["ip_families"], self._order["ipv4_subnet"])
+        bridge = Bridge(self._config["ip_families"], self._config["ipv4_subnet"])
         creds = credentials.load(self._home.pki, bridge.node_address)
         self._home.database.parent.mkdir(parents=True, exist_ok=True)
         registry = open_registry(self._home.database, bridge.subnet)
-        await in_own_thread(bridge.start)
+        await run_in_own_thread(bridge.start)
         async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=256, force_close=True)) as http:
             kubelet = self._make_node(registry, bridge, reaper, creds, http)
             controllers = ControllerManager(registry, creds.certificates.ca)
             # A pod that calls the API before it is served waits in the backlog, and never misses a kind.
             pod_listener = _listen_for_pods(bridge.node_address)
-            _apply_all(registry, self._order["objects"])
+            _apply_all(registry, self._config["objects"])
             controllers.start()
             kubelet.start()
-            if await self._static_pods_begin(kubelet):
-                await _define(registry, self._order["definitions"])
+            if await self._wait_for_static_pods(kubelet):
+                await _apply_crds(registry, self._config["definitions"])
                 await self._serve(registry, kubelet, creds, pod_listener)
-                await self._live()
+                await self._run_until_stopped()
             log.info("stopping")
             self._home.info.unlink(missing_ok=True)  # new clients now wait for the next world
             # Nobody will read what the pods of a temporary world save.
@@ -114,7 +116,7 @@ class _World:
                 await runner.cleanup()
         registry.close()
 
-    async def _static_pods_begin(self, kubelet: Kubelet) -> bool:
+    async def _wait_for_static_pods(self, kubelet: Kubelet) -> bool:
         """Waits until the static pods have begun. Returns False if the world is stopped first."""
         stopped = asyncio.create_task(self._stop.wait())
         static = asyncio.create_task(kubelet.wait_for_static_pods())
@@ -123,15 +125,15 @@ class _World:
         stopped.cancel()
         return not self._stop.is_set()
 
-    async def _live(self) -> None:
+    async def _run_until_stopped(self) -> None:
         """Reports that the world is ready, and waits until it has to stop."""
-        holders = Holders(self._home, self._order["persist"], self._stop.set, self._persist)
+        holders = HolderServer(self._home, self._config["persist"], self._stop.set, self._persist)
         await holders.serve()
         if not self._stop.is_set():
-            self._write_info(self._order["persist"])
-            if not report_startup(self._order["ready_fd"], ready=True):
+            self._write_info(self._config["persist"])
+            if not report_startup(self._config["ready_fd"], ready=True):
                 return  # the launcher died or gave up waiting
-            os.close(self._order["ready_fd"])
+            os.close(self._config["ready_fd"])
             await self._stop.wait()
 
     def _persist(self) -> None:
@@ -143,17 +145,17 @@ class _World:
         self._info = WorldInfo(
             home=str(self._home.path),
             kubeconfig=str(self._home.kubeconfig),
-            api_url=self._url("https", "api_fd"),
-            pages_url=self._url("http", "pages_fd"),
-            pid=self._order["supervisor_pid"],
+            api_url=self._get_url("https", "api_fd"),
+            pages_url=self._get_url("http", "pages_fd"),
+            pid=self._config["supervisor_pid"],
             world_pid=self._world_pid,
             started_at=started_at,
             persist=persist,
         )
         self._home.write_info(self._info)
 
-    def _url(self, scheme: str, which: str) -> str:
-        fd = os.dup(self._order[which])
+    def _get_url(self, scheme: str, fd_key: str) -> str:
+        fd = os.dup(self._config[fd_key])
         with socket.socket(fileno=fd) as listener:
             host, port = listener.getsockname()
         return f"{scheme}://{host}:{port}"
@@ -163,47 +165,51 @@ class _World:
         registry: Registry,
         bridge: Bridge,
         reaper: Reaper,
-        keys: credentials.Credentials,
+        creds: credentials.Credentials,
         http: aiohttp.ClientSession,
     ) -> Kubelet:
-        image_client = ImageClient(self._order["images_fd"]) if "images_fd" in self._order else None
-        recorder, hosts = Recorder(registry, "kubelet", NODE_NAME), HostsKeeper(bridge.node_address)
+        image_client = ImageClient(self._config["images_fd"]) if "images_fd" in self._config else None
+        recorder, hosts = EventRecorder(registry, "kubelet", NODE_NAME), HostsFileWriter(bridge.node_address)
         context = NodeContext(
             registry=registry,
             home=self._home.path,
-            images=Puller(ImageTable.from_json(self._order["images"]), image_client),
+            images=ImagePuller(ImageTable.from_json(self._config["images"]), image_client),
             bridge=bridge,
             launcher=Launcher(reaper),
             recorder=recorder,
             hosts=hosts,
             proxy=ServiceProxy(bridge, hosts.set_cluster_ips, recorder.warning),
-            claims=Claims(registry, self._home.path),
+            claims=ClaimStorage(registry, self._home.path),
             http=http,
-            access=Access(keys.account_token, keys.certificates.ca),
+            access=ApiAccess(creds.issue_account_token, creds.certificates.ca),
             api_port=POD_API_PORT,
         )
-        return Kubelet(context, self._order["static_pods"])
+        return Kubelet(context, self._config["static_pods"])
 
     async def _serve(
-        self, registry: Registry, kubelet: Kubelet, keys: credentials.Credentials, inside: socket.socket
+        self,
+        registry: Registry,
+        kubelet: Kubelet,
+        creds: credentials.Credentials,
+        pod_listener: socket.socket,
     ) -> None:
         """Serves the API on the machine's loopback and on the bridge, and the pages on the loopback."""
-        app = build_app(registry, kubelet, Settings(tokens=keys.tokens, private_pod_network=True))
+        app = build_app(registry, kubelet, ApiServerSettings(tokens=creds.tokens, private_pod_network=True))
         api = web.AppRunner(app, shutdown_timeout=SHUTDOWN_TIMEOUT_S, handle_signals=False)
         pages = web.AppRunner(
-            build_pages(registry, kubelet, self._order["front"]), shutdown_timeout=SHUTDOWN_TIMEOUT_S
+            build_pages(registry, kubelet, self._config["front"]), shutdown_timeout=SHUTDOWN_TIMEOUT_S
         )
         self._runners = [api, pages]
         for runner in self._runners:
             await runner.setup()
-        tls = keys.server_context()
-        await web.SockSite(api, _socket(self._order["api_fd"]), ssl_context=tls).start()
-        await web.SockSite(api, inside, ssl_context=tls).start()
-        await web.SockSite(pages, _socket(self._order["pages_fd"])).start()
-        keys.write_kubeconfig(self._home.kubeconfig, self._url("https", "api_fd"))
+        tls = creds.make_server_context()
+        await web.SockSite(api, _dup_socket(self._config["api_fd"]), ssl_context=tls).start()
+        await web.SockSite(api, pod_listener, ssl_context=tls).start()
+        await web.SockSite(pages, _dup_socket(self._config["pages_fd"])).start()
+        creds.write_kubeconfig(self._home.kubeconfig, self._get_url("https", "api_fd"))
 
 
-def _socket(fd: int) -> socket.socket:
+def _dup_socket(fd: int) -> socket.socket:
     return socket.socket(fileno=os.dup(fd))
 
 
@@ -212,7 +218,7 @@ def _listen_for_pods(address: str) -> socket.socket:
     return socket.create_server((address, POD_API_PORT), family=family)
 
 
-async def _define(registry: Registry, definitions: Sequence[str]) -> None:
+async def _apply_crds(registry: Registry, definitions: Sequence[str]) -> None:
     """Applies CRDs from their YAML. That takes a second, so it yields to the event loop after each."""
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     for text in definitions:

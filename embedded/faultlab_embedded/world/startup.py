@@ -15,7 +15,7 @@ def report_startup(fd: int, **fields: Any) -> bool:
     return True
 
 
-def launcher_is_gone(fd: int) -> bool:
+def is_launcher_gone(fd: int) -> bool:
     """Returns whether the launcher has stopped waiting for the report."""
     poll = select.poll()
     poll.register(fd, select.POLLERR)

@@ -26,12 +26,12 @@ from faultlab_embedded.images import service
 from faultlab_embedded.images.settings import ImageSettings
 from faultlab_embedded.node.runtime import syscalls as sc
 from faultlab_embedded.world.errors import WorldError
-from faultlab_embedded.world.home import Home
-from faultlab_embedded.world.startup import launcher_is_gone, report_startup
+from faultlab_embedded.world.home import WorldHome
+from faultlab_embedded.world.startup import is_launcher_gone, report_startup
 
 _NAMESPACES = sc.CLONE_NEWNS | sc.CLONE_NEWNET | sc.CLONE_NEWPID | sc.CLONE_NEWUTS | sc.CLONE_NEWIPC
-_STOP_S = 4.0
-_REFUSALS = (errno.EPERM, errno.EACCES, errno.ENOSPC, errno.EINVAL, errno.ENOSYS)
+_STOP_TIMEOUT_S = 4.0
+_NAMESPACE_REFUSAL_ERRNOS = (errno.EPERM, errno.EACCES, errno.ENOSPC, errno.EINVAL, errno.ENOSYS)
 
 
 def main() -> None:
@@ -40,7 +40,7 @@ def main() -> None:
         config: dict[str, Any] = json.loads(source.read())
     if os.fork():
         os._exit(0)  # detach: the launcher reaps this process, so the child never becomes its zombie
-    home = Home(Path(config["home"]))
+    home = WorldHome(Path(config["home"]))
     ready: int = config["ready_fd"]
     world_fds = [ready, config["api_fd"], config["pages_fd"]]
     image_service = None
@@ -49,13 +49,13 @@ def main() -> None:
         world_fds.append(config["images_fd"])
     try:
         home.lock_alive()
-        if launcher_is_gone(ready):  # It was interrupted before it could find this process by the lock.
+        if is_launcher_gone(ready):  # It was interrupted before it could find this process by the lock.
             home.tidy()
             return
         user_before = os.getuid(), os.getgid()
-        _enter(*user_before)
+        _enter_namespaces(*user_before)
     except OSError as error:
-        kind = "namespaces" if error.errno in _REFUSALS else "other"
+        kind = "namespaces" if error.errno in _NAMESPACE_REFUSAL_ERRNOS else "other"
         report_startup(ready, error=str(error), kind=kind)
         sys.exit(1)
     except WorldError as error:
@@ -77,7 +77,7 @@ def main() -> None:
     home.tidy()
 
 
-def _enter(uid: int, gid: int) -> None:
+def _enter_namespaces(uid: int, gid: int) -> None:
     """Enters new namespaces, including a user namespace unless this process can do without one."""
     if uid == 0:
         try:
@@ -91,7 +91,7 @@ def _enter(uid: int, gid: int) -> None:
     Path("/proc/self/gid_map").write_text(f"0 {gid} 1")
 
 
-def _become_world(order: dict[str, Any], life: int) -> None:
+def _become_world(config: dict[str, Any], lifeline_fd: int) -> None:
     sc.die_with_parent(signal.SIGKILL)
     code = 1
     try:
@@ -103,14 +103,14 @@ def _become_world(order: dict[str, Any], life: int) -> None:
 
         gc.freeze()
         gc.enable()
-        code = run(order, life)
+        code = run(config, lifeline_fd)
     except BaseException as error:
         import traceback
 
         traceback.print_exc()
-        refused = isinstance(error, OSError) and error.errno in _REFUSALS
+        refused = isinstance(error, OSError) and error.errno in _NAMESPACE_REFUSAL_ERRNOS
         kind = "namespaces" if refused and "mount" in str(error) else "other"
-        report_startup(order["ready_fd"], error=f"{type(error).__name__}: {error}", kind=kind)
+        report_startup(config["ready_fd"], error=f"{type(error).__name__}: {error}", kind=kind)
     finally:
         sys.stdout.flush()
         sys.stderr.flush()
@@ -123,7 +123,7 @@ def _supervise(world: int) -> None:
     def stop(_number: int, _frame: FrameType | None) -> None:
         with suppress(ProcessLookupError):
             os.kill(world, signal.SIGTERM)
-        signal.setitimer(signal.ITIMER_REAL, _STOP_S)
+        signal.setitimer(signal.ITIMER_REAL, _STOP_TIMEOUT_S)
 
     def kill(_number: int, _frame: FrameType | None) -> None:
         with suppress(ProcessLookupError):

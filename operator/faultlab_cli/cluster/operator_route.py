@@ -85,7 +85,7 @@ class OperatorRoute:
         atexit.register(self.close)
         forwarder = self._resources.enter_context(Forwarder(api_server(self._kube)))
         pod = PodName(self._namespace, self.pod)
-        port = self._resources.enter_context(forwarder.port(pod, PORT, failed=self._note_forward_error))
+        port = self._resources.enter_context(forwarder.port(pod, PORT, on_failure=self._note_forward_error))
         client = httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False)
         self._resources.callback(client.close)
         self.client = Kube(client, self._kube.namespace, self._kube.origin)

@@ -64,13 +64,13 @@ class Forwarder:
 
     @contextlib.contextmanager
     def port(
-        self, pod: PodName, port: int, *, local_port: int = 0, failed: Callable[[str], None]
+        self, pod: PodName, port: int, *, local_port: int = 0, on_failure: Callable[[str], None]
     ) -> Iterator[int]:
         """Yields a loopback port that leads to the pod's `port`.
 
         `on_failure` receives why a connection failed.
         """
-        listener = listen(self._server, pod, port, local_port=local_port, failed=failed)
+        listener = listen(self._server, pod, port, local_port=local_port, on_failure=on_failure)
         bound_port = asyncio.run_coroutine_threadsafe(listener.__aenter__(), self._loop).result()
         try:
             yield bound_port

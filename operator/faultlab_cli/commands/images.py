@@ -13,7 +13,7 @@ from faultlab_cli.terminal.documents import Output, show
 
 if TYPE_CHECKING:
     from faultlab_embedded.images.build import Build
-    from faultlab_embedded.images.folders.builder import Built
+    from faultlab_embedded.images.folders.builder import BuiltImage
     from faultlab_embedded.images.resolver import Resolver
 
 app = typer.Typer(
@@ -73,21 +73,21 @@ def add(
         raise CliError("write --build-arg NAME=VALUE")
     with images.resolving() as resolver:
         from faultlab_embedded.images.folders import indexes
-        from faultlab_embedded.images.folders.registry import Folder, checked_name
+        from faultlab_embedded.images.folders.registry import Folder, validate_name
 
-        name = checked_name(name)
+        name = validate_name(name)
         extra = tuple(extra_index_urls or ())
         if not all(map(indexes.is_remote, (index_url, *extra) if index_url else extra)):
             raise CliError("write a package index as a URL, such as https://pypi.example.com/simple")
         values = dict(build_arg.partition("=")[::2] for build_arg in build_args or ())
         dockerfile = str(file.resolve()) if file else ""
         folder = Folder(
-            str(path.resolve()), dockerfile, target, values, index_url, extra, indexes.of_this_shell()
+            str(path.resolve()), dockerfile, target, values, index_url, extra, indexes.read_shell_variables()
         )
         built = images.build_folder(resolver, name, folder, PipedConsole(stderr=True, highlight=False))
         resolver.folders.add(name, folder)
         stage = built.stage
-        typer.echo(f"{name} stands for {built.image().description}")
+        typer.echo(f"{name} stands for {built.to_image().description}")
     masker = images.masker_for(folder.build_args | stage.variables)
     words = (*stage.entrypoint, *stage.command)
     # Word by word first, since quoting for the shell disguises the quotes inside `sh -c SCRIPT`.
@@ -109,29 +109,29 @@ def remove(name: Annotated[str, typer.Argument(metavar="IMAGE", help="A name giv
 def list_images(output: OutputOfList = Output.table) -> None:
     """List the known images, and the versions that are installed or cached."""
     from faultlab_cli.images import resolving
-    from faultlab_embedded.images.cache import size_bytes
-    from faultlab_embedded.images.installed import in_wheel
-    from faultlab_embedded.images.versions import dotted
+    from faultlab_embedded.images.cache import measure_size_bytes
+    from faultlab_embedded.images.installed import find_in_wheel
+    from faultlab_embedded.images.versions import format_version
 
     programs: list[dict[str, Any]] = []
     with resolving() as resolver:
         for program in resolver.programs:
             builds = [
                 {
-                    "version": dotted(build.version),
+                    "version": format_version(build.version),
                     "source": build.source,
-                    "sizeBytes": size_bytes(build.directory) if build.cached else None,
+                    "sizeBytes": measure_size_bytes(build.directory) if build.cached else None,
                     "directory": str(build.directory),
                 }
-                for build in (*resolver.builds(program), *in_wheel(program))
+                for build in (*resolver.list_builds(program), *find_in_wheel(program))
             ]
             programs.append({"name": program.name, "images": list(program.images), "builds": builds})
         for name, folder in resolver.folders.read().items():
             built = _present(resolver, name)
             build = {
-                "version": f"python {dotted(built.python.build.version)}" if built else "-",
+                "version": f"python {format_version(built.python.build.version)}" if built else "-",
                 "source": "folder",
-                "sizeBytes": size_bytes(built.packages) if built else None,
+                "sizeBytes": measure_size_bytes(built.packages) if built else None,
                 "directory": folder.path,
             }
             programs.append({"name": name, "images": [name], "builds": [build]})
@@ -167,14 +167,14 @@ def pull(
         lab_images = [name for name in names or () if name.partition(":")[0] == "faultlab/faultlab"]
         for name in names or ():
             if name not in lab_images and not resolver.folders.find(name):
-                resolver.program(name)  # Rejects a misspelled name before any download.
+                resolver.find_program(name)  # Rejects a misspelled name before any download.
         for name in names or images.library_images(with_findings=everything):
             if name in lab_images:
                 typer.echo(f"{name}: this Python environment; there is nothing to fetch")
                 continue
             if folder := resolver.folders.find(name):
                 built = images.build_folder(resolver, name, folder, console)
-                typer.echo(f"{name}: {built.image().description}")
+                typer.echo(f"{name}: {built.to_image().description}")
                 continue
             with images.progress_bar(name, console) as progress:
                 found = resolver.pull(name, progress, build=not no_build)
@@ -193,14 +193,14 @@ def prune(
 ) -> None:
     """Remove from the cache what no running pod, none of the lab's scenarios and no added folder uses."""
     from faultlab_cli.images import MIB, library_images, resolving
-    from faultlab_embedded.images.cache import size_bytes
-    from faultlab_embedded.images.versions import dotted
+    from faultlab_embedded.images.cache import measure_size_bytes
+    from faultlab_embedded.images.versions import format_version
 
     freed = 0
     with resolving() as resolver:
         scenario_images = [] if everything else library_images(with_findings=True)
         scenario_builds: list[Build] = []
-        for image in map(resolver.present, scenario_images):
+        for image in map(resolver.resolve_offline, scenario_images):
             if image:
                 scenario_builds.extend(image.builds)
         folder_images = [] if everything else [_present(resolver, name) for name in resolver.folders.read()]
@@ -208,12 +208,15 @@ def prune(
         for built in folder_images:
             if built:
                 folder_entries.extend(built.entries)
-        for entry in resolver.cache.folder_entries():
-            size = size_bytes(entry)
+        for entry in resolver.cache.list_folder_entries():
+            size = measure_size_bytes(entry)
             if entry not in folder_entries and resolver.cache.remove(entry):
                 freed += size
-        for build in resolver.cache.builds():
-            name, size = f"{build.program} {dotted(build.version)}", size_bytes(build.directory)
+        for build in resolver.cache.list_builds():
+            name, size = (
+                f"{build.program} {format_version(build.version)}",
+                measure_size_bytes(build.directory),
+            )
             if build in scenario_builds:
                 typer.echo(f"Kept {name}: the lab's scenarios use it (--all removes it)")
             elif build.directory in folder_entries:
@@ -227,14 +230,14 @@ def prune(
     typer.echo(f"Freed {freed / MIB:.0f} MiB")
 
 
-def _present(resolver: "Resolver", name: str) -> "Built | None":
+def _present(resolver: "Resolver", name: str) -> "BuiltImage | None":
     """Returns an added folder's image; None if it is not installed, or the folder is gone or broken."""
     from faultlab_embedded.images.errors import ImageError
-    from faultlab_embedded.images.folders.builder import present
+    from faultlab_embedded.images.folders.builder import find_built
 
     folder = resolver.folders.find(name)
     try:
-        return present(resolver.settings, name, folder) if folder else None
+        return find_built(resolver.settings, name, folder) if folder else None
     except ImageError:
         return None
 

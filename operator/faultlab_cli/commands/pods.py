@@ -97,7 +97,7 @@ def port_forward(
                 target,
                 int(remote),
                 local_port=local_port,
-                failed=lambda reason: typer.echo(escape_controls(reason), err=True),
+                on_failure=lambda reason: typer.echo(escape_controls(reason), err=True),
             )
             bound_port = stack.enter_context(forward)
         except OSError as error:

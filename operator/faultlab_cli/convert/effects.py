@@ -195,15 +195,15 @@ def _http(spec: Spec, draft: Draft) -> Effects:
     return [("HttpFault", http_fault(spec.http, draft))]
 
 
-def _supported(what: str, wanted: tuple[str, ...], known: tuple[str, ...], draft: Draft) -> list[str]:
+def _supported(what: str, requested: tuple[str, ...], known: tuple[str, ...], draft: Draft) -> list[str]:
     """Returns the requested values that are supported, and adds a note about the others.
 
     `noun` names the values in messages. Raises NoEquivalent if none is supported.
     """
-    kept = [value for value in known if value in wanted]
+    kept = [value for value in known if value in requested]
     if not kept:
-        raise NoEquivalent(f"the supported {what} are {', '.join(known)}, not {', '.join(wanted)}")
-    if dropped := [value for value in wanted if value not in known]:
+        raise NoEquivalent(f"the supported {what} are {', '.join(known)}, not {', '.join(requested)}")
+    if dropped := [value for value in requested if value not in known]:
         draft.notes.append(f"these {what} have no equivalent and are dropped: {', '.join(dropped)}")
     return kept
 

@@ -152,7 +152,7 @@ class Timeline:
             raise NoEquivalent("its pods are in another namespace than those of the steps before it")
         if not step.deadline:
             end_ms = _end_without_deadline(converted, start_ms, end_ms)
-        entries = _entries(step.name, converted, start_ms, end_ms)
+        entries = _build_entries(step.name, converted, start_ms, end_ms)
         self._admit(entries, draft.selector)
         self.entries += entries
         if entries:
@@ -239,7 +239,7 @@ def _end_without_deadline(converted: Converted, start_ms: float, limit_ms: float
     return end_ms
 
 
-def _entries(step: str, converted: Converted, start_ms: float, end_ms: float) -> list[Entry]:
+def _build_entries(step: str, converted: Converted, start_ms: float, end_ms: float) -> list[Entry]:
     """Returns the timeline entries of an experiment that exists from `start_ms` to `end_ms`."""
     notes, kills = converted.draft.notes, converted.experiment.kills
     period_ms = None if converted.schedule is None else _period_ms(converted.schedule.times)

@@ -72,7 +72,7 @@ class Machine:
         except OSError:
             return None
 
-    def program(self, name: str) -> str | None:
+    def find_program(self, name: str) -> str | None:
         """Finds a program on the PATH."""
         return shutil.which(name)
 
@@ -80,7 +80,7 @@ class Machine:
         """Describes the program that runs for an image; None if it must be fetched. Raises ImageError."""
         from faultlab_embedded.images.resolver import Resolver  # Cannot be imported on Windows.
 
-        resolved = Resolver().present(name)
+        resolved = Resolver().resolve_offline(name)
         return resolved.description if resolved else None
 
     def run(self, command: Sequence[str]) -> Answer:

@@ -49,7 +49,7 @@ def unshare_command(machine: Machine) -> list[str]:
 
 def suggest_fix(machine: Machine) -> str:
     """Returns the step that allows namespaces on a Linux machine that has refused them."""
-    if machine.program("unshare") is None:
+    if machine.find_program("unshare") is None:
         return machine.install("sudo apt install util-linux", "sudo dnf install util-linux")
     # A container also shows its host's settings, but changing those would not get past its filter.
     status_lines = (machine.read("/proc/self/status") or "").splitlines()

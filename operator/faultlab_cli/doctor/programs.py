@@ -49,7 +49,7 @@ def _image(machine: Machine, name: str, image: str) -> Check:
 
 def _kafka(machine: Machine) -> Check:
     check = _image(machine, "kafka", KAFKA)
-    if check.status == "ok" and not machine.program("java") and machine.image(KAFKA) is None:
+    if check.status == "ok" and not machine.find_program("java") and machine.image(KAFKA) is None:
         return replace(check, found=f"{check.found}; no java is on the PATH, so conda-forge's comes with it")
     return check
 
@@ -59,7 +59,7 @@ def _etcd(machine: Machine) -> Check:
     what_for, description, version = check.what_for, check.found, _version(check.found)
     if check.status != "ok":
         return check
-    fix = f"faultlab images pull {IMAGES['etcd']}" if machine.program("go") else _download_etcd(machine)
+    fix = f"faultlab images pull {IMAGES['etcd']}" if machine.find_program("go") else _download_etcd(machine)
     first_fixed = next(
         (release for release in _ETCD_STALE_READS_FIXED if version[:2] <= release[:2]), version
     )
@@ -81,7 +81,7 @@ def _download_etcd(machine: Machine) -> str:
 
 
 def _docker(machine: Machine) -> list[Check]:
-    if machine.program("docker") is None:
+    if machine.find_program("docker") is None:
         fix = {
             "Darwin": "brew install --cask docker",
             "Windows": "winget install Docker.DockerDesktop",
@@ -111,7 +111,7 @@ def _docker(machine: Machine) -> list[Check]:
 
 def _kind(machine: Machine) -> Check:
     url = f"https://kind.sigs.k8s.io/dl/{_KIND_VERSION}/kind-{_platform(machine)}"
-    if machine.program("kind") is None:
+    if machine.find_program("kind") is None:
         return Check("kind", "missing", _KIND, "no kind on PATH", _download(machine, "kind", url))
     output = machine.run(["kind", "version"]).output
     version = _version(output)
@@ -128,7 +128,7 @@ def _kubectl(machine: Machine) -> Check:
     platform_path = _platform(machine).replace("-", "/")
     url = f"https://dl.k8s.io/release/{_KUBECTL_VERSION}/bin/{platform_path}/kubectl"
     fix = _download(machine, "kubectl", url)
-    if machine.program("kubectl") is None:
+    if machine.find_program("kubectl") is None:
         return Check("kubectl", "missing", what_for, "no kubectl on PATH", fix)
     result = machine.run(["kubectl", "version", "--client", "-o", "json"])
     try:
@@ -142,7 +142,7 @@ def _kubectl(machine: Machine) -> Check:
 
 
 def _helm(machine: Machine) -> Check:
-    if machine.program("helm"):
+    if machine.find_program("helm"):
         return Check("helm", "ok", _KIND, machine.run(["helm", "version", "--short"]).output or "found")
     script = "curl -fsSL https://raw.githubusercontent.com/helm/helm/main/scripts/get-helm-3 | bash"
     fixes = {"Darwin": "brew install helm", "Windows": "winget install Helm.Helm"}

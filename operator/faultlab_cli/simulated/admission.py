@@ -6,20 +6,20 @@ from faultlab_cli.cluster.fields import with_fields
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_embedded.store.catalog import Resource
-from faultlab_embedded.store.custom import custom_resource
+from faultlab_embedded.store.custom import build_custom_resource
 from faultlab_embedded.store.errors import ApiError, NotFound
 from faultlab_embedded.store.open import open_registry
-from faultlab_embedded.store.registry import Write
+from faultlab_embedded.store.registry import WriteOptions
 from faultlab_kube.crds import load_crds
 
-_CHECK = Write(dry_run=True, strict=True)
+_CHECK = WriteOptions(dry_run=True, strict=True)
 
 
 @cache
 def _lab_resources() -> tuple[Resource, ...]:
     # The CRDs are not created as objects: that would validate them, which takes a second and is covered by
     # tests.
-    return tuple(custom_resource(crd) for crd in load_crds())
+    return tuple(build_custom_resource(crd) for crd in load_crds())
 
 
 class Admission:
@@ -51,7 +51,7 @@ class Admission:
             raise CliError("a manifest needs apiVersion, kind and metadata.name")
         namespaced = {**document, "metadata": {**document["metadata"], "namespace": self._namespace}}
         try:
-            resource = self._registry.catalog.of_kind(str(api_version), str(kind))
+            resource = self._registry.catalog.get_by_kind(str(api_version), str(kind))
         except NotFound as error:
             raise CliError(f"the simulation does not know {api_version} {kind}") from error
         try:

@@ -7,7 +7,7 @@ from typing import Any
 from msgspec import structs
 
 from faultlab.contract.run import CutEdge, FaultRecord
-from faultlab.sim.topologies import plain
+from faultlab.sim.topologies import grudge_to_cut
 from faultlab.systems.raft.simulation.world import RaftSimulation
 from faultlab_cli.simulated.network_faults import DegradedLinks
 from faultlab_operator.core import Key
@@ -47,7 +47,7 @@ class SimulatedFaults:
 
         Does nothing if its target depends on a leader that is not yet known.
         """
-        leader = self._simulation.leader()
+        leader = self._simulation.find_leader()
         leader_name = None if leader is None else leader.machine.name
         scope = Scope(Key("", "", ""), tuple(self._simulation.machines), (self._load_pod,), {}, leader_name)
         duration = str(manifest["spec"]["duration"])
@@ -77,13 +77,13 @@ class SimulatedFaults:
         selection = select(spec, scope.roster, scope.load_pods, seed)
 
         def is_cut() -> bool:
-            return not any(links.hears(edge.target, edge.source) for edge in selection.edges)
+            return not any(links.can_hear(edge.target, edge.source) for edge in selection.edges)
 
         def heal(record: FaultRecord) -> FaultRecord:
-            links.repair(plain(selection.grudge))
+            links.repair(grudge_to_cut(selection.grudge))
             return structs.replace(record, heal_verified_at=None if is_cut() else self._now())
 
-        links.cut(plain(selection.grudge))
+        links.cut(grudge_to_cut(selection.grudge))
         self._heals[record.name] = heal
         return structs.replace(
             record,

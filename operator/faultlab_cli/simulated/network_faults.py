@@ -47,7 +47,7 @@ class DegradedLinks:
         }
         self._counters = {name: Counter() for name in applied}
         self._links = {
-            network.channel(edge.source, edge.target): self._create_link(applied, rng)
+            network.get_channel(edge.source, edge.target): self._create_link(applied, rng)
             for edge in fault.status.edges
         }
         for channel, link in self._links.items():

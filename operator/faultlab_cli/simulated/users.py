@@ -163,7 +163,7 @@ class _Waiting:
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Completes the request and sends the reply."""
         simulation = self._users.simulation
-        if simulation.network.hears(self._users.pod, self._member):
+        if simulation.network.can_hear(self._users.pod, self._member):
             simulation.loop.after(ONE_WAY_NS, self._wake, (result, member, term))
 
     def wait(self, timeout_s: float) -> Any:
@@ -225,7 +225,7 @@ class SimConnection:
             self._users.simulation.submit(self._member, spec.kind, prepared, waiting)
 
     def _reaches(self) -> bool:
-        return self._users.simulation.network.hears(self._member, self._users.pod)
+        return self._users.simulation.network.can_hear(self._member, self._users.pod)
 
 
 def _as_parsed(result: Result) -> Any:

@@ -10,7 +10,7 @@ from faultlab.contract.member import RaftConfig
 from faultlab.contract.run import SIMULATION, Verdict
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.network import NetworkOptions
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.systems.raft.rules import Rule, parse_rule
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.supervisor import Supervisor
@@ -78,7 +78,9 @@ class SimulatedWorld:
         self.directory = directory
         self.seed = seed
         self.recorder = recorder
-        self.sim = RaftSimulation(Streams(seed), _options(scenario), _broken_rule(scenario), keep_events=True)
+        self.sim = RaftSimulation(
+            RandomStreams(seed), _options(scenario), _broken_rule(scenario), keep_events=True
+        )
         self._clock = MachineClock(self.sim.loop, 1.0, 0, 0)
         for machine in self.sim.machines.values():
             machine.clock = MachineClock(self.sim.loop, 1.0, 0, 0)
@@ -215,7 +217,7 @@ class SimulatedWorld:
         write_record(self.directory, record)
 
     def _record_events(self) -> None:
-        for process in self.sim.processes():
+        for process in self.sim.list_processes():
             key = f"{process.machine.name}/{process.life}"
             for number, event in process.watch.events.after(self._event_cursors.get(key, 0), 10_000):
                 self._event_cursors[key] = number

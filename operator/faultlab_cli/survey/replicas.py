@@ -101,7 +101,7 @@ def _resolve(host: str, inventory: Inventory) -> list[Workload]:
     return workloads
 
 
-def _words(value: str) -> list[str]:
+def _split_words(value: str) -> list[str]:
     return re.split("[-_.]", value.lower())
 
 
@@ -111,14 +111,14 @@ def _is_replica(workload: Workload) -> bool:
     `read-cache` is not a replica.
     """
     values = (workload.name, *workload.labels.values())
-    return any(_words(value)[-1] in _REPLICA for value in values)
+    return any(_split_words(value)[-1] in _REPLICA for value in values)
 
 
 def _identity(workload: Workload, *, numbered: bool = False) -> set[tuple[str, ...]]:
     """Returns the labels that select the workload, without its role and, if `numbered`, its shard number."""
     identity = set()
     for key, value in (workload.selector or workload.labels).items():
-        words = [word for word in _words(value) if word not in _PRIMARY | _REPLICA]
+        words = [word for word in _split_words(value) if word not in _PRIMARY | _REPLICA]
         if numbered:
             words = [word for word in words if not re.fullmatch(r"shard\d*|\d+", word)]
         if words:

@@ -12,7 +12,7 @@ from faultlab_cli.validation.rules import broken_rules
 from faultlab_cli.validation.schemas import API_VERSION, GROUP, Schemas
 from faultlab_cli.validation.structure import Node, StructureCheck, indentation_advice, quote
 from faultlab_cli.validation.suggestions import MAX_LISTED, closest, suggest_choice
-from faultlab_embedded.schema.builtin import object_meta
+from faultlab_embedded.schema.builtin import get_object_meta_schema
 from faultlab_embedded.schema.structural import set_defaults
 from faultlab_embedded.store import names
 
@@ -32,7 +32,7 @@ def systems_in(scenario: Document) -> list[tuple[str, str]]:
     """Returns the kind and name of each system that a Scenario creates, however malformed it is."""
     return [
         (str(system.get("kind")), str(_get(system, "metadata", "name")))
-        for _, system in _entries(scenario, "systems")
+        for _, system in _list_entries(scenario, "systems")
     ]
 
 
@@ -102,9 +102,9 @@ class _ManifestCheck:
         for field in ("name", "namespace"):
             if metadata.get(field) is not None:
                 self._structure.visit(Node(metadata[field], _TEXT, ("metadata", field), field))
-        if is_ours and isinstance(name, str) and names.subdomain("name", name):
+        if is_ours and isinstance(name, str) and names.check_dns_subdomain("name", name):
             valid = "-".join(name.lower().replace("_", " ").split())
-            advice = "" if names.subdomain("name", valid) else f"; did you mean {valid}?"
+            advice = "" if names.check_dns_subdomain("name", valid) else f"; did you mean {valid}?"
             self._report(
                 ("metadata", "name"), f"not a valid name: use lower-case letters, digits, - and .{advice}"
             )
@@ -117,7 +117,7 @@ class _ManifestCheck:
 
     def _visit_lab_kind(self, kind: str, document: Document, path: FieldPath) -> None:
         schema = self._schemas.of_kind(kind)
-        own_fields = {"apiVersion": _ANYTHING, "kind": _ANYTHING, "metadata": object_meta()}
+        own_fields = {"apiVersion": _ANYTHING, "kind": _ANYTHING, "metadata": get_object_meta_schema()}
         required = [field for field in schema.get("required", ()) if field not in own_fields]
         # An API server ignores the status of a manifest.
         properties = {**schema["properties"], **own_fields, "status": _ANYTHING}
@@ -127,16 +127,16 @@ class _ManifestCheck:
 
     def _check_scenario(self, scenario: Document) -> None:
         self._visit_lab_kind(SCENARIO, scenario, ())
-        for index, system in _entries(scenario, "systems"):
+        for index, system in _list_entries(scenario, "systems"):
             self._check_system(system, ("spec", "systems", index))
         loaded = _get(scenario, "spec", "load", "system")
         is_loaded_valid = self._check_reference(scenario, loaded, ("spec", "load", "system"))
-        for index, entry in _entries(scenario, "timeline"):
+        for index, entry in _list_entries(scenario, "timeline"):
             path = ("spec", "timeline", index, "fault")
             selected = _get(entry, "fault", "spec", "selector", "system")
             self._check_reference(scenario, selected, (*path, "spec", "selector", "system"))
             self._check_fault(entry.get("fault"), path, loaded if is_loaded_valid else None)
-        for index, change in _entries(scenario, "changes"):
+        for index, change in _list_entries(scenario, "changes"):
             kind = str(_get(change.get("system") or loaded, "kind"))
             if kind in self._schemas.kinds and isinstance(change.get("spec"), dict):
                 schema = self._schemas.of_kind(kind)["properties"]["spec"]
@@ -245,7 +245,7 @@ def _get(value: Any, *fields: str) -> Any:
     return value
 
 
-def _entries(scenario: Document, field: str) -> Iterator[tuple[int, Document]]:
+def _list_entries(scenario: Document, field: str) -> Iterator[tuple[int, Document]]:
     """Yields the mappings in one of the spec's lists, with their indexes."""
     entries = _get(scenario, "spec", field)
     for index, entry in enumerate(entries if isinstance(entries, list) else ()):

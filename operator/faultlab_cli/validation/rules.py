@@ -7,7 +7,7 @@ from faultlab_cli.reference.fields import RULES, Schema, pattern_of
 from faultlab_cli.validation.mistakes import Cause, FieldPath, Mistake, starts_with
 from faultlab_cli.validation.structure import Node
 from faultlab_embedded.schema.celexpressions import evaluate, to_cel
-from faultlab_embedded.schema.celreads import part_read_by
+from faultlab_embedded.schema.celreads import select_fields_read_by
 from faultlab_embedded.schema.validation import validate
 
 
@@ -40,7 +40,7 @@ def _is_broken(rule: Schema, node: Node) -> bool:
     if pattern := pattern_of({RULES: [rule]}):  # Many rules are of this form, and CEL is slow.
         return bool(validate(node.value, {"pattern": pattern[0]}))
     try:
-        value = to_cel(part_read_by(rule["rule"], node.value), node.schema)
+        value = to_cel(select_fields_read_by(rule["rule"], node.value), node.schema)
         result, _ = evaluate(rule["rule"], {"self": value})
     except (ValueError, TypeError):  # A newer cluster's syntax, or a value of the wrong type.
         return False

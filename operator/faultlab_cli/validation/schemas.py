@@ -29,7 +29,7 @@ class Schemas:
         group, _, version = api_version.rpartition("/")
         if "." in group and not group.endswith(".k8s.io"):
             return None
-        return builtin.schema_of(group, version, kind)
+        return builtin.get_schema(group, version, kind)
 
 
 def bundled_schemas(*, knows_builtin_kinds: bool = True) -> Schemas:

@@ -18,7 +18,7 @@ from faultlab_cli.reference.fields import (
 )
 from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, FieldPath, Mistake, format_path
 from faultlab_cli.validation.suggestions import MAX_LISTED, closest, guess_duration, suggest_choice
-from faultlab_embedded.schema.decoding import GO_TYPE, type_error
+from faultlab_embedded.schema.decoding import GO_TYPE, find_type_error
 from faultlab_embedded.schema.validation import validate
 
 MAX_QUOTED_LENGTH: Final = 40
@@ -140,7 +140,7 @@ def _value_problem(node: Node) -> str:
         return _duration_problem(value, node.schema)
     own_schema = {key: setting for key, setting in node.schema.items() if key not in _CHILD_KEYWORDS}
     if node.is_builtin:
-        return _type_problem(node) if type_error(value, own_schema) else ""
+        return _type_problem(node) if find_type_error(value, own_schema) else ""
     errors = validate(value, own_schema)
     if not errors:
         return ""

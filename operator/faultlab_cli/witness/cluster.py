@@ -180,7 +180,7 @@ class Cluster(ExitStack):
             if agent is None:
                 raise AgentError(f"no agent runs on node {node}")
             pod = PodName(self._lab_namespace, agent.ref.name)
-            forwarding = self._forwarder.port(pod, AGENT_PORT, failed=self._failures.append)
+            forwarding = self._forwarder.port(pod, AGENT_PORT, on_failure=self._failures.append)
             self._ports[node] = self.enter_context(forwarding)
         return self._ports[node]
 

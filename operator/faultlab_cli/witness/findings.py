@@ -52,14 +52,14 @@ def all_of(verdicts: Iterable[Verdict]) -> Verdict:
     return "confirmed" if distinct == {"confirmed"} else "inconclusive"
 
 
-def some_of(verdicts: Sequence[Verdict], least: int, most: int) -> Verdict:
+def some_of(verdicts: Sequence[Verdict], minimum: int, maximum: int) -> Verdict:
     """Judges the claim that between `minimum` and `maximum` of the subjects show the effect."""
     confirmed = verdicts.count("confirmed")
     if not verdicts:
         return "inconclusive"
-    if confirmed > most or confirmed + verdicts.count("inconclusive") < least:
+    if confirmed > maximum or confirmed + verdicts.count("inconclusive") < minimum:
         return "mismatch"
-    return "confirmed" if confirmed >= least else "inconclusive"
+    return "confirmed" if confirmed >= minimum else "inconclusive"
 
 
 def judge_share(hits: int, trials: int, claimed: float) -> Verdict:

@@ -27,7 +27,7 @@ HEARTBEAT_S = 20.0
 AFTER_INPUT_S = 1.0
 """After a local client half-closes, replies are relayed until they pause for this long, because channels
 cannot pass a half-close to the pod."""
-_CHUNK = 32 * 1024
+_CHUNK_BYTES = 32 * 1024
 _HANDSHAKE = {
     "Connection": "Upgrade",
     "Upgrade": "websocket",
@@ -246,7 +246,7 @@ async def listen(
     *,
     host: str = "127.0.0.1",
     local_port: int = 0,
-    failed: Callable[[str], None] = lambda _: None,
+    on_failure: Callable[[str], None] = lambda _: None,
 ) -> AsyncIterator[int]:
     """Forwards a local port to a pod's port for as long as the context lasts.
 
@@ -262,9 +262,9 @@ async def listen(
         connections.add(task)
         try:
             async with server.socket(pod.path("portforward"), [("ports", str(port))], (V4,)) as socket:
-                await _lead(socket, reader, writer, failed)
+                await _forward_connection(socket, reader, writer, on_failure)
         except RemoteError as error:
-            failed(str(error))
+            on_failure(str(error))
         except ConnectionError:
             pass  # either end is gone
         except asyncio.CancelledError:
@@ -284,17 +284,17 @@ async def listen(
             await asyncio.gather(*connections, return_exceptions=True)
 
 
-async def _lead(
+async def _forward_connection(
     socket: aiohttp.ClientWebSocketResponse,
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
-    failed: Callable[[str], None],
+    on_failure: Callable[[str], None],
 ) -> None:
     """Relays data between a local connection and a port-forward's WebSocket until either side ends."""
     activity = asyncio.Event()
 
     async def to_pod() -> None:
-        while data := await reader.read(_CHUNK):
+        while data := await reader.read(_CHUNK_BYTES):
             await socket.send_bytes(b"\x00" + data)
         while True:
             activity.clear()
@@ -318,7 +318,7 @@ async def _lead(
                 writer.write(data)
                 await writer.drain()
             elif channel == 1 and data:
-                failed(data.decode(errors="replace"))
+                on_failure(data.decode(errors="replace"))
                 return
 
     await race(to_pod(), from_pod())

@@ -14,7 +14,7 @@ from typing import IO
 from faultlab_kube.remote.channels import Channel
 from faultlab_kube.remote.client import ApiServer, PodName, execute
 
-_CHUNK = 32 * 1024
+_CHUNK_BYTES = 32 * 1024
 
 
 async def interact(
@@ -85,7 +85,7 @@ def _read_in_thread(loop: asyncio.AbstractEventLoop, fd: int, data: asyncio.Futu
 
     def read() -> None:
         try:
-            piece = os.read(fd, _CHUNK)
+            piece = os.read(fd, _CHUNK_BYTES)
         except OSError:  # the terminal is gone
             piece = b""
         with contextlib.suppress(RuntimeError):  # the loop has ended meanwhile

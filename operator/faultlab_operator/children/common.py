@@ -15,7 +15,7 @@ CONFIG_HASH: Final = "faultlab.dev/config-hash"
 Object = dict[str, Any]
 
 
-def owner_reference(kind: str, owner: Metadata) -> Object:
+def build_owner_reference(kind: str, owner: Metadata) -> Object:
     """Returns a reference that deletes the child with its owner, without blocking the owner's deletion."""
     return {
         "apiVersion": API_VERSION,
@@ -54,7 +54,7 @@ def child_metadata(name: str, owner_kind: str, owner: Metadata, labels: dict[str
         "name": name,
         "namespace": owner.namespace,
         "labels": labels,
-        "ownerReferences": [owner_reference(owner_kind, owner)],
+        "ownerReferences": [build_owner_reference(owner_kind, owner)],
     }
 
 

@@ -111,7 +111,7 @@ def serving_ports(
         if client is not None and is_client_service and spec.get("clusterIP") == "None":
             return (client.port,)  # Its name resolves to the pods, and nothing translates the port.
         for service_port in spec.get("ports") or ():
-            port = port_number(containers_of(pod), service_port.get("targetPort") or service_port["port"])
+            port = resolve_port(containers_of(pod), service_port.get("targetPort") or service_port["port"])
             if port is None or service_port.get("protocol", "TCP") != "TCP":
                 continue
             if is_client_service and client is not None and service_port["port"] == client.port:
@@ -143,11 +143,11 @@ def _probed_ports(container: Object) -> set[int | None]:
         probe = container.get(probe_kind) or {}
         for action_kind in ("httpGet", "tcpSocket", "grpc"):
             if action := probe.get(action_kind):
-                ports.add(port_number([container], action["port"]))
+                ports.add(resolve_port([container], action["port"]))
     return ports
 
 
-def port_number(containers: Iterable[Object], port: int | str) -> int | None:
+def resolve_port(containers: Iterable[Object], port: int | str) -> int | None:
     """Returns the number of a port given by number or name; None if no container declares that name."""
     if isinstance(port, int):
         return port

@@ -104,7 +104,7 @@ def problem_of(pod: Pod) -> PodProblem | None:
     for container in container_statuses(pod):
         if problem := _of_container(pod, container):
             return problem
-    scheduled = _condition(pod, "PodScheduled")
+    scheduled = _get_condition(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         reason, detail = scheduled.get("reason") or "Unschedulable", scheduled.get("message") or ""
         return PodProblem(pod["metadata"]["name"], reason, detail[:LONGEST_DETAIL])
@@ -225,7 +225,7 @@ def _readiness_lost_at(pod: Pod) -> datetime | None:
 
     A pod that never was Ready has a condition that is as old as its start.
     """
-    since = _condition(pod, "Ready").get("lastTransitionTime")
+    since = _get_condition(pod, "Ready").get("lastTransitionTime")
     if not since or _is_ready(pod):
         return None
     started = pod["status"].get("startTime")
@@ -301,13 +301,13 @@ def _staying(pods: Sequence[Pod]) -> list[Pod]:
     return [pod for pod in live if pod["metadata"]["name"] not in old]
 
 
-def _condition(pod: Pod, kind: str) -> Mapping[str, Any]:
+def _get_condition(pod: Pod, kind: str) -> Mapping[str, Any]:
     conditions = (pod.get("status") or {}).get("conditions") or ()
     return next((condition for condition in conditions if condition.get("type") == kind), {})
 
 
 def _is_ready(pod: Pod) -> bool:
-    return _condition(pod, "Ready").get("status") == "True"
+    return _get_condition(pod, "Ready").get("status") == "True"
 
 
 def _created_at(pod: Pod) -> datetime:
@@ -317,5 +317,5 @@ def _created_at(pod: Pod) -> datetime:
 
 def _settled_at(pod: Pod) -> datetime:
     """Returns when the pod became Ready, or when it was created if it is not Ready."""
-    since = _condition(pod, "Ready").get("lastTransitionTime")
+    since = _get_condition(pod, "Ready").get("lastTransitionTime")
     return parse_time(since) if since and _is_ready(pod) else _created_at(pod)

@@ -12,7 +12,7 @@ _AGE: Final = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,3})?)(s|m|h|d)")
 _UNIT_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
 
 
-def whole_number(environ: Mapping[str, str], name: str, default: int, least: int, most: int) -> int:
+def whole_number(environ: Mapping[str, str], name: str, default: int, minimum: int, maximum: int) -> int:
     """Reads an integer variable; returns `default` if it is not set.
 
     Raises BadSetting if it is out of range.
@@ -20,9 +20,11 @@ def whole_number(environ: Mapping[str, str], name: str, default: int, least: int
     text = environ.get(name) or ""
     if not text:
         return default
-    if re.fullmatch(r"[0-9]{1,9}", text) and least <= int(text) <= most:
+    if re.fullmatch(r"[0-9]{1,9}", text) and minimum <= int(text) <= maximum:
         return int(text)
-    raise BadSetting(f"{name} is {text!r}: write a whole number from {least} to {most}, such as {default}")
+    raise BadSetting(
+        f"{name} is {text!r}: write a whole number from {minimum} to {maximum}, such as {default}"
+    )
 
 
 def one_of(environ: Mapping[str, str], name: str, choices: Sequence[str]) -> str:
@@ -38,7 +40,7 @@ def port(environ: Mapping[str, str], name: str, default: int) -> int:
     return whole_number(environ, name, default, 1, 65535)
 
 
-def size_bytes(environ: Mapping[str, str], name: str, default: str, least: str) -> int:
+def size_bytes(environ: Mapping[str, str], name: str, default: str, minimum: str) -> int:
     """Reads a size written as a number or as a Kubernetes quantity (`500M`, `2Gi`). Raises BadSetting."""
     # The import takes half a second. Simulations have no such settings, and need not wait for it.
     from kubernetes.utils.quantity import parse_quantity
@@ -49,18 +51,18 @@ def size_bytes(environ: Mapping[str, str], name: str, default: str, least: str) 
         size = parse_quantity(text) if re.fullmatch(r"[+0-9.]\S*", text) else None
     except ValueError:
         size = None
-    if size is None or not parse_quantity(least) <= size < 2**63:
-        raise BadSetting(f"{name} is {text!r}: write a size of at least {least}, such as {default} or 500M")
+    if size is None or not parse_quantity(minimum) <= size < 2**63:
+        raise BadSetting(f"{name} is {text!r}: write a size of at least {minimum}, such as {default} or 500M")
     return int(size)
 
 
-def age_s(environ: Mapping[str, str], name: str, default: str, least: str) -> float:
+def age_s(environ: Mapping[str, str], name: str, default: str, minimum: str) -> float:
     """Reads a duration with a unit (`90m`, `720h`, `30d`), and returns it in seconds. Raises BadSetting."""
     text = environ.get(name) or default
     seconds = _seconds(text)
-    min_seconds = _seconds(least)
+    min_seconds = _seconds(minimum)
     if seconds is None or min_seconds is None or seconds < min_seconds:
-        raise BadSetting(f"{name} is {text!r}: write a time of at least {least}, such as {default} or 720h")
+        raise BadSetting(f"{name} is {text!r}: write a time of at least {minimum}, such as {default} or 720h")
     return seconds
 
 

@@ -101,13 +101,17 @@ class FollowedKey:
                 text=f"stale: lacks {lacked}", detail=f"acknowledged {earlier} earlier", tone="bad"
             )
         value = _last_items([self._label(element) for element in _items(read.result)])
-        return make_row(f"read at {_server(read)}", Cell(text=value, detail=_ago(read, at_ns)), verdict)
+        return make_row(
+            f"read at {_server(read)}", Cell(text=value, detail=_format_age(read, at_ns)), verdict
+        )
 
     def _write_row(self, writes: Sequence[Operation], at_ns: int) -> Row:
         last = writes[-1]
         labels = [self._label(_written(write)) for write in writes]
         value = _last_items(labels) if last.f == "append" else labels[-1]
-        return make_row("written", Cell(text=value, detail=_ago(last, at_ns)), f"OK from {_server(last)}")
+        return make_row(
+            "written", Cell(text=value, detail=_format_age(last, at_ns)), f"OK from {_server(last)}"
+        )
 
     def _label(self, value: str) -> str:
         return f"#{self._numbers[value]}" if value in self._numbers else value
@@ -148,7 +152,7 @@ def _ended(operation: Operation) -> int:
     return operation.completed or operation.start
 
 
-def _ago(operation: Operation, at_ns: int) -> str:
+def _format_age(operation: Operation, at_ns: int) -> str:
     return (
         "just now" if at_ns - _ended(operation) < NS_PER_MS else f"{_length(at_ns - _ended(operation))} ago"
     )

@@ -58,7 +58,7 @@ def statements_of(
 
 def _read(name: str, key: str, entries: list[str] | None, locking: bool) -> Sent:
     """Builds a read of one list. `entries` is None in an aborted transaction, whose results are unknown."""
-    list_name, query = _short(key), _filled(sql.select(1, locking=locking), _quoted(_short(key)))
+    list_name, query = _short(key), _filled(sql.select(1, locking=locking), _quote(_short(key)))
     if entries is None:
         subject = {"account": "the balance", "alice": "Alice's row", "bob": "Bob's row"}.get(
             list_name, list_name
@@ -76,7 +76,7 @@ def _read(name: str, key: str, entries: list[str] | None, locking: bool) -> Sent
 def _snapshot(reader: Operation, name: str, followed: Collection[str]) -> Sent:
     """Builds the one statement that reads all lists. It shows only the columns of the followed lists."""
     reads = [(key, entries) for _, key, entries in reader.result if key in followed]
-    query = _filled(sql.select(len(reads), locking=False), *(_quoted(_short(key)) for key, _ in reads))
+    query = _filled(sql.select(len(reads), locking=False), *(_quote(_short(key)) for key, _ in reads))
     statement = Statement(
         transaction=name,
         text=f"reads {names([_short(key) for key, _ in reads])} at {reader.last_member}",
@@ -100,7 +100,7 @@ def _write(name: str, key: str, entry: str, steps: Sequence[Any], settings: Tran
             "debits": f"takes {_amount([entry])} from the first account",
             "credits": f"pays {_amount([entry])} into the second account",
         }.get(list_name, f"appends {entry} to {list_name}")
-    query = _filled(sql.WRITES[command], _quoted(list_name), value)
+    query = _filled(sql.WRITES[command], _quote(list_name), value)
     return Sent(Statement(transaction=name, text=text, sql=query), writes=key)
 
 
@@ -121,7 +121,7 @@ def _short(key: str) -> str:
     return key.rpartition(".")[2]
 
 
-def _quoted(text: str) -> str:
+def _quote(text: str) -> str:
     return f"'{text}'"
 
 
@@ -131,7 +131,7 @@ def _stored(entries: Sequence[str]) -> str:
     A list without entries has no row yet.
     """
     text = "".join(f"{entry}," for entry in entries[-_LAST_ENTRIES:])
-    return _quoted(f"…{text}" if len(entries) > _LAST_ENTRIES else text) if entries else "NULL"
+    return _quote(f"…{text}" if len(entries) > _LAST_ENTRIES else text) if entries else "NULL"
 
 
 def _amount(entries: Sequence[str]) -> str:

@@ -71,13 +71,15 @@ def run_of(directory: Path) -> Run:
         origin="live",
         settings={},
         facts=facts,
-        steps=tuple(_steps(run, record, teaching, step_builder)),
+        steps=tuple(_build_steps(run, record, teaching, step_builder)),
         series=(write_rate(operations),) if record.has_load else (),
         programs=verdict.programs,
     )
 
 
-def _steps(run: FinishedRun, record: RunRecord, teaching: Teaching, pictures: Pictures) -> Iterator[Step]:
+def _build_steps(
+    run: FinishedRun, record: RunRecord, teaching: Teaching, pictures: Pictures
+) -> Iterator[Step]:
     followed_key, client_panels = FollowedKey(run), Answers(run, pictures.restarts())
     settings = Transactions.model_validate(
         (record.spec.get("load") or {}).get("transactions") or {}

@@ -39,12 +39,12 @@ def pods_under_faults(faults: Iterable[FaultResource], namespace: str, now: date
     return pods
 
 
-async def is_network_open(agents: Agents, scope: Scope, faulted: Collection[str], within_s: float) -> bool:
+async def is_network_open(agents: Agents, scope: Scope, faulted: Collection[str], timeout_s: float) -> bool:
     """Returns whether all probes arrive in time. Needs no targets, so it can run before a fault is due."""
     pods = _probeable_pods(scope, faulted)
     edges = _sample_edges(pods, scope, pods)
     with suppress(AgentError, TimeoutError):
-        async with asyncio.timeout(within_s):
+        async with asyncio.timeout(timeout_s):
             return bool(edges) and (await probe(agents, pods, (), edges, _FIRST_WAIT_MS)).holds
     return False
 

@@ -105,7 +105,7 @@ def in_words(labels: Mapping[str, str]) -> str:
 
 
 def _scope(fault: FaultResource, system: Key, members: tuple[str, ...], cache: Cache) -> Scope:
-    load_pods = _load_pods(system, cache)
+    load_pods = _list_load_pods(system, cache)
     pods = place_pods(fault, (*members, *load_pods), system.namespace, cache)
     manifest = cache.get(*system)
     places = {} if manifest is None else SYSTEMS[system.kind].topology.places(manifest)
@@ -194,7 +194,7 @@ def _system_of(pod: Mapping[str, Any]) -> Key:
     return Key(labels.get(SYSTEM_KIND, ""), pod["metadata"]["namespace"], labels.get(SYSTEM_NAME, ""))
 
 
-def _load_pods(system: Key, cache: Cache) -> tuple[str, ...]:
+def _list_load_pods(system: Key, cache: Cache) -> tuple[str, ...]:
     """Returns the pod names of the LoadTests that target the system. These names are fixed."""
     loads: list[str] = []
     for load in cache.list("LoadTest", system.namespace):

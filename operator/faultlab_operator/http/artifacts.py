@@ -18,7 +18,7 @@ import msgspec
 from aiohttp import web
 
 from faultlab.contract.run import RunList, RunSummary
-from faultlab_operator.http.guard import CLOSED
+from faultlab_operator.http.guard import DENY_ALL_POLICY
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.tokens import Tokens
 from faultlab_operator.runs.diagnostics import PUBLIC_VARIANTS, TOKEN_ONLY_FILES, has_private_files
@@ -27,10 +27,10 @@ from faultlab_operator.runs.store import RunStore, StoredRun
 from faultlab_operator.scenario.retention import as_of_now
 from faultlab_operator.services import Services
 
-MAX_NAME: Final = 253
+MAX_NAME_LENGTH: Final = 253
 MAX_EVENT_ID: Final = 2**53
 _NAME: Final = re.compile(r"[a-z0-9]([-a-z0-9.]*[a-z0-9])?")
-_TYPES: Final = {
+_CONTENT_TYPES: Final = {
     ".json": "application/json",
     ".ndjson": "application/x-ndjson",
     ".html": "text/html",
@@ -38,16 +38,14 @@ _TYPES: Final = {
     ".csv": "text/csv",
     ".yaml": "application/yaml",
 }
-REPORT_POLICY: Final = (
-    f"{CLOSED}; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:; sandbox allow-scripts"
-)
+REPORT_POLICY: Final = f"{DENY_ALL_POLICY}; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:; sandbox allow-scripts"
 """The content security policy of a report, which inlines its script and style.
 
 The report gets an origin of its own and can reach nothing. Its own <meta> names the one script that may run.
 """
 
 
-class Artifacts:
+class ArtifactHandlers:
     """Serves runs, live views and artifacts."""
 
     def __init__(self, services: Services, store: RunStore, live: LiveViews, tokens: Tokens) -> None:
@@ -59,30 +57,30 @@ class Artifacts:
     def routes(self) -> list[web.RouteDef]:
         scenario = "/v1/namespaces/{namespace}/scenarios/{name}"
         return [
-            web.get("/v1/runs", self.runs),
-            web.get("/v1/runs/{uid}", self.run),
+            web.get("/v1/runs", self.list_runs),
+            web.get("/v1/runs/{uid}", self.get_run),
             web.get("/v1/runs/{uid}/ticket", self.issue_ticket),
-            web.get("/v1/runs/{uid}/artifacts", self.names),
-            web.get("/v1/runs/{uid}/artifacts/{file}", self.file),
-            web.get(scenario + "/live", self.live),
-            web.get(scenario + "/artifacts", self.names),
-            web.get(scenario + "/artifacts/{file}", self.file),
+            web.get("/v1/runs/{uid}/artifacts", self.list_artifacts),
+            web.get("/v1/runs/{uid}/artifacts/{file}", self.get_artifact),
+            web.get(scenario + "/live", self.get_live_view),
+            web.get(scenario + "/artifacts", self.list_artifacts),
+            web.get(scenario + "/artifacts/{file}", self.get_artifact),
         ]
 
-    async def runs(self, request: web.Request) -> web.Response:
+    async def list_runs(self, request: web.Request) -> web.Response:
         namespace, name = request.query.get("namespace"), request.query.get("name")
         if not all(is_name(value) for value in (namespace, name) if value):
             raise web.HTTPBadRequest(text="namespace and name are Kubernetes names: a-z, 0-9, '-' and '.'\n")
-        stored_runs = await asyncio.to_thread(self._store.runs, namespace or None, name or None)
-        return _json_response(RunList(tuple(self._now(run) for run in stored_runs)))
+        stored_runs = await asyncio.to_thread(self._store.list_runs, namespace or None, name or None)
+        return _json_response(RunList(tuple(self._get_current_summary(run) for run in stored_runs)))
 
-    async def run(self, request: web.Request) -> web.Response:
+    async def get_run(self, request: web.Request) -> web.Response:
         stored = self._find(request)
         if stored is None:
-            raise _no_run(request)
-        return _json_response(self._now(stored))
+            raise _make_not_found(request)
+        return _json_response(self._get_current_summary(stored))
 
-    async def live(self, request: web.Request) -> web.Response:
+    async def get_live_view(self, request: web.Request) -> web.Response:
         namespace, name = request.match_info["namespace"], request.match_info["name"]
         after = request.query.get("after", "0")
         if not re.fullmatch(r"[0-9]{1,16}", after) or int(after) > MAX_EVENT_ID:
@@ -92,10 +90,10 @@ class Artifacts:
             raise web.HTTPNotFound(text=f"there is no scenario {name} in namespace {namespace}\n")
         return _json_response(view)
 
-    async def names(self, request: web.Request) -> web.Response:
+    async def list_artifacts(self, request: web.Request) -> web.Response:
         stored = self._find(request)
         if stored is None and "uid" in request.match_info:
-            raise _no_run(request)
+            raise _make_not_found(request)
         names = [] if stored is None else list(stored.summary.files)
         if stored is not None and self._tokens.may_read_run(request, stored.summary.uid):
             names += [name for name in TOKEN_ONLY_FILES if (stored.path / name).is_file()]
@@ -105,10 +103,10 @@ class Artifacts:
         self._tokens.require_token(request)
         stored = self._find(request)
         if stored is None:
-            raise _no_run(request)
+            raise _make_not_found(request)
         return web.json_response({"ticket": self._tokens.issue_ticket(stored.summary.uid)})
 
-    async def file(self, request: web.Request) -> web.StreamResponse:
+    async def get_artifact(self, request: web.Request) -> web.StreamResponse:
         """Serves one file of a run. Only known names are served, so no path can lead elsewhere."""
         file = request.match_info["file"]
         if file not in (*ARTIFACTS, *TOKEN_ONLY_FILES):
@@ -117,11 +115,11 @@ class Artifacts:
             )
         stored = self._find(request)
         if stored is None:
-            raise _no_run(request)
+            raise _make_not_found(request)
         if not (stored.path / file).is_file():
             raise web.HTTPNotFound(text=f"the run has no {file} (yet)\n")
         suffix = file[file.rindex(".") :]
-        headers = {"Content-Type": f"{_TYPES[suffix]}; charset=utf-8", "Cache-Control": "no-cache"}
+        headers = {"Content-Type": f"{_CONTENT_TYPES[suffix]}; charset=utf-8", "Cache-Control": "no-cache"}
         if suffix == ".html":
             headers["Content-Security-Policy"] = REPORT_POLICY
         if file in TOKEN_ONLY_FILES or (file in PUBLIC_VARIANTS and has_private_files(stored.path)):
@@ -146,17 +144,17 @@ class Artifacts:
         obj = self._services.cache.get("Scenario", namespace, name)
         return self._store.find(namespace, name, None if obj is None else obj["metadata"].get("uid"))
 
-    def _now(self, run: StoredRun) -> RunSummary:
+    def _get_current_summary(self, run: StoredRun) -> RunSummary:
         summary = run.summary
         return as_of_now(run, self._services.cache.get("Scenario", summary.namespace, summary.name))
 
 
 def is_name(text: str) -> bool:
     """Returns whether the text is a valid Kubernetes name or uid."""
-    return len(text) <= MAX_NAME and _NAME.fullmatch(text) is not None
+    return len(text) <= MAX_NAME_LENGTH and _NAME.fullmatch(text) is not None
 
 
-def _no_run(request: web.Request) -> web.HTTPNotFound:
+def _make_not_found(request: web.Request) -> web.HTTPNotFound:
     names = request.match_info
     description = f"no run {names['uid'][:100]!r}" if "uid" in names else f"no run of {names['name'][:100]!r}"
     return web.HTTPNotFound(

@@ -17,7 +17,7 @@ from faultlab_operator.services import Services
 MIN_INTERVAL_S: Final = 1.0
 """Agents search in the thread that renews leases, so audits run one at a time and this far apart."""
 
-_NEEDED_BY_NO_FAULT = ("netem", "tbf")
+_OPTIONAL_CAPABILITIES = ("netem", "tbf")
 """Agents report these too, but delay, loss and rate limits work without them."""
 
 
@@ -44,32 +44,34 @@ class FaultAudit:
 
     async def audit(self, node: str) -> NodeAudit:
         """Classifies a node's injections as active or left over, and lists its missing capabilities."""
-        expected = self._expected()
+        expected = self._list_expected_ids()
         try:
             injections = (await self._agents.active(node)).injections
-            expected |= self._expected()  # A fault may have begun or ended meanwhile.
+            expected |= self._list_expected_ids()  # A fault may have begun or ended meanwhile.
             traces = (await self._agents.leftovers(node)).leftovers
             capabilities = (await self._agents.capabilities(node)).capabilities
         except AgentError as error:
             return NodeAudit(node, error=str(error))
         active: set[str] = set()
-        leftovers = {f"{self._place(trace.container_id)}: {trace.description}" for trace in traces}
+        leftovers = {
+            f"{self._describe_location(trace.container_id)}: {trace.description}" for trace in traces
+        }
         for state in injections:
             text = f"pod {state.pod.namespace}/{state.pod.name}: fault {'/'.join(state.id.split('/')[:2])}"
             if state.owner == OWNER and state.id in expected:
                 active.add(text)
-            elif state.owner in self._runs():
+            elif state.owner in self._list_run_owners():
                 active.add(f"pod {state.pod.namespace}/{state.pod.name}: the HTTP relay of a scenario")
             else:
                 leftovers.add(f"{text} should not be active; its lease ends in {state.lease_remaining_ms} ms")
         unsupported = tuple(
             f"{capability.name}: {capability.message}"
             for capability in capabilities
-            if not capability.available and capability.name not in _NEEDED_BY_NO_FAULT
+            if not capability.available and capability.name not in _OPTIONAL_CAPABILITIES
         )
         return NodeAudit(node, tuple(sorted(active)), tuple(sorted(leftovers)), unsupported)
 
-    def _expected(self) -> set[str]:
+    def _list_expected_ids(self) -> set[str]:
         """Returns the ids of the faults that are active, or that the agents are still removing."""
         now = self._services.clock.now()
         return {
@@ -79,7 +81,7 @@ class FaultAudit:
             and not (fault.status.healed_at or fault.status.is_true("Lifted"))
         }
 
-    def _runs(self) -> set[str]:
+    def _list_run_owners(self) -> set[str]:
         """Returns the injection owners of all runs in progress."""
         scenarios = self._services.cache.list("Scenario")
         running = (
@@ -87,7 +89,7 @@ class FaultAudit:
         )
         return {run_owner(scenario["metadata"].get("uid", "")) for scenario in running}
 
-    def _place(self, container_id: str) -> str:
+    def _describe_location(self, container_id: str) -> str:
         if not container_id:
             return "the node"
         for pod in self._services.cache.list("Pod"):

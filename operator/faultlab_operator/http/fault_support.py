@@ -24,7 +24,7 @@ AGENT_TIMEOUT_S: Final = 10.0
 """An agent that has just started answers only when its checks have ended."""
 TOTAL_TIMEOUT_S: Final = 20.0
 
-_SILENT: Final = Explanation(
+_NO_RESPONSE: Final = Explanation(
     "the agent did not report what the node can do",
     "try again; if it stays so, read the agent's log, and check that the operator can reach its port",
 )
@@ -52,26 +52,29 @@ class FaultSupportReport:
             nodes = [{"metadata": {"name": name}} for name in self._agents.nodes()]
             error = str(refusal)
         nodes.sort(key=lambda node: node["metadata"]["name"])
-        return ClusterSupport(tuple(await asyncio.gather(*map(self._ask, nodes))), error)
+        return ClusterSupport(tuple(await asyncio.gather(*map(self._query_node, nodes))), error)
 
-    async def _ask(self, node: Object) -> NodeSupport:
+    async def _query_node(self, node: Object) -> NodeSupport:
         name = node["metadata"]["name"]
         if is_not_ready(node):
-            return NodeSupport(name, _without_agent("unknown", NOT_READY))
+            return NodeSupport(name, _build_support_without_agent("unknown", NOT_READY))
         try:
             async with asyncio.timeout(TOTAL_TIMEOUT_S), self._requests:
                 capabilities = await self._agents.capabilities(name, AGENT_TIMEOUT_S)
         except (AgentError, TimeoutError) as error:
             missing = explain_missing_agent(node, self._agents.pods(), self._agents.namespace)
             if missing is not None:
-                return NodeSupport(name, _without_agent("unsupported", missing))
+                return NodeSupport(name, _build_support_without_agent("unsupported", missing))
             detail = str(error) or f"no answer within {TOTAL_TIMEOUT_S:.0f} s"
-            return NodeSupport(name, _without_agent("unknown", _SILENT), error=detail)
-        faults = tuple(_support(kind, variant, needs, capabilities) for kind, variant, needs in _uses())
+            return NodeSupport(name, _build_support_without_agent("unknown", _NO_RESPONSE), error=detail)
+        faults = tuple(
+            _check_support(kind, variant, needs, capabilities)
+            for kind, variant, needs in _iter_fault_variants()
+        )
         return NodeSupport(name, faults, capabilities.version, capabilities.kernel)
 
 
-def _uses() -> Iterator[tuple[str, str, tuple[str, ...]]]:
+def _iter_fault_variants() -> Iterator[tuple[str, str, tuple[str, ...]]]:
     """Yields (kind, variant, required capabilities) for each fault kind and each of its variants."""
     for name, kind in FAULTS.items():
         needs = (kind.needs,) if kind.needs else ()
@@ -80,23 +83,25 @@ def _uses() -> Iterator[tuple[str, str, tuple[str, ...]]]:
             yield name, variant.name, (*needs, *variant.needs)
 
 
-def _support(kind: str, variant: str, needs: tuple[str, ...], found: Capabilities) -> FaultSupport:
+def _check_support(
+    kind: str, variant: str, needs: tuple[str, ...], capabilities: Capabilities
+) -> FaultSupport:
     for name in needs:
-        missing = missing_capability(found, name)
+        missing = missing_capability(capabilities, name)
         if missing is not None:
             return FaultSupport(kind, variant, "unsupported", missing.message, missing.remedy)
     return FaultSupport(kind, variant, "supported")
 
 
-def _without_agent(state: State, why: Explanation) -> tuple[FaultSupport, ...]:
+def _build_support_without_agent(state: State, explanation: Explanation) -> tuple[FaultSupport, ...]:
     """Returns the support of all faults on a node whose agent is unavailable.
 
     Kinds that act through the API server need no agent, and stay supported.
     """
     faults: list[FaultSupport] = []
-    for kind, variant, needs in _uses():
+    for kind, variant, needs in _iter_fault_variants():
         if needs:
-            faults.append(FaultSupport(kind, variant, state, why.reason, why.remedy))
+            faults.append(FaultSupport(kind, variant, state, explanation.reason, explanation.remedy))
         else:
             faults.append(FaultSupport(kind, variant, "supported"))
     return tuple(faults)

@@ -23,11 +23,11 @@ SAFE_METHODS: Final = frozenset({"GET", "HEAD"})
 PROGRAM_HEADER: Final = "Sec-Faultlab"
 SERVICE_SUFFIXES: Final = (".svc", ".svc.cluster.local", ".localhost")
 _DEFAULT_PORTS: Final = {"http": 80, "https": 443}
-CLOSED: Final = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+DENY_ALL_POLICY: Final = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 """The default content security policy, which allows nothing."""
 
 
-def guarded(urls: tuple[str, ...]) -> Middleware:
+def make_guard_middleware(urls: tuple[str, ...]) -> Middleware:
     """Returns the middleware that checks Host and Origin.
 
     `urls` are the public addresses of the lab's pages.
@@ -42,7 +42,7 @@ def guarded(urls: tuple[str, ...]) -> Middleware:
                 text=f"the host {authority[:200]!r} is not known here: use an IP address or localhost, or "
                 "set FAULTLAB_PAGES_URL to the address that you use\n"
             )
-        if request.method not in SAFE_METHODS and not _from_own_page(request):
+        if request.method not in SAFE_METHODS and not _is_same_origin(request):
             raise web.HTTPForbidden(
                 text="requests that change something are only accepted from the same site\n"
             )
@@ -54,7 +54,7 @@ def guarded(urls: tuple[str, ...]) -> Middleware:
 async def add_headers(_request: web.Request, response: web.StreamResponse) -> None:
     """Adds security headers to every response, including refusals. Registered with `on_response_prepare`."""
     headers = response.headers
-    headers.setdefault("Content-Security-Policy", CLOSED)
+    headers.setdefault("Content-Security-Policy", DENY_ALL_POLICY)
     headers.setdefault("Cache-Control", "no-store")
     headers["X-Content-Type-Options"] = "nosniff"
     headers["X-Frame-Options"] = "DENY"
@@ -63,13 +63,13 @@ async def add_headers(_request: web.Request, response: web.StreamResponse) -> No
     headers["Cross-Origin-Opener-Policy"] = "same-origin"
 
 
-def is_known_host(authority: str, known: frozenset[str]) -> bool:
+def is_known_host(authority: str, known_hosts: frozenset[str]) -> bool:
     """Returns whether a Host header names this server in a way that a stranger's DNS cannot."""
-    host = _split(f"//{authority}")[0]
+    host = _parse_host_port(f"//{authority}")[0]
     if not host or "@" in authority:
         return False
     host = host.rstrip(".")
-    if host in known or host == "localhost" or host.endswith(SERVICE_SUFFIXES):
+    if host in known_hosts or host == "localhost" or host.endswith(SERVICE_SUFFIXES):
         return True
     try:
         ipaddress.ip_address(host.partition("%")[0])
@@ -78,13 +78,13 @@ def is_known_host(authority: str, known: frozenset[str]) -> bool:
     return True
 
 
-def own_page_only(request: web.Request) -> None:
+def require_same_origin(request: web.Request) -> None:
     """Raises HTTPForbidden if the browser reports that another site's page caused the request."""
     if request.headers.get("Sec-Fetch-Site", "none") not in ("none", "same-origin"):
         raise web.HTTPForbidden(text="this is only served to pages of the same site\n")
 
 
-def _from_own_page(request: web.Request) -> bool:
+def _is_same_origin(request: web.Request) -> bool:
     """Returns whether a request that changes something comes from this server's pages or from a program.
 
     Programs send no Origin, whereas a browser always sends one with such a request.
@@ -92,17 +92,19 @@ def _from_own_page(request: web.Request) -> bool:
     origin = request.headers.get("Origin")
     if origin is None:
         return request.headers.get("Sec-Fetch-Site", "none") in ("none", "same-origin")
-    scheme = urlsplit(origin).scheme if _split(origin)[0] else ""
+    scheme = urlsplit(origin).scheme if _parse_host_port(origin)[0] else ""
     own_authorities = [request.headers.get(name, "") for name in ("Host", "X-Forwarded-Host")]
-    return any(_same(origin, f"{scheme}://{authority}") for authority in own_authorities if authority)
+    return any(
+        _has_same_authority(origin, f"{scheme}://{authority}") for authority in own_authorities if authority
+    )
 
 
-def _same(one: str, other: str) -> bool:
-    first, second = _split(one), _split(other)
+def _has_same_authority(first_url: str, second_url: str) -> bool:
+    first, second = _parse_host_port(first_url), _parse_host_port(second_url)
     return bool(first[0]) and first == second
 
 
-def _split(url: str) -> tuple[str, int | None]:
+def _parse_host_port(url: str) -> tuple[str, int | None]:
     """Returns a URL's (host, port), with the scheme's default port. The host is "" for an invalid URL."""
     try:
         parts = urlsplit(url)

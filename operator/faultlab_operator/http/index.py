@@ -14,7 +14,7 @@ from faultlab_operator.common.formatting import format_count
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
-from faultlab_operator.http.shell import html_page
+from faultlab_operator.http.shell import render_html_page
 from faultlab_operator.loads.dashboards import find_dashboards
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.loads.reconciler import page_url
@@ -28,7 +28,7 @@ from faultlab_operator.services import Services
 MAX_SHOWN: Final = 200
 """The limit on finished runs on the page, which shows the newest. `/v1/runs` has them all."""
 
-MAX_REASON: Final = 240
+MAX_REASON_LENGTH: Final = 240
 """The limit on the characters of a reason on the page."""
 
 NO_EVENTS: Final = 2**53
@@ -36,7 +36,7 @@ NO_EVENTS: Final = 2**53
 
 
 @dataclass(frozen=True, slots=True)
-class Running:
+class RunningRow:
     """A row of the index for a scenario that is still running."""
 
     view: LiveView
@@ -47,7 +47,7 @@ class Running:
 
 
 @dataclass(frozen=True, slots=True)
-class Finished:
+class FinishedRow:
     """A row of the index for a finished run."""
 
     run: RunSummary
@@ -60,7 +60,7 @@ class Finished:
     """How long ago the run began, and how long it took."""
 
 
-class Index:
+class IndexPage:
     """Serves the index page."""
 
     def __init__(
@@ -71,8 +71,8 @@ class Index:
         self._live = live
         self._masked_scenarios = masked_scenarios
 
-    async def page(self, _request: web.Request) -> web.Response:
-        stored = await asyncio.to_thread(self._store.runs)
+    async def render(self, _request: web.Request) -> web.Response:
+        stored = await asyncio.to_thread(self._store.list_runs)
         cache = self._services.cache
         finished_runs = [
             run.summary
@@ -81,16 +81,16 @@ class Index:
         ]
         finished_runs.reverse()
         now = self._services.clock.now()
-        return html_page(
+        return render_html_page(
             "index.html",
-            running=[run async for run in self._running()],
-            finished=[_finished(run, now) for run in finished_runs[:MAX_SHOWN]],
+            running=[run async for run in self._iter_running()],
+            finished=[_build_finished_row(run, now) for run in finished_runs[:MAX_SHOWN]],
             more=max(0, len(finished_runs) - MAX_SHOWN),
             locust_url=self._services.settings.locust_url,
             report_file=REPORT_FILE,
         )
 
-    async def _running(self) -> AsyncIterator[Running]:
+    async def _iter_running(self) -> AsyncIterator[RunningRow]:
         for obj in self._services.cache.list("Scenario"):
             metadata = obj["metadata"]
             if (obj.get("status") or {}).get("phase") == "Done" or metadata.get("deletionTimestamp"):
@@ -104,9 +104,9 @@ class Index:
                 masked = await asyncio.shield(self._masked_scenarios.start(scenario))
                 heading = masked.title or scenario.metadata.name
                 leader = find_leader({member.name: member for member in view.members})
-                yield Running(view, heading, leader or "", self._locust(scenario))
+                yield RunningRow(view, heading, leader or "", self._find_locust_url(scenario))
 
-    def _locust(self, scenario: Scenario) -> str:
+    def _find_locust_url(self, scenario: Scenario) -> str:
         namespace, name = scenario.metadata.namespace, load_name(scenario)
         loads = [(name, load_pod_name(name))]
         dashboards = find_dashboards(self._services.cache, systems_of(scenario))
@@ -117,31 +117,31 @@ class Index:
         return ""
 
 
-def _finished(run: RunSummary, now: datetime) -> Finished:
+def _build_finished_row(run: RunSummary, now: datetime) -> FinishedRow:
     verdict = run.verdict or ("Deleted" if run.phase == "Abandoned" else "None")
     files = sorted(run.files.items(), key=lambda file: file[0] != REPORT_FILE)
-    return Finished(run, verdict, _why(run), tuple(files), _when(run, now))
+    return FinishedRow(run, verdict, _format_reason(run), tuple(files), _format_timing(run, now))
 
 
-def _why(run: RunSummary) -> str:
+def _format_reason(run: RunSummary) -> str:
     """Returns the first reason why a run did not pass, shortened. The report has all of them."""
     reason = next(iter(run.reasons), "")
     if run.phase == "Abandoned":
         reason = "its Scenario was deleted before there was a verdict"
     if run.verdict == "Pass" or not reason:
         return ""
-    return reason if len(reason) <= MAX_REASON else reason[:MAX_REASON] + "…"
+    return reason if len(reason) <= MAX_REASON_LENGTH else reason[:MAX_REASON_LENGTH] + "…"
 
 
-def _when(run: RunSummary, now: datetime) -> str:
+def _format_timing(run: RunSummary, now: datetime) -> str:
     began = parse_rfc3339(run.started_at)
-    ago = _ago((now - began).total_seconds())
+    ago = _format_age((now - began).total_seconds())
     if run.ended_at is None:
         return ago
     return f"{ago}, took {max((parse_rfc3339(run.ended_at) - began).total_seconds(), 0):.0f} s"
 
 
-def _ago(seconds: float) -> str:
+def _format_age(seconds: float) -> str:
     for unit, length in (("day", 86_400), ("hour", 3_600), ("minute", 60)):
         if seconds >= length:
             return f"{format_count(int(seconds // length), unit)} ago"

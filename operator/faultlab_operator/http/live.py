@@ -32,7 +32,7 @@ class LiveViews:
     def __init__(self, services: Services, store: RunStore) -> None:
         self._services = services
         self._store = store
-        self._tails: dict[Path, _Tail] = {}
+        self._tails: dict[Path, _EventTail] = {}
 
     def build_view(self, namespace: str, name: str, after: int) -> LiveView | None:
         """Builds a scenario's live view with the events after id `after`.
@@ -54,17 +54,17 @@ class LiveViews:
             ),
             elapsed_ms=self._elapsed_ms(scenario),
             expected_ms=expected_ms(scenario.spec),
-            members=self._members(scenario),
-            cut_edges=self._cut_edges(scenario),
-            load=self._load(scenario),
-            events=() if stored is None else self._tail(stored.path).after(after),
+            members=self._list_members(scenario),
+            cut_edges=self._list_cut_edges(scenario),
+            load=self._get_load_status(scenario),
+            events=() if stored is None else self._get_tail(stored.path).read_after(after),
             verdict=status.verdict,
             reasons=tuple(status.reasons),
             artifacts=() if stored is None else tuple(stored.summary.files),
             of_requests=loads_a_service(scenario, self._services.cache),
         )
 
-    def _load(self, scenario: Scenario) -> LoadStatus | None:
+    def _get_load_status(self, scenario: Scenario) -> LoadStatus | None:
         """Returns the load's status, or without a load the merged status of the pods that write histories."""
         namespace, hub = scenario.metadata.namespace, self._services.loads
         if scenario.spec.load is None:
@@ -78,14 +78,14 @@ class LiveViews:
         until = parse_rfc3339(ended) if ended is not None else self._services.clock.now()
         return int((until - parse_rfc3339(scenario.status.started_at)).total_seconds() * 1000)
 
-    def _members(self, scenario: Scenario) -> tuple[MemberView, ...]:
+    def _list_members(self, scenario: Scenario) -> tuple[MemberView, ...]:
         hub = self._services.members
         members: list[MemberView] = []
         for system in systems_of(scenario):
             members += [view for _, view in sorted(hub.statuses(system).items())]
         return tuple(members)
 
-    def _cut_edges(self, scenario: Scenario) -> tuple[CutEdge, ...]:
+    def _list_cut_edges(self, scenario: Scenario) -> tuple[CutEdge, ...]:
         """Returns the edges that are currently cut."""
         now = self._services.clock.now()
         cut: list[CutEdge] = []
@@ -96,25 +96,25 @@ class LiveViews:
                 cut += () if fault.status.lifted else fault.status.severed
         return tuple(cut)
 
-    def _tail(self, directory: Path) -> "_Tail":
-        tail = self._tails.pop(directory, None) or _Tail(directory / EVENTS_FILE)
+    def _get_tail(self, directory: Path) -> "_EventTail":
+        tail = self._tails.pop(directory, None) or _EventTail(directory / EVENTS_FILE)
         self._tails[directory] = tail
         while len(self._tails) > MAX_TAILS:
             del self._tails[next(iter(self._tails))]
         return tail
 
 
-class _Tail:
+class _EventTail:
     """Reads a run's event file incrementally, as it grows."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self._decode = msgspec.json.Decoder(RunEvent).decode
-        self._identity: int | None = None
+        self._inode: int | None = None
         self._offset = 0
         self._events: list[RunEvent] = []
 
-    def after(self, event_id: int) -> tuple[RunEvent, ...]:
+    def read_after(self, event_id: int) -> tuple[RunEvent, ...]:
         """Returns the first MAX_EVENTS events with a greater id, oldest first."""
         self._read()
         later = [event for event in self._events if event.id > event_id]
@@ -124,8 +124,8 @@ class _Tail:
         try:
             with self._path.open("rb") as lines:
                 inode = os.fstat(lines.fileno()).st_ino
-                if inode != self._identity:
-                    self._identity, self._offset, self._events = inode, 0, []
+                if inode != self._inode:
+                    self._inode, self._offset, self._events = inode, 0, []
                 lines.seek(self._offset)
                 chunk = lines.read()
         except FileNotFoundError:

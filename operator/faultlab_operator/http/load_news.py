@@ -24,14 +24,14 @@ from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
 
-TOGETHER_S: Final = 0.1
+BATCH_DELAY_S: Final = 0.1
 """The delay for batching changes."""
-AGAIN_S: Final = 5.0
+RETRY_DELAY_S: Final = 5.0
 """The delay before retrying a load that rejected an update, as older releases always do."""
 _decode = msgspec.json.Decoder(Change).decode
 
 
-class LoadNews:
+class LoadEventPublisher:
     """Pushes journal changes to the loads."""
 
     def __init__(self, services: Services, journal: Journal) -> None:
@@ -51,7 +51,7 @@ class LoadNews:
     async def _run(self) -> None:
         while not self._journal.closed:
             await self._journal.wait(self._journal.end)
-            await asyncio.sleep(TOGETHER_S)
+            await asyncio.sleep(BATCH_DELAY_S)
             try:
                 await self.publish()
             except Exception:
@@ -93,8 +93,10 @@ class LoadNews:
 
     async def _send(self, uid: str, name: str, system: Key) -> None:
         system_id = id_of(system)
-        changes, next_entry = self._news(self._next.get(uid))
-        relevant = [filtered for change in changes if (filtered := concerning(system_id, change)) is not None]
+        changes, next_entry = self._read_changes(self._next.get(uid))
+        relevant = [
+            filtered for change in changes if (filtered := filter_for_system(system_id, change)) is not None
+        ]
         page = next((change.page for change in relevant if isinstance(change, Lab)), "")
         try:
             if relevant:
@@ -102,11 +104,11 @@ class LoadNews:
         except MemberUnreachable as error:
             log.debug("%s", error)
             self._next.pop(uid, None)
-            self._not_before[uid] = self._services.clock.monotonic() + AGAIN_S
+            self._not_before[uid] = self._services.clock.monotonic() + RETRY_DELAY_S
         else:
             self._next[uid] = next_entry
 
-    def _news(self, first: int | None) -> tuple[Iterable[Change], int]:
+    def _read_changes(self, first: int | None) -> tuple[Iterable[Change], int]:
         """Returns (the changes from entry `first` on, the next entry's number).
 
         If `first` is None or no longer retained, the only change is a full snapshot.
@@ -114,7 +116,7 @@ class LoadNews:
         read = None if first is None else self._journal.read(first)
         if read is None:
             now_ms = int(self._services.clock.now().timestamp() * 1000)
-            lab, next_entry = self._journal.lab(now_ms)
+            lab, next_entry = self._journal.encode_lab(now_ms)
             return [_decode(lab)], next_entry
         events, next_entry = read
         return [
@@ -122,15 +124,15 @@ class LoadNews:
         ], next_entry
 
 
-def concerning(system: str, change: Change) -> Change | None:
+def filter_for_system(system: str, change: Change) -> Change | None:
     """Filters a change down to what concerns this system's loads; None if nothing does."""
     match change:
         case Lab():
             return msgspec.structs.replace(
                 change,
                 systems=tuple(state for state in change.systems if state.id == system),
-                faults=tuple(fault for fault in change.faults if _is_near(system, fault)),
-                runs=tuple(_without_files(run) for run in change.runs if system in run.systems),
+                faults=tuple(fault for fault in change.faults if _may_affect(system, fault)),
+                runs=tuple(_drop_files(run) for run in change.runs if system in run.systems),
                 loads=(),
                 spreads=(),
                 holds=(),
@@ -138,9 +140,9 @@ def concerning(system: str, change: Change) -> Change | None:
         case System():
             return change if change.id == system else None
         case Fault():
-            return change if _is_near(system, change) else None
+            return change if _may_affect(system, change) else None
         case Run():
-            return _without_files(change) if system in change.systems else None
+            return _drop_files(change) if system in change.systems else None
         case Mark():
             return change if change.of == system else None
         case Gone():
@@ -148,7 +150,7 @@ def concerning(system: str, change: Change) -> Change | None:
     return None
 
 
-def _is_near(system: str, fault: Fault) -> bool:
+def _may_affect(system: str, fault: Fault) -> bool:
     """Returns whether the fault may affect the system.
 
     A fault without a system may hit any pod of its namespace.
@@ -158,6 +160,6 @@ def _is_near(system: str, fault: Fault) -> bool:
     return fault.id.split("/")[1] == system.split("/")[1]
 
 
-def _without_files(run: Run) -> Run:
+def _drop_files(run: Run) -> Run:
     """Drops the run's files, which a load's page cannot link to."""
     return msgspec.structs.replace(run, files={})

@@ -18,19 +18,19 @@ from yarl import URL
 from faultlab.contract.addresses import url_host
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab_operator.children.ownership import controller_uid, is_terminating
-from faultlab_operator.http.guard import own_page_only
-from faultlab_operator.http.shell import html_page
+from faultlab_operator.http.guard import require_same_origin
+from faultlab_operator.http.shell import render_html_page
 from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.loads.pod import COMPONENT
 from faultlab_operator.services import Services
 
-MAX_BODY: Final = 1024 * 1024
+MAX_BODY_BYTES: Final = 1024 * 1024
 """The limit on a request's body. Locust's own requests have a few hundred bytes."""
 MAX_CONNECTIONS: Final = 64
-CONNECT_S: Final = 3.0
-SILENCE_S: Final = 30.0
+CONNECT_TIMEOUT_S: Final = 3.0
+READ_TIMEOUT_S: Final = 30.0
 """The response is abandoned if the pod sends nothing for this long."""
-BODY_S: Final = 10.0
+BODY_TIMEOUT_S: Final = 10.0
 """How long a request's body may take to arrive."""
 
 _HOP_BY_HOP: Final = frozenset(
@@ -47,7 +47,7 @@ checked Origin against its own host; Locust would compare it with the pod's addr
 """
 _NOT_RETURNED: Final = _HOP_BY_HOP | {"set-cookie", "set-cookie2"}
 COMPONENT_LABEL: Final = "app.kubernetes.io/component"
-_FRAMES: Final = "frame-ancestors 'none'"
+_NO_FRAMING_POLICY: Final = "frame-ancestors 'none'"
 
 
 class LocustProxy:
@@ -60,13 +60,13 @@ class LocustProxy:
     def routes(self) -> list[web.RouteDef]:
         return [
             web.get("/", self.index),
-            web.get("/{namespace}/{pod}", self.enter),
+            web.get("/{namespace}/{pod}", self.redirect_to_slash),
             web.get("/{namespace}/{pod}/{rest:.*}", self.forward),
             web.post("/{namespace}/{pod}/{rest:.*}", self.forward),
         ]
 
     async def session(self, _app: web.Application) -> AsyncIterator[None]:
-        timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_S, sock_read=SILENCE_S)
+        timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S, sock_read=READ_TIMEOUT_S)
         async with aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(limit=MAX_CONNECTIONS),
             timeout=timeout,
@@ -76,32 +76,32 @@ class LocustProxy:
             yield
 
     async def index(self, _request: web.Request) -> web.Response:
-        running = [pod["metadata"] for pod in self._load_pods() if _address(pod)]
+        running = [pod["metadata"] for pod in self._list_load_pods() if _get_address(pod)]
         if len(running) == 1:
             return _redirect(f"{running[0]['namespace']}/{running[0]['name']}/")
-        return html_page("loads.html", pods=running, pages_url=self._services.settings.pages_url)
+        return render_html_page("loads.html", pods=running, pages_url=self._services.settings.pages_url)
 
-    async def enter(self, request: web.Request) -> web.Response:
+    async def redirect_to_slash(self, request: web.Request) -> web.Response:
         """Redirects to the path with a trailing slash, which the page's relative links need."""
-        return _redirect(f"{self._pod(request)['metadata']['name']}/")
+        return _redirect(f"{self._find_pod(request)['metadata']['name']}/")
 
     async def forward(self, request: web.Request) -> web.StreamResponse:
         assert self._client is not None  # while the application runs
-        pod = self._pod(request)
+        pod = self._find_pod(request)
         rest = request.rel_url.raw_path.split("/", 3)[3]
         if rest:
-            own_page_only(request)
-        name, address = pod["metadata"]["name"], _address(pod)
+            require_same_origin(request)
+        name, address = pod["metadata"]["name"], _get_address(pod)
         if address is None:
             raise web.HTTPBadGateway(text=f"load pod {name} is not running (any more)\n")
         query = request.rel_url.raw_query_string
         url = f"http://{url_host(address)}:{LOCUST_PORT}/{rest}" + (f"?{query}" if query else "")
-        body = await _body(request)
+        body = await _read_body(request)
         try:
             upstream = await self._client.request(
                 request.method,
                 URL(url, encoded=True),
-                headers=_forwarded(request),
+                headers=_filter_request_headers(request),
                 data=body,
                 allow_redirects=False,
             )
@@ -112,20 +112,20 @@ class LocustProxy:
         async with upstream:
             return await _stream(request, upstream, rest)
 
-    def _load_pods(self) -> list[Mapping[str, Any]]:
+    def _list_load_pods(self) -> list[Mapping[str, Any]]:
         cache = self._services.cache
         uids = {load["metadata"].get("uid") for load in cache.list("LoadTest")}
         pods = cache.list("Pod", labels={COMPONENT_LABEL: COMPONENT})
         dashboards = [dashboard.pod for dashboard in list_dashboards(cache)]
         return [*(pod for pod in pods if controller_uid(pod) in uids), *dashboards]
 
-    def _pod(self, request: web.Request) -> Mapping[str, Any]:
+    def _find_pod(self, request: web.Request) -> Mapping[str, Any]:
         """Returns the load pod that the path names.
 
         Raises HTTPNotFound otherwise, also for an escaped name.
         """
         namespace, name = request.rel_url.raw_path.split("/", 3)[1:3]
-        for pod in self._load_pods():
+        for pod in self._list_load_pods():
             if (pod["metadata"]["namespace"], pod["metadata"]["name"]) == (namespace, name):
                 return pod
         raise web.HTTPNotFound(
@@ -134,30 +134,32 @@ class LocustProxy:
         )
 
 
-def _address(pod: Mapping[str, Any]) -> str | None:
+def _get_address(pod: Mapping[str, Any]) -> str | None:
     """Returns the IP address of a running pod, or None."""
     status = pod.get("status") or {}
     address = status.get("podIP")
     return str(address) if address and status.get("phase") == "Running" and not is_terminating(pod) else None
 
 
-async def _body(request: web.Request) -> bytes | None:
+async def _read_body(request: web.Request) -> bytes | None:
     """Reads the whole request body. Raises HTTPRequestEntityTooLarge beyond MAX_BODY."""
     if not request.body_exists:
         return None
     body = bytearray()
     try:
-        async with asyncio.timeout(BODY_S):
+        async with asyncio.timeout(BODY_TIMEOUT_S):
             async for chunk in request.content.iter_any():
                 body += chunk
-                if len(body) > MAX_BODY:
-                    raise web.HTTPRequestEntityTooLarge(MAX_BODY, len(body))
+                if len(body) > MAX_BODY_BYTES:
+                    raise web.HTTPRequestEntityTooLarge(MAX_BODY_BYTES, len(body))
     except TimeoutError as error:
-        raise web.HTTPRequestTimeout(text=f"the request did not come in within {BODY_S:.0f} s\n") from error
+        raise web.HTTPRequestTimeout(
+            text=f"the request did not come in within {BODY_TIMEOUT_S:.0f} s\n"
+        ) from error
     return bytes(body)
 
 
-def _forwarded(request: web.Request) -> list[tuple[str, str]]:
+def _filter_request_headers(request: web.Request) -> list[tuple[str, str]]:
     """Returns the request's headers that are forwarded to the pod."""
     hop_by_hop = {token.strip().lower() for token in request.headers.get("Connection", "").split(",")}
     return [
@@ -167,15 +169,15 @@ def _forwarded(request: web.Request) -> list[tuple[str, str]]:
     ]
 
 
-async def _stream(request: web.Request, answer: aiohttp.ClientResponse, rest: str) -> web.StreamResponse:
-    response = web.StreamResponse(status=answer.status, reason=answer.reason)
-    for name, value in answer.headers.items():
+async def _stream(request: web.Request, upstream: aiohttp.ClientResponse, rest: str) -> web.StreamResponse:
+    response = web.StreamResponse(status=upstream.status, reason=upstream.reason)
+    for name, value in upstream.headers.items():
         if name.lower() not in _NOT_RETURNED:
-            response.headers.add(name, _relative(value, rest) if name.lower() == "location" else value)
-    response.headers.add("Content-Security-Policy", _FRAMES)
+            response.headers.add(name, _make_relative(value, rest) if name.lower() == "location" else value)
+    response.headers.add("Content-Security-Policy", _NO_FRAMING_POLICY)
     try:
         await response.prepare(request)
-        async for chunk in answer.content.iter_any():
+        async for chunk in upstream.content.iter_any():
             await response.write(chunk)
         await response.write_eof()
     except (aiohttp.ClientError, TimeoutError, OSError):
@@ -185,7 +187,7 @@ async def _stream(request: web.Request, answer: aiohttp.ClientResponse, rest: st
     return response
 
 
-def _relative(location: str, rest: str) -> str:
+def _make_relative(location: str, rest: str) -> str:
     """Makes a redirect within the pod relative to the path `rest`. Other locations are unchanged."""
     parts = urlsplit(location)
     if parts.scheme or parts.netloc or not parts.path.startswith("/"):

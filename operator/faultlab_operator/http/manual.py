@@ -10,12 +10,12 @@ from typing import Final
 
 from aiohttp import web
 
-from faultlab_operator.http.guard import CLOSED
-from faultlab_operator.http.shell import html_page
+from faultlab_operator.http.guard import DENY_ALL_POLICY
+from faultlab_operator.http.shell import render_html_page
 
 FOLDER: Final = Path(__file__).parent / "site"
 POLICY: Final = (
-    f"{CLOSED}; script-src 'self' 'unsafe-inline' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; "
+    f"{DENY_ALL_POLICY}; script-src 'self' 'unsafe-inline' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; "
     "img-src 'self' data:; connect-src 'self'"
 )
 """The theme has inline scripts, Mermaid inline styles, and the lessons' Python is WebAssembly."""
@@ -30,11 +30,11 @@ class Manual:
         self._folder = folder
 
     def routes(self) -> list[web.RouteDef]:
-        return [web.get("/manual/{path:.*}", self.file)]
+        return [web.get("/manual/{path:.*}", self.serve_file)]
 
-    async def file(self, request: web.Request) -> web.StreamResponse:
+    async def serve_file(self, request: web.Request) -> web.StreamResponse:
         if not (self._folder / "index.html").is_file():
-            return html_page("no_manual.html")
+            return render_html_page("no_manual.html")
         name = request.match_info["path"]
         if not name or name.endswith("/"):
             name += "index.html"

@@ -14,21 +14,21 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from faultlab.contract.load import LATENCY_BOUNDS_S, LoadStatus
 from faultlab.contract.observatory import Fault, Holds, Load, Run, Spread, System
 from faultlab_operator.core import WorkQueue
-from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots, State
+from faultlab_operator.http.observatory.lab_snapshot import LabDocument, LabSnapshots
 
 
-class Spent(NamedTuple):
+class HistogramValue(NamedTuple):
     """A histogram's non-cumulative bucket counts and its sum."""
 
     counts: tuple[int, ...]
     sum_s: float
 
 
-Sample = tuple[str, tuple[str, ...], float | Spent]
+Sample = tuple[str, tuple[str, ...], float | HistogramValue]
 """A metric's name in FAMILIES, its label values in order, and its value."""
 
 
-class Family(NamedTuple):
+class MetricDefinition(NamedTuple):
     """The definition of one metric, as documented in `docs/metrics.md`."""
 
     type: Literal["gauge", "counter", "histogram"]
@@ -36,61 +36,69 @@ class Family(NamedTuple):
     meaning: str
 
 
-_SYSTEM: Final = ("namespace", "kind", "system")
-_NODE: Final = ("namespace", "system", "member")
-_LOAD: Final = ("namespace", "system", "load")
+_SYSTEM_LABELS: Final = ("namespace", "kind", "system")
+_NODE_LABELS: Final = ("namespace", "system", "member")
+_LOAD_LABELS: Final = ("namespace", "system", "load")
 
-FAMILIES: Final[Mapping[str, Family]] = {
-    "operator_ready": Family("gauge", (), "1 when this operator leads and serves resources."),
-    "operator_reconciles": Family(
+FAMILIES: Final[Mapping[str, MetricDefinition]] = {
+    "operator_ready": MetricDefinition("gauge", (), "1 when this operator leads and serves resources."),
+    "operator_reconciles": MetricDefinition(
         "counter",
         ("kind", "outcome"),
         "Reconciles by result: ok, or error (which is retried).",
     ),
-    "operator_reconcile_seconds": Family("counter", ("kind",), "Total time spent in reconciles."),
-    "system_ready": Family("gauge", _SYSTEM, "1 when the system is ready."),
-    "system_has_leader": Family(
-        "gauge", _SYSTEM, "1 when most members agree on a leader. Only for systems whose members have terms."
+    "operator_reconcile_seconds": MetricDefinition("counter", ("kind",), "Total time spent in reconciles."),
+    "system_ready": MetricDefinition("gauge", _SYSTEM_LABELS, "1 when the system is ready."),
+    "system_has_leader": MetricDefinition(
+        "gauge",
+        _SYSTEM_LABELS,
+        "1 when most members agree on a leader. Only for systems whose members have terms.",
     ),
-    "system_members": Family("gauge", _SYSTEM, "Members of the system."),
-    "system_members_reachable": Family("gauge", _SYSTEM, "Members that answered when they were last asked."),
-    "violations": Family("counter", _SYSTEM, "Invariant violations that members reported."),
-    "fault_standing": Family(
+    "system_members": MetricDefinition("gauge", _SYSTEM_LABELS, "Members of the system."),
+    "system_members_reachable": MetricDefinition(
+        "gauge", _SYSTEM_LABELS, "Members that answered when they were last asked."
+    ),
+    "violations": MetricDefinition("counter", _SYSTEM_LABELS, "Invariant violations that members reported."),
+    "fault_standing": MetricDefinition(
         "gauge", ("namespace", "kind", "fault", "system"), "1 while the fault is active, 0 before and after."
     ),
-    "lock_holders": Family(
+    "lock_holders": MetricDefinition(
         "gauge",
         ("namespace", "system", "lock"),
         "Clients that hold the lock, as last reported: two for a moment while it changes hands.",
     ),
-    "shard_moves": Family("gauge", ("namespace", "system"), "Moves, splits and merges of shards under way."),
-    "shard_load_max_to_mean": Family(
+    "shard_moves": MetricDefinition(
+        "gauge", ("namespace", "system"), "Moves, splits and merges of shards under way."
+    ),
+    "shard_load_max_to_mean": MetricDefinition(
         "gauge", ("namespace", "system"), "The busiest node's load relative to the mean: 1 is even."
     ),
-    "shard_node_operations_per_second": Family(
-        "gauge", _NODE, "Operations per second that a node of a sharded store serves."
+    "shard_node_operations_per_second": MetricDefinition(
+        "gauge", _NODE_LABELS, "Operations per second that a node of a sharded store serves."
     ),
-    "shard_node_refusals_per_second": Family(
-        "gauge", _NODE, "Operations per second that a node refuses for lack of capacity."
+    "shard_node_refusals_per_second": MetricDefinition(
+        "gauge", _NODE_LABELS, "Operations per second that a node refuses for lack of capacity."
     ),
-    "run_verdict": Family(
+    "run_verdict": MetricDefinition(
         "gauge",
         ("namespace", "scenario", "verdict"),
         "1 for a run with this verdict, for ten minutes after its end.",
     ),
-    "load_users": Family("gauge", _LOAD, "Users at work."),
-    "load_operations": Family(
+    "load_users": MetricDefinition("gauge", _LOAD_LABELS, "Users at work."),
+    "load_operations": MetricDefinition(
         "counter",
-        (*_LOAD, "outcome"),
+        (*_LOAD_LABELS, "outcome"),
         "Operations by outcome: ok, fail (certain: it did not happen), info (it may have happened).",
     ),
-    "load_missed": Family("counter", _LOAD, "Operations that no user was free to start in time."),
-    "load_operation_seconds": Family(
-        "histogram", _LOAD, "Latency of successful operations, measured from their scheduled start."
+    "load_missed": MetricDefinition(
+        "counter", _LOAD_LABELS, "Operations that no user was free to start in time."
     ),
-    "load_latency_seconds": Family(
+    "load_operation_seconds": MetricDefinition(
+        "histogram", _LOAD_LABELS, "Latency of successful operations, measured from their scheduled start."
+    ),
+    "load_latency_seconds": MetricDefinition(
         "gauge",
-        (*_LOAD, "percentile"),
+        (*_LOAD_LABELS, "percentile"),
         "Latency in the last second as clients saw it, from the intended start; percentile is 50 or 99.",
     ),
 }
@@ -103,28 +111,28 @@ def render(
     """Renders all metrics in Prometheus' text format. `alarms` are the violation counts by system."""
     samples = [
         ("operator_ready", (), float(ready)),
-        *_work(queue),
-        *samples_of(snapshots.take(), snapshots.load_statuses(), alarms),
+        *_iter_queue_samples(queue),
+        *iter_samples(snapshots.take(), snapshots.get_load_statuses(), alarms),
     ]
     registry = CollectorRegistry(auto_describe=False)
     registry.register(_Collector(samples))
     return generate_latest(registry)
 
 
-def _work(queue: WorkQueue | None) -> Iterator[Sample]:
+def _iter_queue_samples(queue: WorkQueue | None) -> Iterator[Sample]:
     if queue is not None:
         yield from (("operator_reconciles", labels, number) for labels, number in queue.ended.items())
         yield from (("operator_reconcile_seconds", (kind,), took_s) for kind, took_s in queue.took_s.items())
 
 
-def samples_of(
-    states: Iterable[State], loads: Mapping[str, LoadStatus], alarms: Mapping[str, int]
+def iter_samples(
+    states: Iterable[LabDocument], loads: Mapping[str, LoadStatus], alarms: Mapping[str, int]
 ) -> Iterator[Sample]:
     """Yields the lab's samples. `loads` has the latest status by id, `alarms` the counts by system."""
     for state in states:
         match state:
             case System():
-                yield from _system(state, alarms.get(state.id, 0))
+                yield from _iter_system_samples(state, alarms.get(state.id, 0))
             case Fault():
                 _, namespace, name = state.id.split("/")
                 system_name = (state.system or "//").split("/")[2]
@@ -134,16 +142,16 @@ def samples_of(
                     float(state.phase == "standing"),
                 )
             case Holds():
-                yield from _holds(state)
+                yield from _iter_lock_samples(state)
             case Spread():
-                yield from _spread(state)
+                yield from _iter_shard_samples(state)
             case Run(verdict=str() as verdict):
                 yield "run_verdict", (state.namespace, state.name, verdict), 1.0
             case Load() if state.id in loads:
-                yield from _load(state, loads[state.id])
+                yield from _iter_load_samples(state, loads[state.id])
 
 
-def _system(system: System, alarms: int) -> Iterator[Sample]:
+def _iter_system_samples(system: System, alarms: int) -> Iterator[Sample]:
     labels = (system.namespace, system.kind, system.name)
     yield "system_ready", labels, float(system.ready)
     yield "violations", labels, alarms
@@ -153,13 +161,13 @@ def _system(system: System, alarms: int) -> Iterator[Sample]:
     yield "system_members_reachable", labels, sum(member.reachable for member in system.members)
 
 
-def _holds(holds: Holds) -> Iterator[Sample]:
+def _iter_lock_samples(holds: Holds) -> Iterator[Sample]:
     _, namespace, name = holds.id.split("/")
     for lock in sorted({tenure.lock for tenure in holds.holds}):
         yield "lock_holders", (namespace, name, lock), sum(tenure.lock == lock for tenure in holds.holds)
 
 
-def _spread(spread: Spread) -> Iterator[Sample]:
+def _iter_shard_samples(spread: Spread) -> Iterator[Sample]:
     _, namespace, name = spread.id.split("/")
     yield "shard_moves", (namespace, name), len(spread.moves)
     if spread.max_to_mean is not None:
@@ -169,7 +177,7 @@ def _spread(spread: Spread) -> Iterator[Sample]:
         yield "shard_node_refusals_per_second", (namespace, name, node.name), node.refused_per_second
 
 
-def _load(load: Load, status: LoadStatus) -> Iterator[Sample]:
+def _iter_load_samples(load: Load, status: LoadStatus) -> Iterator[Sample]:
     _, namespace, name = load.id.split("/")
     labels = (namespace, (load.system or "//").split("/")[2], name)
     yield "load_users", labels, status.users
@@ -177,7 +185,7 @@ def _load(load: Load, status: LoadStatus) -> Iterator[Sample]:
         yield "load_operations", (*labels, outcome), number
     yield "load_missed", labels, status.missed
     if status.latencies:
-        yield "load_operation_seconds", labels, Spent(status.latencies, status.latency_sum_s)
+        yield "load_operation_seconds", labels, HistogramValue(status.latencies, status.latency_sum_s)
     for percentile, latency_ms in (("50", status.window.p50_ms), ("99", status.window.p99_ms)):
         if latency_ms is not None:
             yield "load_latency_seconds", (*labels, percentile), latency_ms / 1000
@@ -200,7 +208,7 @@ class _Collector:
             for sample_name, labels, value in self._samples:
                 if sample_name != name:
                     continue
-                if isinstance(value, Spent):
+                if isinstance(value, HistogramValue):
                     counts = accumulate(value.counts)
                     buckets = [(str(bound), next(counts)) for bound in (*LATENCY_BOUNDS_S, "+Inf")]
                     family.add_metric(labels, buckets, value.sum_s)

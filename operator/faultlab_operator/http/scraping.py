@@ -23,7 +23,7 @@ TIMEOUT: Final = aiohttp.ClientTimeout(total=3.0)
 """The timeout for a whole response. A paused member is down for Prometheus, as it is for others."""
 
 
-class Source(NamedTuple):
+class MetricsSource(NamedTuple):
     """One pod with metrics."""
 
     namespace: str
@@ -32,7 +32,7 @@ class Source(NamedTuple):
     labels: Mapping[str, str]
 
 
-class Scraping:
+class ScrapeProxy:
     """Serves scrape targets and proxies the pods' metrics."""
 
     def __init__(self, services: Services) -> None:
@@ -40,15 +40,15 @@ class Scraping:
 
     def routes(self) -> list[web.RouteDef]:
         return [
-            web.get("/v1/metrics/targets", self.targets),
+            web.get("/v1/metrics/targets", self.list_targets),
             web.get("/v1/metrics/{namespace}/{pod}", self.scrape),
         ]
 
-    async def targets(self, request: web.Request) -> web.Response:
+    async def list_targets(self, request: web.Request) -> web.Response:
         """Lists the targets under the host name of this request, or the one that a proxy forwarded."""
         host = request.headers.get("X-Forwarded-Host", request.host)
         label_sets = [{"__metrics_path__": "/metrics", "instance": "operator"}]
-        for namespace, pod, _, labels in self._sources():
+        for namespace, pod, _, labels in self._iter_sources():
             path = f"/v1/metrics/{namespace}/{pod}"
             label_sets.append(
                 {"__metrics_path__": path, "instance": pod, "namespace": namespace, "pod": pod, **labels}
@@ -61,7 +61,7 @@ class Scraping:
         Raises HTTPNotFound if the pod has no metrics of the lab, and HTTPBadGateway if it is down.
         """
         pod_key = request.match_info["namespace"], request.match_info["pod"]
-        url = next((source.url for source in self._sources() if source[:2] == pod_key), None)
+        url = next((source.url for source in self._iter_sources() if source[:2] == pod_key), None)
         if url is None:
             raise web.HTTPNotFound(text="no member, client or agent of the lab has this name (any more)\n")
         try:
@@ -74,7 +74,7 @@ class Scraping:
             reason = str(error) or f"not within {TIMEOUT.total:g} s"
             raise web.HTTPBadGateway(text=f"pod {pod_key[1]} does not answer: {reason}\n") from error
 
-    def _sources(self) -> Iterator[Source]:
+    def _iter_sources(self) -> Iterator[MetricsSource]:
         operator_namespace = self._services.settings.namespace
         for pod in self._services.cache.list("Pod"):
             metadata, spec = pod["metadata"], pod.get("spec") or {}
@@ -88,7 +88,7 @@ class Scraping:
                 continue
             if address:
                 url = f"http://{url_host(address)}:{port}/metrics"
-                yield Source(metadata["namespace"], metadata["name"], url, target_labels)
+                yield MetricsSource(metadata["namespace"], metadata["name"], url, target_labels)
 
 
 def _has_admin_port(spec: Mapping[str, Any]) -> bool:

@@ -25,29 +25,29 @@ from aiohttp import web
 
 from faultlab_operator.core import WorkQueue
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.http.artifacts import Artifacts
+from faultlab_operator.http.artifacts import ArtifactHandlers
 from faultlab_operator.http.fault_audit import FaultAudit
 from faultlab_operator.http.fault_support import FaultSupportReport
-from faultlab_operator.http.guard import add_headers, guarded
-from faultlab_operator.http.index import Index
+from faultlab_operator.http.guard import add_headers, make_guard_middleware
+from faultlab_operator.http.index import IndexPage
 from faultlab_operator.http.live import LiveViews
-from faultlab_operator.http.load_news import LoadNews
+from faultlab_operator.http.load_news import LoadEventPublisher
 from faultlab_operator.http.locust import LocustProxy
 from faultlab_operator.http.manual import Manual
 from faultlab_operator.http.observatory.files import PageFiles
 from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots
-from faultlab_operator.http.observatory.service import Observatory
-from faultlab_operator.http.scraping import Scraping
+from faultlab_operator.http.observatory.service import WebUi
+from faultlab_operator.http.scraping import ScrapeProxy
 from faultlab_operator.http.tokens import Tokens
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 
-SHUTDOWN_S = 1.0
-Ready = Callable[[], str | None]
+SHUTDOWN_TIMEOUT_S = 1.0
+ReadinessCheck = Callable[[], str | None]
 """Returns why the operator is not serving resources, or None if it is."""
 
 
-class Pages:
+class HttpServers:
     """The running servers."""
 
     def __init__(self, runners: list[web.AppRunner], ports: list[int]) -> None:
@@ -62,11 +62,11 @@ class Pages:
 async def start(
     services: Services,
     store: RunStore,
-    ready: Ready,
+    ready: ReadinessCheck,
     key: Callable[[], str] = str,
     queue: WorkQueue | None = None,
     agents: Agents | None = None,
-) -> Pages:
+) -> HttpServers:
     """Starts both servers on all addresses. Port 0 picks a free one. Raises OSError if a port is taken.
 
     `key` returns the agents' key once it is known; without it, the web UI can perform no actions. `queue` is
@@ -81,7 +81,7 @@ async def start(
     ports: list[int] = []
     try:
         for app, port in zip(apps, (settings.http_port, settings.locust_port), strict=True):
-            runner = web.AppRunner(app, access_log=None, shutdown_timeout=SHUTDOWN_S)
+            runner = web.AppRunner(app, access_log=None, shutdown_timeout=SHUTDOWN_TIMEOUT_S)
             runners.append(runner)
             await runner.setup()
             await web.TCPSite(runner, port=port, reuse_address=True).start()
@@ -91,27 +91,31 @@ async def start(
         for runner in runners:
             await runner.cleanup()
         raise
-    return Pages(runners, ports)
+    return HttpServers(runners, ports)
 
 
 def build_pages(
-    services: Services, store: RunStore, ready: Ready, key: Callable[[], str], queue: WorkQueue | None
+    services: Services,
+    store: RunStore,
+    ready: ReadinessCheck,
+    key: Callable[[], str],
+    queue: WorkQueue | None,
 ) -> web.Application:
-    app = _application(services)
+    app = _create_application(services)
     live = LiveViews(services, store)
-    artifacts = Artifacts(services, store, live, Tokens(key, services.settings.namespace))
-    web_ui = Observatory(services, store, key)
+    artifacts = ArtifactHandlers(services, store, live, Tokens(key, services.settings.namespace))
+    web_ui = WebUi(services, store, key)
     app.cleanup_ctx.append(web_ui.watch)
-    app.cleanup_ctx.append(LoadNews(services, web_ui.journal).lifetime)
-    app.on_shutdown.append(web_ui.end)
+    app.cleanup_ctx.append(LoadEventPublisher(services, web_ui.journal).lifetime)
+    app.on_shutdown.append(web_ui.close)
     app.add_routes(
         [
-            *PageFiles(Index(services, store, live, web_ui.masked_scenarios).page).routes(),
+            *PageFiles(IndexPage(services, store, live, web_ui.masked_scenarios).render).routes(),
             *Manual().routes(),
-            web.get("/healthz", _health),
-            web.get("/readyz", _readiness(ready)),
-            web.get("/metrics", _metrics(services, ready, web_ui.alarms, queue)),
-            *Scraping(services).routes(),
+            web.get("/healthz", _handle_health_check),
+            web.get("/readyz", _make_readiness_handler(ready)),
+            web.get("/metrics", _make_metrics_handler(services, ready, web_ui.alarms, queue)),
+            *ScrapeProxy(services).routes(),
             *artifacts.routes(),
             *web_ui.routes(),
         ]
@@ -120,25 +124,25 @@ def build_pages(
 
 
 def build_locust(services: Services) -> web.Application:
-    app = _application(services)
+    app = _create_application(services)
     proxy = LocustProxy(services)
     app.add_routes(proxy.routes())
     app.cleanup_ctx.append(proxy.session)
     return app
 
 
-def _application(services: Services) -> web.Application:
+def _create_application(services: Services) -> web.Application:
     settings = services.settings
-    app = web.Application(middlewares=[guarded((settings.pages_url, settings.locust_url))])
+    app = web.Application(middlewares=[make_guard_middleware((settings.pages_url, settings.locust_url))])
     app.on_response_prepare.append(add_headers)
     return app
 
 
-async def _health(_request: web.Request) -> web.Response:
+async def _handle_health_check(_request: web.Request) -> web.Response:
     return web.Response(text="ok\n")
 
 
-def _readiness(ready: Ready) -> Callable[[web.Request], Awaitable[web.Response]]:
+def _make_readiness_handler(ready: ReadinessCheck) -> Callable[[web.Request], Awaitable[web.Response]]:
     async def readiness(_request: web.Request) -> web.Response:
         reason = ready()
         if reason is not None:
@@ -148,8 +152,8 @@ def _readiness(ready: Ready) -> Callable[[web.Request], Awaitable[web.Response]]
     return readiness
 
 
-def _metrics(
-    services: Services, ready: Ready, alarms: Mapping[str, int], queue: WorkQueue | None
+def _make_metrics_handler(
+    services: Services, ready: ReadinessCheck, alarms: Mapping[str, int], queue: WorkQueue | None
 ) -> Callable[[web.Request], Awaitable[web.Response]]:
     snapshots = LabSnapshots(services)
 

@@ -11,22 +11,22 @@ from typing import Final
 from aiohttp import web
 from markupsafe import Markup
 
-from faultlab_operator.http.guard import CLOSED
+from faultlab_operator.http.guard import DENY_ALL_POLICY
 from faultlab_operator.report.inline import source_hash
 
 EXAMPLE: Final = "raft-leader-partition"
 """A scenario to begin with. It ships with the package, so it is available without a checkout."""
 
-_OWN: Final = "faultlab_operator.http"
+_PACKAGE: Final = "faultlab_operator.http"
 
 
-def html_page(template: str, **values: object) -> web.Response:
+def render_html_page(template: str, **values: object) -> web.Response:
     """Renders a template that extends `base.html` as a whole page, which refreshes itself while visible."""
     # Jinja2 takes 2 MB, which an operator whose pages nobody opens does not need.
     from faultlab_operator.report.templating import environment
 
-    assets = _assets()
-    page = environment(_OWN).get_template(template)
+    assets = _get_assets()
+    page = environment(_PACKAGE).get_template(template)
     text = page.render(values, example=EXAMPLE, style=assets.style, script=assets.script)
     return web.Response(
         text=text, content_type="text/html", headers={"Content-Security-Policy": assets.policy}
@@ -38,16 +38,16 @@ class _Assets:
         self.style = _read("look.css") + _read("pages.css")
         self.script = _read("refresh.js") + _read("tickets.js")
         self.policy = (
-            f"{CLOSED}; style-src {source_hash(self.style)}; script-src {source_hash(self.script)}; "
+            f"{DENY_ALL_POLICY}; style-src {source_hash(self.style)}; script-src {source_hash(self.script)}; "
             "connect-src 'self'; img-src data:"
         )
 
 
 @functools.cache
-def _assets() -> _Assets:
+def _get_assets() -> _Assets:
     return _Assets()
 
 
 def _read(name: str) -> Markup:
     """Reads one of the lab's own styles or scripts, marked as safe from escaping."""
-    return Markup(resources.files(_OWN).joinpath("assets", name).read_text(encoding="utf-8"))
+    return Markup(resources.files(_PACKAGE).joinpath("assets", name).read_text(encoding="utf-8"))

@@ -16,7 +16,7 @@ log = logging.getLogger(__name__)
 LEASE: Final = "faultlab-operator"
 REQUEST_S: Final = 2.0
 """The timeout of one request: a renewal that hangs must leave time for another."""
-AGAIN_S: Final = 0.2
+RETRY_DELAY_S: Final = 0.2
 """The retry delay after a failed renewal."""
 GIVE_UP_S: Final = 10.0
 """Renewal of an expired lock is retried for this long: on an overloaded machine the API server takes seconds
@@ -68,7 +68,7 @@ class LeaderLock:
         expired_since: float | None = None
         while True:
             await asyncio.sleep(delay_s)
-            delay_s = RENEW_S if await self._renew() else AGAIN_S
+            delay_s = RENEW_S if await self._renew() else RETRY_DELAY_S
             if self._election.lost():
                 raise LeadershipLost(f"the leader lock has gone to {self._holder()}: this operator exits")
             if self.held:

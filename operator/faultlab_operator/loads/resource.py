@@ -173,11 +173,11 @@ _SOMETHING: Final = Rule(
 _STAGES: Final = 32
 
 
-def _at_least(field: str, least: str, message: str) -> Rule:
+def _at_least(field: str, minimum: str, message: str) -> Rule:
     """Returns the rule that the duration in `field`, if it is given, is at least `minimum`."""
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
-        f"duration(self.{field}) >= duration('{least}')",
+        f"duration(self.{field}) >= duration('{minimum}')",
         message,
     )
 
@@ -507,7 +507,7 @@ class LoadTest(Resource):
     plural: ClassVar[str] = "loadtests"
     short_names: ClassVar[tuple[str, ...]] = ("load", "loads")
     columns: ClassVar[tuple[Column, ...]] = (
-        Column("Phase", ".status.phase"),
+        Column("Phase", ".status.compute_phase"),
         Column("Users", ".status.users", "integer", "Clients that are active now.", wide=True),
         Column("Ops", ".status.operations", "integer", "Operations completed."),
         Column("Rate", ".status.operationsPerSecond", "number", "Operations per second just now."),

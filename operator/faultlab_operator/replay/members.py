@@ -57,17 +57,17 @@ class Members:
         )
         self._absent = absent_at(joins_and_leaves)
         for name in self._views:
-            yield self._document(name, self._began_ms, name in systems_with_leader)
+            yield self._build_document(name, self._began_ms, name in systems_with_leader)
         for at_ms, member, event in self._moments(reported):
             name = self._homes[member]
             if event is None:
-                yield self._document(name, at_ms, name in systems_with_leader)
+                yield self._build_document(name, at_ms, name in systems_with_leader)
             elif event.source == "scenario":
                 if event.type == JOINED:
                     self._absent = self._absent - {member}
                 else:
                     self._absent = self._absent | {member}
-                yield self._document(name, at_ms, name in systems_with_leader)
+                yield self._build_document(name, at_ms, name in systems_with_leader)
             else:
                 yield from self._apply(member, event, at_ms, name in systems_with_leader)
 
@@ -92,7 +92,7 @@ class Members:
         before = self._views[name][member]
         self._views[name][member] = after = _after(before, event, is_led)
         if after != before:
-            yield self._document(name, at_ms, is_led)
+            yield self._build_document(name, at_ms, is_led)
 
     def _moments(self, reported: Sequence[RunEvent]) -> list[tuple[int, str, RunEvent | None]]:
         """Returns (time, member, event) for each change, in order.
@@ -118,7 +118,7 @@ class Members:
         for member in sorted(self._homes.keys() - reporting) if warm_up_times else ():
             yield RunEvent(0, warm_up_times[0], "member", "Started", "", subject=member)
 
-    def _document(self, name: str, at_ms: int, is_led: bool) -> System:
+    def _build_document(self, name: str, at_ms: int, is_led: bool) -> System:
         views = {member: view for member, view in self._views[name].items() if member not in self._absent}
         for member, from_ms, until_ms in self._outages:
             if member in views and from_ms <= at_ms and (until_ms is None or at_ms < until_ms):

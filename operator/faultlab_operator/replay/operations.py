@@ -24,7 +24,7 @@ from faultlab_operator.runs.record import replace_file
 
 CACHE_FILE = "ticks.json.gz"
 _NS_PER_MS = 1_000_000
-_BATCH = 500
+_BATCH_SIZE = 500
 _MAX_HANDOVERS = 24
 """How many changes of holder per tick are shown at their exact time. Further ones are sampled."""
 
@@ -82,7 +82,7 @@ def events_saving_ticks(
     def iter_batches() -> Iterator[list[Event]]:
         documents: list[Tick | Holds] = []
         events = iter(read_events(path))
-        while batch := list(islice(events, _BATCH)):
+        while batch := list(islice(events, _BATCH_SIZE)):
             yield batch
             documents += ticker.advance(batch)
         _save(path.with_name(CACHE_FILE), _Cache(source, [*documents, *ticker.finish()]))

@@ -30,13 +30,13 @@ LogicalClocks = Annotated[
 ]
 
 
-def between(field: str, least: str, most: str) -> Rule:
+def between(field: str, minimum: str, maximum: str) -> Rule:
     """Returns the rule that the duration in `field`, if it is given, is within a range."""
     value = f"duration(self.{field})"
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
-        f"({value} >= duration('{least}') && {value} <= duration('{most}'))",
-        f"{field} is out of range: write {least} to {most}",
+        f"({value} >= duration('{minimum}') && {value} <= duration('{maximum}'))",
+        f"{field} is out of range: write {minimum} to {maximum}",
     )
 
 

@@ -73,7 +73,7 @@ class RunStore:
     def by_uid(self, uid: str) -> StoredRun | None:
         return next(self._scan(f"*/*/{uid}"), None)
 
-    def runs(self, namespace: str | None = None, name: str | None = None) -> list[StoredRun]:
+    def list_runs(self, namespace: str | None = None, name: str | None = None) -> list[StoredRun]:
         """Returns all runs, oldest first, optionally only those of one namespace or name."""
         return sorted(self._scan(f"{namespace or '*'}/{name or '*'}/*"), key=started)
 

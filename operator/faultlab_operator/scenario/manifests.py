@@ -11,7 +11,7 @@ from faultlab.contract.labels import SCENARIO
 from faultlab.contract.locustfile.masking import ENDPOINTS, SYSTEM_SECRETS
 from faultlab.contract.responses import NO_RESPONSE_BODIES
 from faultlab.contract.timeouts import TIMEOUTS
-from faultlab_operator.children.common import owner_reference
+from faultlab_operator.children.common import build_owner_reference
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
@@ -259,7 +259,7 @@ def _owned(
             "app.kubernetes.io/managed-by": "faultlab",
             SCENARIO: scenario.metadata.name,
         },
-        "ownerReferences": [owner_reference("Scenario", scenario.metadata)],
+        "ownerReferences": [build_owner_reference("Scenario", scenario.metadata)],
     }
     if annotations:
         metadata["annotations"] = annotations

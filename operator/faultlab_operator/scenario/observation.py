@@ -66,7 +66,7 @@ def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> Loa
     if owner == "leftover":
         return LoadSeen()
     resource = obj.get("status") or {}
-    failed, ready = "", _condition(obj, "Ready")
+    failed, ready = "", _get_condition(obj, "Ready")
     if resource.get("phase") == "Failed":
         failed = ready.get("message") or "see the load pod's log"
     elif status is not None and status.phase == "failed":
@@ -222,7 +222,7 @@ def _external_system(scenario: Scenario, key: Key, cache: Cache) -> SystemSeen:
 
 
 def _standing(obj: Mapping[str, Any]) -> SystemSeen:
-    ready = _condition(obj, "Ready")
+    ready = _get_condition(obj, "Ready")
     is_ready = ready.get("status") == "True"
     generation = obj["metadata"].get("generation")
     if is_ready and generation is not None and (ready.get("observedGeneration") or generation) < generation:
@@ -230,6 +230,6 @@ def _standing(obj: Mapping[str, Any]) -> SystemSeen:
     return SystemSeen(exists=True, ready=is_ready, message=ready.get("message") or "")
 
 
-def _condition(obj: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
+def _get_condition(obj: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
     conditions = (obj.get("status") or {}).get("conditions") or ()
     return next((condition for condition in conditions if condition["type"] == kind), {})

@@ -144,7 +144,7 @@ class RunRetention:
 
     async def tidy(self) -> list[StoredRun]:
         """Records the end of finished runs, removes those beyond the limits, and returns the removed ones."""
-        stored = await asyncio.to_thread(self._store.runs)
+        stored = await asyncio.to_thread(self._store.list_runs)
         # Read before the cache, so a run that begins now is not among them.
         finished = [await self._settled(run) for run in stored if not under_way(run, self._scenario(run))]
         removed = beyond(finished, self._bounds, self._services.clock.now())

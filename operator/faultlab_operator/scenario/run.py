@@ -133,7 +133,7 @@ class OngoingRun:
         self._secrets_outdated = False
         self._services = services
         self._namespace = scenario.metadata.namespace
-        self._hurry = contextlib.ExitStack()
+        self._fast_polling = contextlib.ExitStack()
         self._load_hurried = False
         self._has_awaited_chatter = False
         self._has_awaited_drain = False
@@ -149,7 +149,7 @@ class OngoingRun:
         self._earlier_calls: tuple[CallsRecord, ...] = ()
         self._restore()
         for key in systems_of(scenario):
-            self._hurry.enter_context(services.members.hurried(key))
+            self._fast_polling.enter_context(services.members.hurried(key))
 
     async def find_secrets(self) -> None:
         """Brings `secrets` up to date. Await this before anything of the run is stored."""
@@ -165,7 +165,7 @@ class OngoingRun:
         if status is None:
             return
         if name and not self._load_hurried:
-            self._hurry.enter_context(self._services.loads.hurried(self._namespace, name))
+            self._fast_polling.enter_context(self._services.loads.hurried(self._namespace, name))
             self._load_hurried = True
         if self._secret_settings is None and status.secret_settings is not None:
             self._secret_settings, self._secrets_outdated = status.secret_settings, True
@@ -377,7 +377,7 @@ class OngoingRun:
         await self.diagnostics.close()
         self.writers.close()
         self.listening.close()
-        self._hurry.close()
+        self._fast_polling.close()
         self.recorder.close()
         if self.judge is not None:
             await self.judge.close()

@@ -29,7 +29,7 @@ def write_wheel(folder: Path) -> dict[str, str]:
 
 def _wanted(names: list[str], env: dict[str, str], index_url: str | None = None, **own: str):
     request = variables.requirements_request(names, index_url, env)
-    return requirements.wanted_by(INSTALLER, {variables.REQUIREMENTS_VARIABLE: request, **own})
+    return requirements.parse_package_request(INSTALLER, {variables.REQUIREMENTS_VARIABLE: request, **own})
 
 
 @pytest.mark.slow
@@ -49,7 +49,7 @@ def test_the_load_reports_why_the_node_could_not_install(tmp_path, monkeypatch):
     wanted = _wanted(["lab-driver==2.0"], write_wheel(tmp_path / "wheels"))
     with pytest.raises(ImageError) as refusal:
         requirements.install(Cache(tmp_path / "cache"), wanted, lambda *_: None)
-    assert Cache(tmp_path / "cache").folder_entries() == []
+    assert Cache(tmp_path / "cache").list_folder_entries() == []
     monkeypatch.setenv(requirements.NOT_INSTALLED, str(refusal.value))
     monkeypatch.setattr(packages, "_install", lambda *_: "the package index cannot be reached")
     with pytest.raises(LocustfileError, match=r"client\.requirements: .*from versions: 1\.0"):
@@ -63,4 +63,4 @@ def test_an_index_from_a_secret_wins_and_other_variables_stay_behind():
 
 @pytest.mark.parametrize("request_text", ["", "[]", '{"requirements": 1, "variables": {}}'])
 def test_a_request_that_is_not_well_formed_asks_for_nothing(request_text):
-    assert requirements.wanted_by(INSTALLER, {requirements.REQUEST: request_text}) is None
+    assert requirements.parse_package_request(INSTALLER, {requirements.REQUEST: request_text}) is None

@@ -128,7 +128,7 @@ class Bench:
 class BareLinux(Machine):
     """This machine, with none of the programs on it."""
 
-    def program(self, _name: str) -> str | None:
+    def find_program(self, _name: str) -> str | None:
         return None
 
     def run(self, _command: object) -> Answer:

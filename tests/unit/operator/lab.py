@@ -11,7 +11,7 @@ import aiohttp
 from aiohttp import web
 
 from faultlab_embedded.apiserver.app import SHUTDOWN_TIMEOUT_S, build_app
-from faultlab_embedded.apiserver.settings import Settings as ApiSettings
+from faultlab_embedded.apiserver.settings import ApiServerSettings as ApiSettings
 from faultlab_embedded.store.errors import NotFound
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry

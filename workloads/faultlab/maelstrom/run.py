@@ -18,7 +18,7 @@ from faultlab.maelstrom.silence import explain_silence
 from faultlab.maelstrom.words import SECOND, format_list, format_seconds
 from faultlab.maelstrom.workloads import WORKLOADS
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 
 INIT_NS: Final = 10 * SECOND
 QUIET_NS: Final = 10 * SECOND
@@ -38,7 +38,7 @@ class Run:
         self, host: Host, options: Options, report_phase: Callable[[str], None] = lambda _: None
     ) -> None:
         """`report_phase` is called with a few words whenever a phase begins."""
-        streams = Streams(options.seed)
+        streams = RandomStreams(options.seed)
         self.network = Network(host, options, streams.network)
         self._host, self._loop, self._options, self._report_phase = host, host.loop, options, report_phase
         self._services = Services(self.network, host.loop, streams.stream("services"))

@@ -14,7 +14,7 @@ from faultlab.runtime.child_cleanup import end_descendants_with_me
 
 from .outcome import SimulationOutcome
 
-_BATCH = 8
+_BATCH_SIZE = 8
 """Seeds per batch for a worker process; sending them singly has too much overhead."""
 
 
@@ -22,7 +22,7 @@ RunSeed = Callable[[int, str | None], SimulationOutcome]
 """Runs one seed of a system, optionally with a broken rule. Must be a picklable, module-level function."""
 
 
-class Tally(msgspec.Struct):
+class CampaignTally(msgspec.Struct):
     """The running totals of a campaign."""
 
     runs: int = 0
@@ -53,19 +53,19 @@ def run_campaign(
     """
     if jobs == 1:
         for seed in seeds:
-            yield guarded(run_seed, seed, rule)
+            yield run_seed_safely(run_seed, seed, rule)
         return
     end_descendants_with_me()
     # Not forked: the parent has threads of its own (a progress bar), which a fork would lose half-way.
     context = multiprocessing.get_context("spawn")
-    batches = iter([seeds[offset : offset + _BATCH] for offset in range(0, len(seeds), _BATCH)])
+    batches = iter([seeds[offset : offset + _BATCH_SIZE] for offset in range(0, len(seeds), _BATCH_SIZE)])
     ignore_sigint = signal.SIGINT, signal.SIG_IGN
     pool = ProcessPoolExecutor(
         max_workers=jobs, mp_context=context, initializer=signal.signal, initargs=ignore_sigint
     )
     pending: set[Future[list[SimulationOutcome]]] = set()
     try:
-        with _interrupts_held():
+        with _block_interrupts():
             # All processes are started here: one with each batch, until there are enough.
             for batch in itertools.islice(batches, 2 * jobs):
                 pending.add(pool.submit(_run_batch, run_seed, batch, rule))
@@ -80,7 +80,7 @@ def run_campaign(
 
 
 @contextlib.contextmanager
-def _interrupts_held() -> Generator[None]:
+def _block_interrupts() -> Generator[None]:
     """Blocks SIGINT while workers start, so that only the parent handles Ctrl-C and stops them.
 
     Workers inherit the signal mask. Ignoring the signal instead would lose a Ctrl-C meant for the parent.
@@ -96,7 +96,7 @@ def _interrupts_held() -> Generator[None]:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
-def guarded(run_seed: RunSeed, seed: int, rule: str | None = None) -> SimulationOutcome:
+def run_seed_safely(run_seed: RunSeed, seed: int, rule: str | None = None) -> SimulationOutcome:
     """Runs one seed, and turns an exception into a failed outcome."""
     try:
         return run_seed(seed, rule)
@@ -115,4 +115,4 @@ def guarded(run_seed: RunSeed, seed: int, rule: str | None = None) -> Simulation
 
 
 def _run_batch(run_seed: RunSeed, seeds: Sequence[int], rule: str | None) -> list[SimulationOutcome]:
-    return [guarded(run_seed, seed, rule) for seed in seeds]
+    return [run_seed_safely(run_seed, seed, rule) for seed in seeds]

@@ -9,9 +9,9 @@ import msgspec
 from .action import Action
 from .diagram import Headline, render
 from .outcome import SimulationOutcome
-from .shrink import Shrunk, shrink
+from .shrink import ShrinkResult, shrink
 from .trace import Trace, TraceEvent
-from .words import TraceFormatter, lines
+from .words import TraceFormatter, format_lines
 
 CASE_FILE = "case.json"
 TRACE_FILE = "trace.txt"
@@ -60,19 +60,19 @@ def read_case(path: Path, kind: type[CaseT]) -> CaseT:
         raise ValueError(f"{path} is not a simulator case: it is nested too deeply") from error
 
 
-def shrink_case(case: CaseT, violation: str, max_attempts: int = 150) -> tuple[CaseT, Shrunk[Any]]:
+def shrink_case(case: CaseT, violation: str, max_attempts: int = 150) -> tuple[CaseT, ShrinkResult[Any]]:
     """Returns (a smaller case that breaks the same invariant as `violation`, the shrink result)."""
-    invariant = invariant_of(violation)
+    invariant = get_invariant_name(violation)
 
     def fails(options: Any, plan: Sequence[Action]) -> bool:
         outcome = msgspec.structs.replace(case, options=options, plan=tuple(plan)).run()
-        return outcome.violation is not None and invariant_of(outcome.violation) == invariant
+        return outcome.violation is not None and get_invariant_name(outcome.violation) == invariant
 
     shrunk = shrink(case.options, case.plan, fails, max_attempts)
     return msgspec.structs.replace(case, options=shrunk.options, plan=shrunk.plan), shrunk
 
 
-def invariant_of(violation: str) -> str:
+def get_invariant_name(violation: str) -> str:
     """Returns a violation's invariant: `election safety` for `election safety: m1 and m2 both lead`."""
     return violation.partition(":")[0]
 
@@ -94,8 +94,8 @@ def write_case(directory: Path, case: Case) -> SimulationOutcome:
     }
     head = [f"{name:<12}{value}" for name, value in facts.items()]
     verdict = outcome.violation or "ok"
-    text = "\n".join([*head, f"{'verdict':<12}{verdict}", "", *lines(events, case.formatter), ""])
+    text = "\n".join([*head, f"{'verdict':<12}{verdict}", "", *format_lines(events, case.formatter), ""])
     (directory / TRACE_FILE).write_text(text, encoding="utf-8")
-    headline = Headline(f"Seed {case.seed}: {invariant_of(verdict)}", verdict, facts)
+    headline = Headline(f"Seed {case.seed}: {get_invariant_name(verdict)}", verdict, facts)
     (directory / DIAGRAM_FILE).write_text(render(headline, events, case.formatter))
     return outcome

@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from .trace import TraceEvent
-from .words import TraceFormatter, in_words
+from .words import TraceFormatter, describe_event
 
 MAX_MESSAGES = 20_000
 """The limit on messages in the diagram. The last ones are drawn, since a violation is at the end."""
@@ -56,54 +56,56 @@ def render(
 
     `focus` is a time range with a few chosen messages: the page opens on it, and labels those messages.
     """
-    document = {"headline": msgspec.to_builtins(headline), **diagram_data(events, formatter)}
+    document = {"headline": msgspec.to_builtins(headline), **build_diagram_data(events, formatter)}
     if focus:
         document["focus"] = focus
     # A client's value with "</script>" or "<!--" would change where the element ends.
     run = json.dumps(document, separators=(",", ":")).replace("<", "\\u003c")
-    return _PAGE.format(style=_asset("diagram.css"), run=run, script=_asset("diagram.js"))
+    return _PAGE.format(style=_read_asset("diagram.css"), run=run, script=_read_asset("diagram.js"))
 
 
-def _asset(name: str) -> str:
+def _read_asset(name: str) -> str:
     return files(__package__).joinpath("assets").joinpath(name).read_text(encoding="utf-8")
 
 
-def diagram_data(events: Sequence[TraceEvent], formatter: TraceFormatter) -> dict[str, Any]:
+def build_diagram_data(events: Sequence[TraceEvent], formatter: TraceFormatter) -> dict[str, Any]:
     """Returns the data that the page draws: `Written` in web/src/diagram/run.ts, without the headline."""
-    lanes = sorted({event.member for event in events if event.kind in ("started", "sent")}, key=_natural)
+    lanes = sorted(
+        {event.member for event in events if event.kind in ("started", "sent")}, key=_natural_sort_key
+    )
     lane_of = {name: index for index, name in enumerate(lanes)}
     end = max((event.at_ns for event in events), default=0)
-    messages, endpoints, left_out = _messages(events, formatter, lane_of, end)
+    messages, endpoints, left_out = _build_arrows(events, formatter, lane_of, end)
     return {
         "lanes": lanes,
         "states": dict(formatter.states),
         "end": end,
-        "spans": _spans(events, formatter.begins, lane_of, end),
+        "spans": _build_spans(events, formatter.begins, lane_of, end),
         "messages": messages,
         "leftOut": left_out,
-        "steps": _steps(events, formatter, lane_of, endpoints),
+        "steps": _build_steps(events, formatter, lane_of, endpoints),
         "commits": [
             [lane_of[event.member], event.at_ns, event.index]
             for event in events
             if event.kind == "commit" and event.member in lane_of
         ],
         "marks": [
-            [lane_of.get(event.member, -1), event.at_ns, event.kind, in_words(event, formatter)]
+            [lane_of.get(event.member, -1), event.at_ns, event.kind, describe_event(event, formatter)]
             for event in events
             if event.kind in _MARKS
         ],
         "crashes": [
-            [lane_of[event.member], event.at_ns, in_words(event, formatter)]
+            [lane_of[event.member], event.at_ns, describe_event(event, formatter)]
             for event in events
             if event.kind in ("crashed", "stopped") and event.member in lane_of
         ],
-        "faults": _in_rows(_faults(events, formatter, end), end),
-        "operations": _operations(events, end),
+        "faults": _assign_rows(_build_faults(events, formatter, end), end),
+        "operations": _build_operations(events, end),
         "phases": [[event.at_ns, event.text] for event in events if event.kind == "phase"],
     }
 
 
-def _messages(
+def _build_arrows(
     events: Sequence[TraceEvent], formatter: TraceFormatter, lane_of: dict[str, int], end: int
 ) -> tuple[list[list[Any]], list[tuple[TraceEvent, int]], int]:
     """Returns (arrows, endpoints, number of omitted messages).
@@ -138,22 +140,22 @@ def _messages(
     return arrows, endpoints, len(sent) - len(kept)
 
 
-def _steps(
+def _build_steps(
     events: Sequence[TraceEvent],
     formatter: TraceFormatter,
     lane_of: dict[str, int],
-    ends: list[tuple[TraceEvent, int]],
+    endpoints: list[tuple[TraceEvent, int]],
 ) -> list[list[Any]]:
     """Returns the members' steps in a causal order.
 
     A step is [lane, at, Lamport time, vector clock by lane, kind, description or a message's index].
     """
-    labelled: list[tuple[TraceEvent, str | int]] = [*ends]
+    labelled: list[tuple[TraceEvent, str | int]] = [*endpoints]
     roles: dict[str, str] = {}
     for event in events:
         if event.kind in ("sent", "received") or event.clocks is None:
             continue
-        description = in_words(event, formatter)
+        description = describe_event(event, formatter)
         if event.kind != "role" or roles.get(event.member) != description:
             labelled.append((event, description))
         if event.kind in ("role", "started"):
@@ -167,7 +169,9 @@ def _steps(
     return sorted(steps, key=lambda step: step[1:3])
 
 
-def _spans(events: Sequence[TraceEvent], begins: str, lane_of: dict[str, int], end: int) -> list[list[Any]]:
+def _build_spans(
+    events: Sequence[TraceEvent], initial_role: str, lane_of: dict[str, int], end: int
+) -> list[list[Any]]:
     """Returns each machine's states over time, without gaps, as [lane, from, to, state, term]."""
     since: dict[str, tuple[int, str, int]] = {}
     paused: dict[str, str] = {}
@@ -185,13 +189,13 @@ def _spans(events: Sequence[TraceEvent], begins: str, lane_of: dict[str, int], e
             continue
         term = since.get(member, (0, "", 0))[2]
         if event.kind == "started":
-            change_state(member, event.at_ns, begins, event.term)
+            change_state(member, event.at_ns, initial_role, event.term)
         elif event.kind in ("crashed", "stopped"):
             change_state(member, event.at_ns, "down", term)
         elif event.kind == "role":
             change_state(member, event.at_ns, event.text, event.term)
         elif event.kind == "paused":
-            paused[member] = since.get(member, (0, begins, 0))[1]
+            paused[member] = since.get(member, (0, initial_role, 0))[1]
             change_state(member, event.at_ns, "paused", term)
         elif event.kind == "resumed" and member in paused:
             change_state(member, event.at_ns, paused.pop(member), term)
@@ -201,21 +205,21 @@ def _spans(events: Sequence[TraceEvent], begins: str, lane_of: dict[str, int], e
     return spans
 
 
-def _faults(events: Sequence[TraceEvent], formatter: TraceFormatter, end: int) -> list[list[Any]]:
+def _build_faults(events: Sequence[TraceEvent], formatter: TraceFormatter, end: int) -> list[list[Any]]:
     """Returns the faults as [from, to, description]. An action that is never undone has no length."""
     faults: dict[int, list[Any]] = {}
     permanent: list[list[Any]] = []
     for event in events:
         if event.kind == "action":
-            faults[event.number] = [event.at_ns, event.at_ns, in_words(event, formatter)]
+            faults[event.number] = [event.at_ns, event.at_ns, describe_event(event, formatter)]
         elif event.kind == "undone" and event.number in faults:
             faults[event.number][1] = min(event.at_ns, end)
         elif event.kind == "trouble":
-            permanent.append([event.at_ns, end, in_words(event, formatter)])
+            permanent.append([event.at_ns, end, describe_event(event, formatter)])
     return [*faults.values(), *permanent]
 
 
-def _in_rows(faults: list[list[Any]], end: int) -> list[list[Any]]:
+def _assign_rows(faults: list[list[Any]], end: int) -> list[list[Any]]:
     """Appends [row, label limit] to each fault, so that neither faults nor labels overlap within a row."""
     free_from: list[int] = []
     last_in_row: list[list[Any]] = []
@@ -233,7 +237,7 @@ def _in_rows(faults: list[list[Any]], end: int) -> list[list[Any]]:
     return faults
 
 
-def _operations(events: Sequence[TraceEvent], end: int) -> list[list[Any]]:
+def _build_operations(events: Sequence[TraceEvent], end: int) -> list[list[Any]]:
     """Returns the clients' operations as [process, from, to, request, reply]."""
     pending: dict[int, TraceEvent] = {}
     operations: list[list[Any]] = []
@@ -249,7 +253,7 @@ def _operations(events: Sequence[TraceEvent], end: int) -> list[list[Any]]:
     return operations
 
 
-def _natural(name: str) -> tuple[str, int]:
+def _natural_sort_key(name: str) -> tuple[str, int]:
     """Returns a sort key that puts m2 before m10."""
     digits = name[len(name.rstrip("0123456789")) :]
     return name[: len(name) - len(digits)], int(digits or 0)

@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 from .action import Action
 from .loop import MS
 from .topologies import Cut
-from .world import World
+from .world import Simulation
 
 Undo = Callable[[], None]
 
@@ -15,12 +15,12 @@ Undo = Callable[[], None]
 class Faults:
     """Schedules a plan's actions in a simulation, and injects and undoes them."""
 
-    def __init__(self, simulation: World[Any], plan: Iterable[Action]) -> None:
+    def __init__(self, simulation: Simulation[Any], plan: Iterable[Action]) -> None:
         self._simulation = simulation
         self._rng: Random = simulation.streams.crashes
         self.active: dict[int, Undo] = {}
         """The undo function of each active action, by id."""
-        self.over = False
+        self.has_ended = False
         for action in plan:
             simulation.loop.at(action.at_ns, self._begin, action)
 
@@ -28,12 +28,12 @@ class Faults:
         """Heals all active faults, and starts no new ones."""
         for action_id in list(self.active):
             self._undo(action_id)
-        self.over = True
+        self.has_ended = True
 
     def _begin(self, action: Action) -> None:
-        if self.over:
+        if self.has_ended:
             return
-        name = self._target(action)
+        name = self._resolve_target(action)
         undo = self.kinds[action.kind](self, action, name)
         if undo is None:
             self._simulation.recorder.record(
@@ -51,15 +51,15 @@ class Faults:
             self._simulation.recorder.record("undone", number=action_id)
             undo()
 
-    def _target(self, action: Action) -> str:
+    def _resolve_target(self, action: Action) -> str:
         """Resolves an action's target to a machine's name. Returns "" if the action applies to all."""
         simulation = self._simulation
         if action.target not in ("leader", "follower"):
             return action.target
-        leader = simulation.leader()
+        leader = simulation.find_leader()
         if action.target == "leader" and leader is not None:
             return leader.machine.name
-        others = [process.machine.name for process in simulation.processes() if process is not leader]
+        others = [process.machine.name for process in simulation.list_processes() if process is not leader]
         if not others:
             return next(iter(simulation.machines))
         return others[action.pick % len(others)]
@@ -70,25 +70,25 @@ class Faults:
         if machine.process is None:
             return None
         reason = f"action {action.id}"
-        machine.held[reason] = None
-        self._simulation.end(name, power=power, reason=action.kind)
+        machine.down_reasons[reason] = None
+        self._simulation.end_process(name, power=power, reason=action.kind)
 
         def restart() -> None:
-            machine.held.pop(reason, None)
+            machine.down_reasons.pop(reason, None)
             self._start_again(name)
 
         return restart
 
     def _start_again(self, name: str) -> None:
         machine = self._simulation.machines[name]
-        if not machine.held and not self._simulation.start(name):
+        if not machine.down_reasons and not self._simulation.start(name):
             self._simulation.on_ended(name)
 
     def crash(self, action: Action, name: str) -> Undo | None:
         """Crashes the process. The kernel keeps what it had written."""
         return self.stop(action, name, power=False)
 
-    def power(self, action: Action, name: str) -> Undo | None:
+    def cut_power(self, action: Action, name: str) -> Undo | None:
         """Cuts the machine's power, now or in the middle of its next disk write."""
         process = self._simulation.machines[name].process
         if action.detail != "writing" or process is None:
@@ -108,10 +108,11 @@ class Faults:
         process.disk.interrupt = cut_power_now
         return restart
 
-    def power_all(self, action: Action, _name: str) -> Undo | None:
+    def cut_all_power(self, action: Action, _name: str) -> Undo | None:
         """Cuts the power of all running machines at once."""
         undos = [
-            self.stop(action, process.machine.name, power=True) for process in self._simulation.processes()
+            self.stop(action, process.machine.name, power=True)
+            for process in self._simulation.list_processes()
         ]
         self._simulation.marks.reach("power lost by all")
 
@@ -145,7 +146,7 @@ class Faults:
         """
         if not action.cut:
             return None
-        grudge = _exchanged(action.cut, action.pivot, name) if name else action.cut
+        grudge = _swap_machines(action.cut, action.pivot, name) if name else action.cut
         network = self._simulation.network
         network.cut(grudge)
         return lambda: network.repair(grudge)
@@ -158,18 +159,18 @@ class Faults:
         other = others[action.pick % len(others)]
         until = self._simulation.loop.now + action.lasts_ns
         for source, target in ((name, other), (other, name)):
-            self._simulation.network.channel(source, target).clogged_until = until
-        return nothing
+            self._simulation.network.get_channel(source, target).clogged_until = until
+        return undo_nothing
 
-    def loss(self, action: Action, _name: str) -> Undo | None:
+    def raise_loss(self, action: Action, _name: str) -> Undo | None:
         """Raises the network's loss rate to the action's amount."""
         network = self._simulation.network
         network.loss = action.amount
-        return network.lose_as_usual
+        return network.reset_loss
 
-    def slow(self, action: Action, name: str) -> Undo | None:
+    def slow_links(self, action: Action, name: str) -> Undo | None:
         """Multiplies the delay of all of a machine's links by the action's amount."""
-        channels = self._simulation.network.channels_of(name)
+        channels = self._simulation.network.list_channels_of(name)
         for channel in channels:
             channel.slowed = action.amount
 
@@ -182,12 +183,12 @@ class Faults:
     def drift(self, action: Action, name: str) -> Undo | None:
         """Sets the rate of a machine's clock to the action's amount."""
         self._simulation.machines[name].clock.drift(action.amount)
-        return nothing
+        return undo_nothing
 
     def jump(self, action: Action, name: str) -> Undo | None:
         """Moves a machine's wall clock by the action's amount, in ms."""
         self._simulation.machines[name].clock.jump(int(action.amount * MS))
-        return nothing
+        return undo_nothing
 
     def slow_disk(self, action: Action, name: str) -> Undo | None:
         """Multiplies the latency of a machine's disk by the action's amount."""
@@ -199,7 +200,7 @@ class Faults:
 
         return undo
 
-    def full(self, _action: Action, name: str) -> Undo | None:
+    def fill_disk(self, _action: Action, name: str) -> Undo | None:
         """Makes a machine's disk writes fail with ENOSPC."""
         files = self._simulation.machines[name].files
         files.full = True
@@ -209,36 +210,36 @@ class Faults:
 
         return undo
 
-    def eio(self, _action: Action, name: str) -> Undo | None:
+    def fail_next_write(self, _action: Action, name: str) -> Undo | None:
         """Makes a machine's next disk write fail with EIO."""
         self._simulation.machines[name].files.write_fails = 1
-        return nothing
+        return undo_nothing
 
-    def fsync(self, _action: Action, name: str) -> Undo | None:
+    def fail_next_sync(self, _action: Action, name: str) -> Undo | None:
         """Makes a machine's next sync fail, which may lose the data that it should have made durable."""
         self._simulation.machines[name].files.sync_fails = 1
-        return nothing
+        return undo_nothing
 
     kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {
         "crash": crash,
-        "power": power,
-        "powerAll": power_all,
+        "power": cut_power,
+        "powerAll": cut_all_power,
         "pause": pause,
         "cut": cut,
         "clog": clog,
-        "loss": loss,
-        "slow": slow,
+        "loss": raise_loss,
+        "slow": slow_links,
         "drift": drift,
         "jump": jump,
         "slowDisk": slow_disk,
-        "full": full,
-        "eio": eio,
-        "fsync": fsync,
+        "full": fill_disk,
+        "eio": fail_next_write,
+        "fsync": fail_next_sync,
     }
     """The handler for each kind of action. It returns None if the action is not possible now."""
 
 
-def _exchanged(cut: Cut, first: str, second: str) -> Cut:
+def _swap_machines(cut: Cut, first: str, second: str) -> Cut:
     """Returns the cut with two machines swapped."""
     swap = {first: second, second: first}
     swapped: Cut = {}
@@ -247,5 +248,5 @@ def _exchanged(cut: Cut, first: str, second: str) -> Cut:
     return swapped
 
 
-def nothing() -> None:
+def undo_nothing() -> None:
     """Does nothing. The undo function of actions that have nothing to undo."""

@@ -2,13 +2,13 @@
 
 from collections.abc import Mapping
 
-from .trace import Recorder
+from .trace import TraceRecorder
 
 
 class Marks:
     """Which marks one run has reached, and how often."""
 
-    def __init__(self, recorder: Recorder, known: Mapping[str, str]) -> None:
+    def __init__(self, recorder: TraceRecorder, known: Mapping[str, str]) -> None:
         """Creates the counters. `known` maps every registered mark to its meaning.
 
         The trace records the first time that each mark is reached.

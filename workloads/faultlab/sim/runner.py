@@ -8,11 +8,11 @@ from typing import Any
 from faultlab.history.events import Event
 
 from .outcome import SimulationOutcome
-from .world import World
+from .world import Simulation
 
 
 def run_phases(
-    simulation: World[Any],
+    simulation: Simulation[Any],
     *,
     start: Callable[[], None],
     chaos_ns: int,

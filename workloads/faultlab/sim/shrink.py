@@ -22,7 +22,7 @@ Fails = Callable[[Any, Sequence[Action]], bool]
 """Returns whether a run with these options and this plan still breaks the original invariant."""
 
 
-class Shrunk(msgspec.Struct, Generic[Options], frozen=True):
+class ShrinkResult(msgspec.Struct, Generic[Options], frozen=True):
     """The result of shrinking: the smaller run's options and plan, and the attempts used."""
 
     options: Options
@@ -49,20 +49,20 @@ class _Budget:
 
 def shrink(
     options: Options, plan: Sequence[Action], fails: Fails, max_attempts: int = 150
-) -> Shrunk[Options]:
+) -> ShrinkResult[Options]:
     """Shrinks a run that fails. `fails` is called at most `max_attempts` times, each a whole run."""
     budget = _Budget(max_attempts)
-    kept, minimal = _without_needless(list(plan), lambda actions: fails(options, actions), budget)
-    fewer: Options = _fewer_operations(options, kept, fails, budget)
-    return Shrunk(fewer, tuple(kept), budget.used, minimal)
+    kept, minimal = _ddmin(list(plan), lambda actions: fails(options, actions), budget)
+    fewer: Options = _reduce_operations(options, kept, fails, budget)
+    return ShrinkResult(fewer, tuple(kept), budget.used, minimal)
 
 
 def shrink_list(items: list[Item], fails: Callable[[list[Item]], bool], max_attempts: int) -> list[Item]:
     """Returns `items` without those that `fails` does not need, calling it at most `max_attempts` times."""
-    return _without_needless(items, fails, _Budget(max_attempts))[0]
+    return _ddmin(items, fails, _Budget(max_attempts))[0]
 
 
-def _without_needless(
+def _ddmin(
     items: list[Item], fails: Callable[[list[Item]], bool], budget: _Budget
 ) -> tuple[list[Item], bool]:
     """Runs ddmin: removes halves, then quarters, and so on down to single items.
@@ -92,7 +92,7 @@ def _without_needless(
     return items, True
 
 
-def _fewer_operations(options: Any, plan: list[Action], fails: Fails, budget: _Budget) -> Any:
+def _reduce_operations(options: Any, plan: list[Action], fails: Fails, budget: _Budget) -> Any:
     """Halves the clients' operations while the run still fails."""
     while (clients := options.clients).operations > 1:
         clients = msgspec.structs.replace(clients, operations=clients.operations // 2)

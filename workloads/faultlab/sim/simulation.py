@@ -7,7 +7,7 @@ from .campaign import RunSeed
 from .case import Case
 
 
-class Simulation(NamedTuple):
+class SimulationSpec(NamedTuple):
     """The functions and data needed to run many seeds of one system."""
 
     system: str

@@ -7,7 +7,7 @@ whatever PYTHONHASHSEED is.
 from random import Random
 
 
-class Streams:
+class RandomStreams:
     """The random generators of one run, one for each purpose."""
 
     def __init__(self, seed: int) -> None:

@@ -25,20 +25,20 @@ def draw_cut(rng: Random, names: Sequence[str]) -> tuple[str, Cut]:
     if len(order) >= 3:
         kinds += ["minority", "bridge", "ring"]
     kind = rng.choice(kinds)
-    return kind, named_cut(rng, kind, order, direction)
+    return kind, build_cut(rng, kind, order, direction)
 
 
-def named_cut(rng: Random, kind: str, order: list[str], direction: Direction) -> Cut:
+def build_cut(rng: Random, kind: str, order: list[str], direction: Direction) -> Cut:
     """Returns the cut of the topology `kind`, which singles out the first name in `order`."""
-    return plain(_grudge(rng, kind, order, direction))
+    return grudge_to_cut(_build_grudge(rng, kind, order, direction))
 
 
-def plain(grudge: Grudge) -> Cut:
+def grudge_to_cut(grudge: Grudge) -> Cut:
     """Converts a grudge to a cut, with sorted lists."""
     return {target: sorted(grudge[target]) for target in sorted(grudge)}
 
 
-def _grudge(rng: Random, kind: str, order: list[str], direction: Direction) -> Grudge:
+def _build_grudge(rng: Random, kind: str, order: list[str], direction: Direction) -> Grudge:
     match kind:
         case "isolate":
             return grudges.isolate(order, order[0], direction)

@@ -95,7 +95,7 @@ _STEPS: frozenset[EventKind] = frozenset(
 """The events that happen in a member, besides those of frames."""
 
 
-class Recorder:
+class TraceRecorder:
     """Adds events to the run's hash, and passes them to the sink if there is one."""
 
     __slots__ = ("_hash", "_loop", "_numbers", "_parts", "_sink", "clocks")
@@ -130,7 +130,7 @@ class Recorder:
                 )
             )
 
-    def frame(
+    def record_frame(
         self,
         kind: EventKind,
         sender: str,

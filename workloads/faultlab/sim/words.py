@@ -28,7 +28,7 @@ def format_seconds(at_ns: int) -> str:
     return f"{at_ns / 1e9:.6f}"
 
 
-def in_words(event: TraceEvent, formatter: TraceFormatter) -> str:
+def describe_event(event: TraceEvent, formatter: TraceFormatter) -> str:
     """Describes an event without its time: `m2 is leader in term 5`."""
     member = event.member
     match event.kind:
@@ -75,7 +75,9 @@ def in_words(event: TraceEvent, formatter: TraceFormatter) -> str:
             return f"VIOLATION {event.text}"
 
 
-def lines(events: Iterable[TraceEvent], formatter: TraceFormatter, *, routine: bool = False) -> Iterator[str]:
+def format_lines(
+    events: Iterable[TraceEvent], formatter: TraceFormatter, *, routine: bool = False
+) -> Iterator[str]:
     """Yields one line per event, with its time in seconds. Routine messages are omitted unless `routine`."""
     left_out: set[int] = set()
     for event in events:
@@ -83,4 +85,4 @@ def lines(events: Iterable[TraceEvent], formatter: TraceFormatter, *, routine: b
             left_out.add(event.number)
         if event.kind in _FRAMES and event.number in left_out:
             continue
-        yield f"{format_seconds(event.at_ns):>12}  {in_words(event, formatter)}"
+        yield f"{format_seconds(event.at_ns):>12}  {describe_event(event, formatter)}"

@@ -2,11 +2,11 @@
 
 from importlib import import_module
 
-from faultlab.sim.simulation import Simulation
+from faultlab.sim.simulation import SimulationSpec
 from faultlab.systems import SIMULATED, package_of
 
 
-def simulation_of(system: str) -> Simulation:
+def simulation_of(system: str) -> SimulationSpec:
     """Returns the simulation of a system of the table `SIMULATED`."""
-    found: Simulation = import_module(f"{package_of(SIMULATED[system])}.simulation").SIMULATION
+    found: SimulationSpec = import_module(f"{package_of(SIMULATED[system])}.simulation").SIMULATION
     return found

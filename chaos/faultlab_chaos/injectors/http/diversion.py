@@ -120,10 +120,10 @@ class Diversion:
         for name, set_keys in keys.items():
             timeout_ms = min(lease_ms, _MAX_CLOSED_MS) if name == _CLOSED else lease_ms
             timeout = attribute(4, max(timeout_ms, 1).to_bytes(8))  # To the kernel, 0 means forever.
-            messages.append(self._message(nft.DELETE_ELEMENTS, attribute(2, name), flags=0))
+            messages.append(self._build_message(nft.DELETE_ELEMENTS, attribute(2, name), flags=0))
             if set_keys:
                 elements = nested(3, *(nested(1, nft.value(1, key), timeout) for key in set_keys))
-                messages.append(self._message(nft.NEW_ELEMENTS, attribute(2, name), elements))
+                messages.append(self._build_message(nft.NEW_ELEMENTS, attribute(2, name), elements))
         try:
             self._netlink.request(nft.transaction(messages))
         except OSError as error:
@@ -151,14 +151,14 @@ class Diversion:
         return int(listener.getsockname()[1])
 
     def _table(self, ports: Mapping[_Family, int], with_loopback: bool) -> Iterator[Message]:
-        yield self._message(nft.NEW_TABLE, nft.number(2, nft.TABLE_OWNER))
+        yield self._build_message(nft.NEW_TABLE, nft.number(2, nft.TABLE_OWNER))
         sets = [(_LEASED, _PORT_TYPE, 2), (_CLOSED, _PORT_TYPE, 2)]
         for family in (_IPV4, _IPV6):
             sets.append((family.loads_set, family.address_type, family.address_length))
             sets.append((family.listeners_set, family.address_type, family.address_length))
         for identifier, (name, key_type, length) in enumerate(sets):
             key = nft.number(4, key_type), nft.number(5, length), nft.number(10, identifier)
-            yield self._message(nft.NEW_SET, attribute(2, name), nft.number(3, nft.SET_TIMEOUT), *key)
+            yield self._build_message(nft.NEW_SET, attribute(2, name), nft.number(3, nft.SET_TIMEOUT), *key)
         divert: list[bytes] = []
         refuse: list[bytes] = []
         for family, port in ports.items():
@@ -170,11 +170,13 @@ class Diversion:
 
     def _chain(self, name: str, hook: int, rules: list[bytes]) -> Iterator[Message]:
         attached = nested(4, nft.number(1, hook), nft.number(2, 0))
-        yield self._message(nft.NEW_CHAIN, attribute(3, name), attached, attribute(7, "filter"))
+        yield self._build_message(nft.NEW_CHAIN, attribute(3, name), attached, attribute(7, "filter"))
         for rule in rules:
-            yield self._message(nft.NEW_RULE, attribute(2, name), nested(4, rule), flags=CREATE | APPEND)
+            yield self._build_message(
+                nft.NEW_RULE, attribute(2, name), nested(4, rule), flags=CREATE | APPEND
+            )
 
-    def _message(self, kind: int, *attributes: bytes, flags: int = CREATE) -> Message:
+    def _build_message(self, kind: int, *attributes: bytes, flags: int = CREATE) -> Message:
         return nft.message(_INET, kind, self.name, *attributes, flags=flags)
 
 

@@ -12,12 +12,12 @@ from collections.abc import Sequence
 from aiohttp import web
 
 from faultlab_embedded.apiserver.backend import Container, NodeBackend
-from faultlab_embedded.apiserver.subresources.pods import container_of
-from faultlab_embedded.apiserver.target import Target, flag
+from faultlab_embedded.apiserver.subresources.pods import choose_container
+from faultlab_embedded.apiserver.target import Target, parse_flag
 from faultlab_embedded.remote.duplex import WebSocketDuplex, take_over
 from faultlab_embedded.remote.multiplex import Multiplexer, SpdyWire
-from faultlab_embedded.remote.ports import Pod, SpdyForwarder, forward_channels, is_port
-from faultlab_embedded.remote.sessions import Program, converse
+from faultlab_embedded.remote.ports import ForwardablePod, SpdyForwarder, forward_channels, is_port
+from faultlab_embedded.remote.sessions import Program, run_session
 from faultlab_embedded.store.errors import ApiError, BadRequest, Forbidden, MethodNotAllowed, TooManyRequests
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.remote import channels
@@ -27,58 +27,60 @@ SUBRESOURCES = ("exec", "attach", "portforward")
 MAX_CONNECTIONS = 256
 """The limit on concurrent connections. Further requests get 429."""
 MAX_PORTS = 64
-CLOSE_WITHIN_S = 3.0
+CLOSE_TIMEOUT_S = 3.0
 SPDY = "SPDY/3.1"
 PORT_FORWARD = "portforward.k8s.io"
 TUNNEL = f"{SPDY}+{PORT_FORWARD}"
 """SPDY in WebSocket messages: kubectl 1.31 and later."""
-_VERSIONS = "X-Stream-Protocol-Version"
+_VERSION_HEADER = "X-Stream-Protocol-Version"
 
 
-class Connects:
+class ConnectHandlers:
     """Handlers of the subresources that upgrade their connection."""
 
     def __init__(self, registry: Registry, backend: NodeBackend) -> None:
         self._registry = registry
         self._backend = backend
-        self._open = 0
+        self._open_count = 0
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
         if request.method not in ("GET", "POST"):
             raise MethodNotAllowed
         pod = self._registry.get("pods", target.namespace, target.name or "")
-        if not _wants(request, "websocket") and not _wants(request, SPDY):
+        if not _is_upgrade_to(request, "websocket") and not _is_upgrade_to(request, SPDY):
             raise BadRequest("Upgrade request required")
-        if self._open >= MAX_CONNECTIONS:
+        if self._open_count >= MAX_CONNECTIONS:
             raise TooManyRequests(
                 f"{MAX_CONNECTIONS} connections to pods are open, and no more are served at a time: end some"
             )
         namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
-        self._open += 1
+        self._open_count += 1
         try:
             if target.subresource == "portforward":
                 return await _forward(request, self._backend.pod(namespace, name))
-            container = container_of(pod, request.query.get("container") or None)
-            return await _talk(request, target, self._backend.container(namespace, name, container))
+            container = choose_container(pod, request.query.get("container") or None)
+            return await _exec_or_attach(request, target, self._backend.container(namespace, name, container))
         finally:
-            self._open -= 1
+            self._open_count -= 1
 
 
 # Exec and attach
 
 
-async def _talk(request: web.Request, target: Target, container: Container) -> web.StreamResponse:
+async def _exec_or_attach(request: web.Request, target: Target, container: Container) -> web.StreamResponse:
     query = request.query
-    terminal, stdin = flag(query, "tty"), flag(query, "stdin")
+    terminal, stdin = parse_flag(query, "tty"), parse_flag(query, "stdin")
     command = query.getall("command", [])
     requested = [
-        channel for channel in (Channel.STDIN, Channel.STDOUT, Channel.STDERR) if _asked(request, channel)
+        channel
+        for channel in (Channel.STDIN, Channel.STDOUT, Channel.STDERR)
+        if _is_requested(request, channel)
     ]
     if not requested:
         raise BadRequest("you must specify at least 1 of stdin, stdout, stderr")
     if target.subresource == "exec" and not command:
         raise BadRequest("you must specify at least one command for the container")
-    response, wire = await _wire(
+    response, wire = await _open_wire(
         request, [*requested, Channel.ERROR, *([Channel.RESIZE] if terminal else [])]
     )
     if wire is None:
@@ -90,31 +92,33 @@ async def _talk(request: web.Request, target: Target, container: Container) -> w
         else:
             program = await container.attach()
     except ApiError as error:
-        await wire.finish(error.status())
+        await wire.finish(error.to_status())
         return response
-    await converse(wire, program)
+    await run_session(wire, program)
     return response
 
 
-def _asked(request: web.Request, channel: Channel) -> bool:
+def _is_requested(request: web.Request, channel: Channel) -> bool:
     """Returns whether the client requested a stream. With a terminal, stderr is merged into stdout."""
-    if channel is Channel.STDERR and flag(request.query, "tty"):
+    if channel is Channel.STDERR and parse_flag(request.query, "tty"):
         return False
-    return flag(request.query, channel.name.lower())
+    return parse_flag(request.query, channel.name.lower())
 
 
-async def _wire(request: web.Request, streams: Sequence[Channel]) -> tuple[web.StreamResponse, Wire | None]:
+async def _open_wire(
+    request: web.Request, streams: Sequence[Channel]
+) -> tuple[web.StreamResponse, Wire | None]:
     """Upgrades the connection, and returns the response and the wire to the client.
 
     The wire is None if a SPDY client did not open its streams.
     """
-    if _wants(request, "websocket"):
-        socket = await _socket(request, (channels.V5, channels.V4, channels.V1), optional=True)
+    if _is_upgrade_to(request, "websocket"):
+        socket = await _upgrade_to_websocket(request, (channels.V5, channels.V4, channels.V1), optional=True)
         wire = ChannelWire(socket, streams)
         # Browser clients wait for this message before they accept input.
         await wire.send(Channel.STDOUT if Channel.STDOUT in streams else Channel.ERROR, b"")
         return socket, wire
-    response, multiplexer = await _spdy(request, (channels.V4,))
+    response, multiplexer = await _upgrade_to_spdy(request, (channels.V4,))
     spdy_wire = SpdyWire(multiplexer)
     if await spdy_wire.open(streams):
         return response, spdy_wire
@@ -126,13 +130,13 @@ async def _wire(request: web.Request, streams: Sequence[Channel]) -> tuple[web.S
 # Port-forward
 
 
-async def _forward(request: web.Request, pod: Pod) -> web.StreamResponse:
-    if not _wants(request, "websocket"):
-        response, multiplexer = await _spdy(request, (PORT_FORWARD,))
+async def _forward(request: web.Request, pod: ForwardablePod) -> web.StreamResponse:
+    if not _is_upgrade_to(request, "websocket"):
+        response, multiplexer = await _upgrade_to_spdy(request, (PORT_FORWARD,))
         await SpdyForwarder(multiplexer, pod).run()
         return response
-    if TUNNEL in _offered(request, "Sec-WebSocket-Protocol"):
-        socket = await _socket(request, (TUNNEL,))
+    if TUNNEL in _parse_offered_protocols(request, "Sec-WebSocket-Protocol"):
+        socket = await _upgrade_to_websocket(request, (TUNNEL,))
         await SpdyForwarder(Multiplexer(WebSocketDuplex(socket)), pod).run()
         return socket
     ports: list[str] = []
@@ -140,7 +144,7 @@ async def _forward(request: web.Request, pod: Pod) -> web.StreamResponse:
         ports += value.split(",")
     if not ports or len(ports) > MAX_PORTS or not all(map(is_port, ports)):
         raise BadRequest(f'query parameter "ports" must name 1 to {MAX_PORTS} ports: ?ports=80,443')
-    socket = await _socket(request, (channels.V4,), optional=True)
+    socket = await _upgrade_to_websocket(request, (channels.V4,), optional=True)
     await forward_channels(socket, pod, [int(port) for port in ports])
     return socket
 
@@ -148,12 +152,12 @@ async def _forward(request: web.Request, pod: Pod) -> web.StreamResponse:
 # Upgrades
 
 
-def _wants(request: web.Request, protocol: str) -> bool:
+def _is_upgrade_to(request: web.Request, protocol: str) -> bool:
     upgrade = "upgrade" in request.headers.get("Connection", "").lower()
     return upgrade and request.headers.get("Upgrade", "").lower() == protocol.lower()
 
 
-def _offered(request: web.Request, header: str) -> list[str]:
+def _parse_offered_protocols(request: web.Request, header: str) -> list[str]:
     """Returns the protocols that the client lists in a header, in its order of preference."""
     protocols: list[str] = []
     for value in request.headers.getall(header, []):
@@ -161,12 +165,12 @@ def _offered(request: web.Request, header: str) -> list[str]:
     return protocols
 
 
-def _agreed(request: web.Request, header: str, served: Sequence[str]) -> str | None:
+def _negotiate_protocol(request: web.Request, header: str, served: Sequence[str]) -> str | None:
     """Returns the client's first protocol that is in `served`, or None if it offered none.
 
     Raises Forbidden if it offered only other protocols.
     """
-    offered = _offered(request, header)
+    offered = _parse_offered_protocols(request, header)
     protocol = next((name for name in offered if name in served), None)
     if offered and protocol is None:
         raise Forbidden(
@@ -176,20 +180,22 @@ def _agreed(request: web.Request, header: str, served: Sequence[str]) -> str | N
     return protocol
 
 
-async def _socket(
+async def _upgrade_to_websocket(
     request: web.Request, served: Sequence[str], *, optional: bool = False
 ) -> web.WebSocketResponse:
-    if _agreed(request, "Sec-WebSocket-Protocol", served) is None and not optional:
+    if _negotiate_protocol(request, "Sec-WebSocket-Protocol", served) is None and not optional:
         raise BadRequest(f"Sec-WebSocket-Protocol is required: {', '.join(served)}")
-    socket = web.WebSocketResponse(protocols=served, compress=False, timeout=CLOSE_WITHIN_S)
+    socket = web.WebSocketResponse(protocols=served, compress=False, timeout=CLOSE_TIMEOUT_S)
     await socket.prepare(request)
     return socket
 
 
-async def _spdy(request: web.Request, served: Sequence[str]) -> tuple[web.StreamResponse, Multiplexer]:
-    protocol = _agreed(request, _VERSIONS, served)
+async def _upgrade_to_spdy(
+    request: web.Request, served: Sequence[str]
+) -> tuple[web.StreamResponse, Multiplexer]:
+    protocol = _negotiate_protocol(request, _VERSION_HEADER, served)
     if protocol is None:
-        raise BadRequest(f"unable to upgrade: {_VERSIONS} is required")
-    headers = {"Connection": "Upgrade", "Upgrade": SPDY, _VERSIONS: protocol}
+        raise BadRequest(f"unable to upgrade: {_VERSION_HEADER} is required")
+    headers = {"Connection": "Upgrade", "Upgrade": SPDY, _VERSION_HEADER: protocol}
     response = web.StreamResponse(status=101, headers=headers)
     return response, Multiplexer(await take_over(request, response))

@@ -10,19 +10,19 @@ from aiohttp import web
 
 from faultlab_embedded.apiserver.backend import NodeBackend
 from faultlab_embedded.apiserver.formats import Object, read_body, reply_object
-from faultlab_embedded.apiserver.streams import pump
-from faultlab_embedded.apiserver.target import Target, flag, integer, write_of
+from faultlab_embedded.apiserver.streams import stream_chunks
+from faultlab_embedded.apiserver.target import Target, parse_flag, parse_integer, parse_write_options
 from faultlab_embedded.controllers.pods import is_ready, is_terminating
 from faultlab_embedded.store.deletion import DeleteOptions
 from faultlab_embedded.store.errors import BadRequest, MethodNotAllowed, TooManyRequests, Unclassified
 from faultlab_embedded.store.objects import now_rfc3339
 from faultlab_embedded.store.registry import Registry
-from faultlab_embedded.store.selectors import match_labels
+from faultlab_embedded.store.selectors import compile_label_selector
 
 _BUDGETS = "poddisruptionbudgets.policy"
 
 
-class Pods:
+class PodHandlers:
     """Handlers of pods/log and pods/eviction."""
 
     def __init__(self, registry: Registry, backend: NodeBackend) -> None:
@@ -39,22 +39,24 @@ class Pods:
     async def _log(self, request: web.Request, target: Target) -> web.StreamResponse:
         query = request.query
         pod = self._registry.get("pods", target.namespace, target.name or "")
-        container = container_of(pod, query.get("container") or None)
-        limit_bytes = integer(query, "limitBytes", least=1)
+        container = choose_container(pod, query.get("container") or None)
+        limit_bytes = parse_integer(query, "limitBytes", minimum=1)
         chunks = self._backend.logs(
             pod["metadata"]["namespace"],
             pod["metadata"]["name"],
             container,
-            follow=flag(query, "follow"),
-            tail_lines=integer(query, "tailLines", least=0),
-            previous=flag(query, "previous"),
-            timestamps=flag(query, "timestamps"),
-            since=_since(query),
+            follow=parse_flag(query, "follow"),
+            tail_lines=parse_integer(query, "tailLines", minimum=0),
+            previous=parse_flag(query, "previous"),
+            timestamps=parse_flag(query, "timestamps"),
+            since=_parse_since(query),
         )
         response = web.StreamResponse(
             headers={"Content-Type": "text/plain", "Cache-Control": "no-cache, private"}
         )
-        await pump(request, response, chunks if limit_bytes is None else _limited(chunks, limit_bytes))
+        await stream_chunks(
+            request, response, chunks if limit_bytes is None else _limit_bytes(chunks, limit_bytes)
+        )
         return response
 
     async def _evict(self, request: web.Request, target: Target) -> web.Response:
@@ -63,7 +65,7 @@ class Pods:
         pod = self._registry.get("pods", target.namespace, name)
         if (body.get("metadata") or {}).get("name", name) != name:
             raise BadRequest("name in URL does not match name in Eviction object")
-        write, options = write_of(request), _delete_options(body.get("deleteOptions") or {})
+        write, options = parse_write_options(request), _parse_delete_options(body.get("deleteOptions") or {})
         # A dry run comes first, so that an eviction that fails its preconditions does not use up the budget.
         self._registry.remove("pods", target.namespace, name, replace(options, dry_run=True), write)
         dry_run = write.dry_run or options.dry_run
@@ -71,7 +73,7 @@ class Pods:
         if phase not in ("Succeeded", "Failed", "Pending") and not is_terminating(pod):
             self._check_budget(pod, dry_run=dry_run)
         if not dry_run:
-            self._registry.modify("pods", target.namespace, name, _disrupted, "status")
+            self._registry.modify("pods", target.namespace, name, _mark_disrupted, "status")
             self._registry.remove("pods", target.namespace, name, replace(options, version=None), write)
         return reply_object(
             {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201},
@@ -84,7 +86,7 @@ class Pods:
         budgets = [
             budget
             for budget in self._registry.list(_BUDGETS, meta["namespace"])
-            if match_labels(budget["spec"].get("selector"))(meta.get("labels") or {})
+            if compile_label_selector(budget["spec"].get("selector"))(meta.get("labels") or {})
         ]
         if not budgets:
             return
@@ -111,7 +113,7 @@ class Pods:
             self._registry.patch(_BUDGETS, meta["namespace"], name, patch, "status")
 
 
-def _delete_options(options: Object) -> DeleteOptions:
+def _parse_delete_options(options: Object) -> DeleteOptions:
     preconditions = options.get("preconditions") or {}
     return DeleteOptions(
         grace_seconds=options.get("gracePeriodSeconds"),
@@ -121,7 +123,7 @@ def _delete_options(options: Object) -> DeleteOptions:
     )
 
 
-def _disrupted(pod: Object) -> Object:
+def _mark_disrupted(pod: Object) -> Object:
     """Returns the pod with the DisruptionTarget condition.
 
     A Job's podFailurePolicy uses the condition to tell an eviction from a failure.
@@ -141,7 +143,7 @@ def _disrupted(pod: Object) -> Object:
     return {**pod, "status": {**pod["status"], "conditions": [*others, target]}}
 
 
-def container_of(pod: Object, wanted: str | None) -> str:
+def choose_container(pod: Object, requested: str | None) -> str:
     """Returns the name of the requested container, or of the pod's only container if none is requested.
 
     Raises BadRequest if the pod has no such container, or has several and none is named.
@@ -149,24 +151,24 @@ def container_of(pod: Object, wanted: str | None) -> str:
     spec, name = pod["spec"], pod["metadata"]["name"]
     app_names = [container["name"] for container in spec["containers"]]
     init_names = [container["name"] for container in spec.get("initContainers") or []]
-    if wanted is None:
+    if requested is None:
         if len(app_names) == 1:
             return str(app_names[0])
         raise BadRequest(
             f"a container name must be specified for pod {name}, choose one of: [{' '.join(app_names)}]"
             + (f" or one of the init containers: [{' '.join(init_names)}]" if init_names else "")
         )
-    if wanted not in app_names + init_names:
-        raise BadRequest(f"container {wanted} is not valid for pod {name}")
-    return wanted
+    if requested not in app_names + init_names:
+        raise BadRequest(f"container {requested} is not valid for pod {name}")
+    return requested
 
 
-def _since(query: Mapping[str, str]) -> datetime | None:
+def _parse_since(query: Mapping[str, str]) -> datetime | None:
     """Returns the time from `sinceSeconds` or `sinceTime` at which the log starts, or None for the whole log.
 
     Raises BadRequest if a value is invalid or both are given.
     """
-    seconds, text = integer(query, "sinceSeconds", least=1), query.get("sinceTime", "")
+    seconds, text = parse_integer(query, "sinceSeconds", minimum=1), query.get("sinceTime", "")
     if seconds is not None and text:
         raise BadRequest("at most one of `sinceTime` or `sinceSeconds` may be specified")
     if seconds is not None:
@@ -182,15 +184,15 @@ def _since(query: Mapping[str, str]) -> datetime | None:
         raise BadRequest(f"invalid sinceTime: {text!r} is no time of RFC 3339") from None
 
 
-async def _limited(pieces: AsyncIterator[bytes], remaining: int) -> AsyncIterator[bytes]:
+async def _limit_bytes(chunks: AsyncIterator[bytes], remaining: int) -> AsyncIterator[bytes]:
     """Yields the first `remaining` bytes of the chunks, then closes their iterator."""
     try:
-        async for chunk in pieces:
+        async for chunk in chunks:
             yield chunk[:remaining]
             remaining -= len(chunk)
             if remaining <= 0:
                 return
     finally:
-        close = getattr(pieces, "aclose", None)
+        close = getattr(chunks, "aclose", None)
         if close is not None:
             await close()

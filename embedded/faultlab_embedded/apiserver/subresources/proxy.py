@@ -17,9 +17,9 @@ from multidict import CIMultiDict
 from yarl import URL
 
 from faultlab_embedded.apiserver.backend import NodeBackend
-from faultlab_embedded.apiserver.streams import pump
+from faultlab_embedded.apiserver.streams import stream_chunks
 from faultlab_embedded.apiserver.target import Target
-from faultlab_embedded.kinds.podspec import lasting_containers
+from faultlab_embedded.kinds.podspec import list_long_running_containers
 from faultlab_embedded.store.errors import BadRequest, MethodNotAllowed, ServiceUnavailable
 from faultlab_embedded.store.registry import Registry
 
@@ -41,7 +41,7 @@ _NOT_FORWARDED = _HOP_BY_HOP | {"host", "authorization", "content-length"}
 
 
 @dataclass(frozen=True, slots=True)
-class Address:
+class ProxyAddress:
     """A parsed `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT` from a proxy path."""
 
     scheme: str
@@ -49,15 +49,15 @@ class Address:
     port: str
 
 
-def parse_address(text: str) -> Address:
+def parse_address(text: str) -> ProxyAddress:
     """Parses the name in a proxy path. Raises BadRequest for more than three parts or an unknown scheme."""
     parts = text.split(":")
     if len(parts) == 1:
-        return Address("http", parts[0], "")
+        return ProxyAddress("http", parts[0], "")
     if len(parts) == 2:
-        return Address("http", parts[0], parts[1])
+        return ProxyAddress("http", parts[0], parts[1])
     if len(parts) == 3 and parts[0] in ("http", ""):
-        return Address("http", parts[1], parts[2])
+        return ProxyAddress("http", parts[1], parts[2])
     raise BadRequest(f"invalid proxy target {text!r}: expected NAME, NAME:PORT or http:NAME:PORT")
 
 
@@ -84,32 +84,34 @@ class Proxy:
             raise MethodNotAllowed("this proxy does not upgrade connections (no WebSocket)")
         address = parse_address(target.name or "")
         if target.resource.key == "pods":
-            base = self._pod(target.namespace or "default", address)
+            base = self._resolve_pod_url(target.namespace or "default", address)
         else:
-            base = self._service(target.namespace or "default", address)
+            base = self._resolve_service_url(target.namespace or "default", address)
         if not target.rest:
             # Redirect to the trailing slash, so that relative links in a page resolve below it.
-            raise web.HTTPMovedPermanently(f"{request.rel_url.raw_path.rstrip('/')}/{_query(request)}")
+            raise web.HTTPMovedPermanently(
+                f"{request.rel_url.raw_path.rstrip('/')}/{_get_raw_query(request)}"
+            )
         # Take the rest from the raw path, to keep its escapes.
         marker = "/proxy"
         raw = request.rel_url.raw_path
         rest = raw[raw.index(marker, raw.index(f"/{target.resource.plural}/")) + len(marker) :]
         return await self._forward(request, base + rest)
 
-    async def pass_on(self, request: web.Request, namespace: str, pod: str) -> web.StreamResponse:
+    async def forward_to_pod(self, request: web.Request, namespace: str, pod: str) -> web.StreamResponse:
         """Forwards one request with its path unchanged to `pod`, given as `NAME:PORT`.
 
         Raises like `handle`.
         """
         return await self._forward(
-            request, self._pod(namespace, parse_address(pod)) + request.rel_url.raw_path
+            request, self._resolve_pod_url(namespace, parse_address(pod)) + request.rel_url.raw_path
         )
 
-    def _pod(self, namespace: str, address: Address) -> str:
+    def _resolve_pod_url(self, namespace: str, address: ProxyAddress) -> str:
         pod = self._registry.get("pods", namespace, address.name)
         port = address.port
         ports: list[dict[str, Any]] = []
-        for container in lasting_containers(pod["spec"]):
+        for container in list_long_running_containers(pod["spec"]):
             ports += container.get("ports") or ()
         if not port:
             port = str(ports[0]["containerPort"]) if ports else "80"
@@ -118,9 +120,9 @@ class Proxy:
             if not named:
                 raise BadRequest(f"pod {address.name} has no port named {port!r}")
             port = str(named[0])
-        return self._base(namespace, address.name, port)
+        return self._build_base_url(namespace, address.name, port)
 
-    def _service(self, namespace: str, address: Address) -> str:
+    def _resolve_service_url(self, namespace: str, address: ProxyAddress) -> str:
         """Returns the base URL of a ready pod behind the service port.
 
         Raises ServiceUnavailable if there is none.
@@ -143,10 +145,10 @@ class Proxy:
                 for ready in subset.get("addresses") or ():
                     target_ref = ready.get("targetRef") or {}
                     if port.get("name", "") == name and target_ref.get("kind") == "Pod":
-                        return self._base(namespace, target_ref["name"], port["port"])
+                        return self._build_base_url(namespace, target_ref["name"], port["port"])
         raise ServiceUnavailable(f'no endpoints available for service "{address.name}"')
 
-    def _base(self, namespace: str, pod: str, port: str | int) -> str:
+    def _build_base_url(self, namespace: str, pod: str, port: str | int) -> str:
         """Returns the URL of a pod's port. Raises the node's error if the pod is not running."""
         host = self._backend.address(namespace, pod)
         return f"http://{f'[{host}]' if ':' in host else host}:{port}"
@@ -161,7 +163,7 @@ class Proxy:
         headers["X-Forwarded-Proto"] = request.scheme
         if request.remote:
             headers["X-Forwarded-For"] = request.remote
-        url = address + _query(request)
+        url = address + _get_raw_query(request)
         body = request.content if request.body_exists else None
         try:
             upstream = await self._client.request(
@@ -175,19 +177,19 @@ class Proxy:
             return await _stream(request, upstream)
 
 
-def _query(request: web.Request) -> str:
+def _get_raw_query(request: web.Request) -> str:
     """Returns the raw query string with its question mark, or "" if there is none."""
     raw = request.rel_url.raw_query_string
     return f"?{raw}" if raw else ""
 
 
-async def _stream(request: web.Request, answer: aiohttp.ClientResponse) -> web.StreamResponse:
-    response = web.StreamResponse(status=answer.status, reason=answer.reason)
-    for key, value in answer.headers.items():
+async def _stream(request: web.Request, upstream: aiohttp.ClientResponse) -> web.StreamResponse:
+    response = web.StreamResponse(status=upstream.status, reason=upstream.reason)
+    for key, value in upstream.headers.items():
         if key.lower() not in _HOP_BY_HOP:
             response.headers.add(key, value)
     await response.prepare(request)
     # Either side closes the other: the client by disconnecting, the pod by closing or failing.
     with contextlib.suppress(aiohttp.ClientError):
-        await pump(request, response, aiter(answer.content.iter_any()))
+        await stream_chunks(request, response, aiter(upstream.content.iter_any()))
     return response

@@ -6,11 +6,11 @@ from typing import Any
 
 from aiohttp import web
 
-from faultlab_embedded.apiserver.formats import Object, accepted, read_body, reply_object
-from faultlab_embedded.apiserver.patching import read_change
-from faultlab_embedded.apiserver.target import Target, write_of
-from faultlab_embedded.schema.builtin import schema_of
-from faultlab_embedded.schema.decoding import type_error
+from faultlab_embedded.apiserver.formats import Object, negotiate_format, read_body, reply_object
+from faultlab_embedded.apiserver.patching import read_patch
+from faultlab_embedded.apiserver.target import Target, parse_write_options
+from faultlab_embedded.schema.builtin import get_schema
+from faultlab_embedded.schema.decoding import find_type_error
 from faultlab_embedded.store.catalog import Resource, ScalePaths
 from faultlab_embedded.store.errors import (
     Conflict,
@@ -23,48 +23,52 @@ from faultlab_embedded.store.errors import (
 from faultlab_embedded.store.registry import Registry
 
 
-class Scales:
+class ScaleHandlers:
     """Handlers of `.../scale` for every resource that has it."""
 
     def __init__(self, registry: Registry) -> None:
         self._registry = registry
 
     async def handle(self, request: web.Request, target: Target) -> web.Response:
-        response_format = accepted(request)
+        response_format = negotiate_format(request)
         name = target.name or ""
-        current = scale_of(target.resource, self._registry.get(target.resource.key, target.namespace, name))
+        current = build_scale(
+            target.resource, self._registry.get(target.resource.key, target.namespace, name)
+        )
         if request.method == "GET":
             return reply_object(current, as_yaml=response_format.yaml)
         if request.method == "PUT":
             desired = await read_body(request, expected="Scale")
         elif request.method == "PATCH":
-            desired = (await read_change(request, target.resource))(current)
+            desired = (await read_patch(request, target.resource))(current)
         else:
             raise MethodNotAllowed
-        if problem := type_error(desired, schema_of("autoscaling", "v1", "Scale") or {}):
+        if problem := find_type_error(desired, get_schema("autoscaling", "v1", "Scale") or {}):
             if request.method == "PATCH":
-                raise PatchFailed.making(desired, problem)
+                raise PatchFailed.for_undecodable_result(desired, problem)
             raise Undecodable("Scale", "v1", "Scale", problem)
-        replicas = _replicas(desired, name)
+        replicas = _parse_replicas(desired, name)
         version = (desired.get("metadata") or {}).get("resourceVersion")
-        paths = _paths(target.resource)
+        paths = _get_scale_paths(target.resource)
 
         def change(obj: Object) -> Object:
             if version and version != obj["metadata"]["resourceVersion"]:
                 raise Conflict.of(target.resource.key, name)
-            return _set(obj, paths.spec_replicas, replicas)
+            return _set_at_path(obj, paths.spec_replicas, replicas)
 
         scaled = self._registry.modify(
-            target.resource.key, target.namespace, name, change, None, write_of(request)
+            target.resource.key, target.namespace, name, change, None, parse_write_options(request)
         )
-        return reply_object(scale_of(target.resource, scaled), as_yaml=response_format.yaml)
+        return reply_object(build_scale(target.resource, scaled), as_yaml=response_format.yaml)
 
 
-def scale_of(resource: Resource, obj: Object) -> Object:
+def build_scale(resource: Resource, obj: Object) -> Object:
     """Builds the Scale object of a scalable object."""
-    paths, meta = _paths(resource), obj["metadata"]
-    selector = _selector(_get(obj, paths.selector) if paths.selector else _get(obj, "spec.selector"))
-    status: Object = {"replicas": _get(obj, paths.status_replicas) or 0}
+    paths, meta = _get_scale_paths(resource), obj["metadata"]
+    selector = _format_selector(
+        _get_at_path(obj, paths.selector) if paths.selector else _get_at_path(obj, "spec.selector")
+    )
+    status: Object = {"replicas": _get_at_path(obj, paths.status_replicas) or 0}
     if selector:
         status["selector"] = selector
     metadata_keys = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
@@ -73,17 +77,17 @@ def scale_of(resource: Resource, obj: Object) -> Object:
         "apiVersion": "autoscaling/v1",
         "metadata": {key: meta[key] for key in metadata_keys if key in meta},
         # Zero replicas are omitted, as in kube-apiserver.
-        "spec": {"replicas": replicas} if (replicas := _get(obj, paths.spec_replicas)) else {},
+        "spec": {"replicas": replicas} if (replicas := _get_at_path(obj, paths.spec_replicas)) else {},
         "status": status,
     }
 
 
-def _paths(resource: Resource) -> ScalePaths:
+def _get_scale_paths(resource: Resource) -> ScalePaths:
     assert resource.scale is not None  # the router sends only such resources here
     return resource.scale
 
 
-def _replicas(scale: Object, name: str) -> int:
+def _parse_replicas(scale: Object, name: str) -> int:
     """Returns a Scale's desired replicas. Raises Invalid if the number is negative."""
     replicas = int((scale.get("spec") or {}).get("replicas") or 0)
     if replicas < 0:
@@ -92,13 +96,13 @@ def _replicas(scale: Object, name: str) -> int:
     return replicas
 
 
-def _get(obj: Any, path: str) -> Any:
+def _get_at_path(obj: Any, path: str) -> Any:
     for key in path.split("."):
         obj = obj.get(key) if isinstance(obj, dict) else None
     return obj
 
 
-def _set(obj: Object, path: str, value: int) -> Object:
+def _set_at_path(obj: Object, path: str, value: int) -> Object:
     *parents, last = path.split(".")
     inner = obj
     for key in parents:
@@ -107,7 +111,7 @@ def _set(obj: Object, path: str, value: int) -> Object:
     return obj
 
 
-def _selector(value: Any) -> str:
+def _format_selector(value: Any) -> str:
     """Formats a label selector as text. Custom resources already store theirs as text."""
     if not isinstance(value, dict):
         return str(value or "")

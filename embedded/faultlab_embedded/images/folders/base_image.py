@@ -3,7 +3,7 @@
 import re
 import sys
 
-_OF_DEBIAN = {
+_DEBIAN_DIRECTORIES = {
     "": "bin boot dev etc home lib lib64 media mnt opt proc root run sbin srv sys tmp usr var",
     "/etc": "apt/apt.conf.d apt/preferences.d apt/sources.list.d apt/trusted.gpg.d ca-certificates cron.d "
     "cron.daily default init.d ld.so.conf.d logrotate.d opt pam.d profile.d security skel "
@@ -16,15 +16,15 @@ _OF_DEBIAN = {
 """Debian's standard directories, by parent. Alpine and Ubuntu have nearly the same."""
 
 
-def directories(python: str) -> list[str]:
+def list_directories(python: str) -> list[str]:
     """Returns the directories of the image `python` with this tag, without their parents."""
     system_directories: list[str] = []
-    for parent, names in _OF_DEBIAN.items():
+    for parent, names in _DEBIAN_DIRECTORIES.items():
         system_directories += [f"{parent}/{name}" for name in names.split()]
-    return [*system_directories, *of_environment("/usr/local", python)]
+    return [*system_directories, *list_python_directories("/usr/local", python)]
 
 
-def of_environment(prefix: str, python: str) -> list[str]:
+def list_python_directories(prefix: str, python: str) -> list[str]:
     """Returns the directories of a Python installation or a virtual environment."""
     match = re.match(r"\d+\.\d+", python)
     version = match[0] if match else f"{sys.version_info.major}.{sys.version_info.minor}"

@@ -20,13 +20,13 @@ from faultlab_embedded.images.image import STANDARD_PATH, Image
 from faultlab_embedded.images.resolution import Resolution
 from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.images.settings import ImageSettings
-from faultlab_embedded.images.versions import dotted
+from faultlab_embedded.images.versions import format_version
 
 _MAX_SKIPPED_SHOWN = 8
 
 
 @dataclass(frozen=True)
-class Built:
+class BuiltImage:
     """An image that is built from a folder, and its locations in the cache."""
 
     name: str
@@ -41,12 +41,12 @@ class Built:
 
         A virtual environment's link may be the lab's, and may vanish.
         """
-        return os.path.realpath(self.python.executable())
+        return os.path.realpath(self.python.find_executable())
 
     @property
     def code(self) -> Path:
         """The cache directory of the image's files."""
-        return self.cache / CODE / _key(files.fingerprint(self.stage.files))
+        return self.cache / CODE / _hash_cache_key(files.fingerprint(self.stage.files))
 
     @cached_property
     def packages(self) -> Path:
@@ -63,8 +63,12 @@ class Built:
             )
             for install in self.stage.installs
         ]
-        sources = _machine_sources(self.folder) if installs else []
-        return self.cache / PACKAGES / _key([self.interpreter, self.python.build.version, installs, sources])
+        sources = _read_machine_sources(self.folder) if installs else []
+        return (
+            self.cache
+            / PACKAGES
+            / _hash_cache_key([self.interpreter, self.python.build.version, installs, sources])
+        )
 
     @property
     def entries(self) -> list[Path]:
@@ -75,17 +79,23 @@ class Built:
             *([self.python.build.directory] if self.python.build.cached else []),
         ]
 
-    def image(self) -> Image:
+    def to_image(self) -> Image:
         stage, environment = self.stage, str(self.packages)
         user, uid = stage.account
-        env = {"LANG": "C.UTF-8", "PYTHON_VERSION": dotted(self.python.build.version), "HOME": stage.home}
+        env = {
+            "LANG": "C.UTF-8",
+            "PYTHON_VERSION": format_version(self.python.build.version),
+            "HOME": stage.home,
+        }
         env |= stage.env
         extra_path = [
             directory
             for directory in env.pop("PATH").split(":")
             if directory not in ("", *STANDARD_PATH.split(":"))
         ]
-        omissions = f"{self.name} was built without {_skipped(self.name, stage)}" if stage.skipped else ""
+        omissions = (
+            f"{self.name} was built without {_describe_skipped(self.name, stage)}" if stage.skipped else ""
+        )
         return Image(
             pattern=self.name,
             path=(f"{environment}/bin", *extra_path),
@@ -106,17 +116,17 @@ class Built:
         )
 
 
-def build(settings: ImageSettings, name: str, folder: Folder, progress: Progress = no_progress) -> Built:
+def build(settings: ImageSettings, name: str, folder: Folder, progress: Progress = no_progress) -> BuiltImage:
     """Builds a folder's image, adding what is missing to the cache. Raises ImageError.
 
     `progress` is called only for steps that take time.
     """
-    stage = _read(name, folder)
-    resolver = _resolver(settings)
-    python = resolver.resolve(_python_image(stage), progress)
-    built = Built(name, folder, stage, python, resolver.cache.root)
+    stage = _read_stage(name, folder)
+    resolver = _make_resolver(settings)
+    python = resolver.resolve(_get_python_image_name(stage), progress)
+    built = BuiltImage(name, folder, stage, python, resolver.cache.root)
     if stage.installs and not built.packages.exists() and not packages.can_install(built.interpreter):
-        built = replace(built, python=_with_pip(settings, built, progress))
+        built = replace(built, python=_resolve_python_with_pip(settings, built, progress))
     installs = [
         pip_install._replace(variables={**folder.pip_variables, **pip_install.variables})
         for pip_install in stage.installs
@@ -129,33 +139,33 @@ def build(settings: ImageSettings, name: str, folder: Folder, progress: Progress
         resolver.cache.fill(built.code, lambda staging, _: files.write(stage.files, staging))
     except (ImageError, OSError, ValueError) as error:
         variables = stage.variables | folder.pip_variables | folder.build_args
-        machine_indexes = [address for _, address in _machine_sources(folder)]
-        problem = logins.hide(str(error), installs, variables, machine_indexes)
+        machine_indexes = [address for _, address in _read_machine_sources(folder)]
+        problem = logins.mask_secrets(str(error), installs, variables, machine_indexes)
         # A package that is built from source may need what apt-get would have installed.
-        hint = f" (left out of its Dockerfile: {_skipped(name, stage)})" if stage.skipped else ""
+        hint = f" (left out of its Dockerfile: {_describe_skipped(name, stage)})" if stage.skipped else ""
         raise ImageError(f"cannot build {name} from {folder.path}: {problem}{hint}") from None
     return built
 
 
-def present(settings: ImageSettings, name: str, folder: Folder) -> Built | None:
+def find_built(settings: ImageSettings, name: str, folder: Folder) -> BuiltImage | None:
     """Returns the image if its packages are installed. Changes nothing. Raises ImageError."""
-    stage = _read(name, folder)
-    for resolver in (_resolver(settings), Resolver(replace(settings, search_path=""))):
-        if python := resolver.present(_python_image(stage)):
-            built = Built(name, folder, stage, python, resolver.cache.root)
+    stage = _read_stage(name, folder)
+    for resolver in (_make_resolver(settings), Resolver(replace(settings, search_path=""))):
+        if python := resolver.resolve_offline(_get_python_image_name(stage)):
+            built = BuiltImage(name, folder, stage, python, resolver.cache.root)
             if built.packages.exists():
                 return built
     return None
 
 
-def _read(name: str, folder: Folder) -> Stage:
+def _read_stage(name: str, folder: Folder) -> Stage:
     stage = recipe.read(name, folder)
     if stage.account[1]:
         files.put(stage.files, stage.home, None)
     return stage
 
 
-def _resolver(settings: ImageSettings) -> Resolver:
+def _make_resolver(settings: ImageSettings) -> Resolver:
     """Returns a resolver that also finds the lab's own interpreter, which pipx and uv leave off the PATH."""
     interpreter_directory = os.path.dirname(os.path.realpath(sys.executable))
     return Resolver(
@@ -163,14 +173,16 @@ def _resolver(settings: ImageSettings) -> Resolver:
     )
 
 
-def _python_image(stage: Stage) -> str:
-    return f"python:{stage.python or dotted(sys.version_info[:2])}"
+def _get_python_image_name(stage: Stage) -> str:
+    return f"python:{stage.python or format_version(sys.version_info[:2])}"
 
 
-def _with_pip(settings: ImageSettings, built: Built, progress: Progress) -> Resolution:
+def _resolve_python_with_pip(settings: ImageSettings, built: BuiltImage, progress: Progress) -> Resolution:
     """Returns conda-forge's Python in place of one that cannot install packages."""
     try:
-        return Resolver(replace(settings, search_path="")).resolve(_python_image(built.stage), progress)
+        return Resolver(replace(settings, search_path="")).resolve(
+            _get_python_image_name(built.stage), progress
+        )
     except ImageError as error:
         raise ImageError(
             f"cannot build {built.name}: {built.interpreter} has no ensurepip (install python3-venv), "
@@ -178,24 +190,24 @@ def _with_pip(settings: ImageSettings, built: Built, progress: Progress) -> Reso
         ) from error
 
 
-def _skipped(name: str, stage: Stage) -> str:
+def _describe_skipped(name: str, stage: Stage) -> str:
     """Lists the skipped parts of the Dockerfile in one line, up to _MAX_SKIPPED_SHOWN of them."""
     shown, rest = stage.skipped[:_MAX_SKIPPED_SHOWN], stage.skipped[_MAX_SKIPPED_SHOWN:]
     more = [f"and {len(rest)} more, which `faultlab images pull {name}` lists"] if rest else []
     return "; ".join([*shown, *more])
 
 
-def _machine_sources(folder: Folder) -> list[Option]:
+def _read_machine_sources(folder: Folder) -> list[Option]:
     """Returns the index options that the user's own settings give pip."""
     variables = os.environ | folder.pip_variables
-    paths = map(Path, indexes.configuration_paths(variables, os.path.expanduser("~")))
+    paths = map(Path, indexes.list_configuration_paths(variables, os.path.expanduser("~")))
     try:
-        return indexes.pip_options(
+        return indexes.read_pip_options(
             [files.read_text(path) for path in paths if os.path.isfile(path)], variables
         )
     except (OSError, ValueError):
-        return indexes.pip_options([], variables)  # pip reports a broken file.
+        return indexes.read_pip_options([], variables)  # pip reports a broken file.
 
 
-def _key(contents: object) -> str:
+def _hash_cache_key(contents: object) -> str:
     return hashlib.sha256(json.dumps(contents).encode()).hexdigest()[:24]

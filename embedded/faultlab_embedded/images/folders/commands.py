@@ -15,7 +15,7 @@ from faultlab_embedded.images.folders import (
     installs,
     missing_arguments,
 )
-from faultlab_embedded.images.folders.files import matching, put, subtree
+from faultlab_embedded.images.folders.files import find_matching, get_subtree, put
 from faultlab_embedded.images.folders.shell import Shell
 from faultlab_embedded.images.folders.stage import FIRST_UID
 
@@ -30,7 +30,7 @@ _WITHOUT_EFFECT = ("set", "true", "echo", "ls", "chown", "chgrp", "groupadd", "a
 """Commands that change nothing here. A container has one user, who owns all its files."""
 
 
-def run(shell: Shell, script: str) -> list[str]:
+def apply_script(shell: Shell, script: str) -> list[str]:
     """Applies a shell script to the stage. Returns a short summary of each command that it had to skip.
 
     Raises OSError and ValueError.
@@ -39,25 +39,25 @@ def run(shell: Shell, script: str) -> list[str]:
     first_install = len(stage.installs)
     skipped: list[str] = []
     depth, is_rest_conditional = 0, False
-    for command in dockerfile.commands(script):
-        change = dockerfile.nesting(command)
+    for command in dockerfile.split_commands(script):
+        change = dockerfile.count_nesting_change(command)
         if depth == 0 and change <= 0 and not is_rest_conditional:
             if not _apply(shell, command):
-                skipped.append(_beginning(command))
-                _leave_out(shell, command, skipped[-1])
+                skipped.append(_summarize(command))
+                _record_skipped(shell, command, skipped[-1])
             continue
-        if inner := dockerfile.without_keywords(command):
-            summary = _beginning(inner)
+        if inner := dockerfile.strip_keywords(command):
+            summary = _summarize(inner)
             if not re.match(r"(if|for|while|until|case|fi|done|esac)\b", inner):
                 summary = f"conditional {summary}"
                 skipped.append(summary)
             elif change > 0:
                 skipped.append(summary := summary.split()[0])
-            earlier_hint_count = len(stage.doubts)
-            _leave_out(shell, inner, summary)
+            earlier_hint_count = len(stage.index_hints)
+            _record_skipped(shell, inner, summary)
             # Without this, a line that ends in a conditional choice of index would pass.
             stage.installs[first_install:] = [
-                install._replace(doubts=(*install.doubts, *stage.doubts[earlier_hint_count:]))
+                install._replace(index_hints=(*install.index_hints, *stage.index_hints[earlier_hint_count:]))
                 for install in stage.installs[first_install:]
             ]
             is_rest_conditional |= bool(_AFFECTS_THE_REST.search(inner))
@@ -65,14 +65,14 @@ def run(shell: Shell, script: str) -> list[str]:
     return list(dict.fromkeys(skipped))
 
 
-def _leave_out(shell: Shell, command: str, summary: str) -> None:
+def _record_skipped(shell: Shell, command: str, summary: str) -> None:
     """Records what a skipped command may have changed: the package index, variables and directories."""
-    doubts.note_skipped(shell, command, summary)
+    doubts.record_skipped_command(shell, command, summary)
     shell.unknown_variables.update(re.findall(r"(?:^|export\s|\)\s)\s*(\w+)=", command))
-    _note_directories(shell, command)
+    _record_directories(shell, command)
 
 
-def _beginning(command: str) -> str:
+def _summarize(command: str) -> str:
     """Summarizes a command as its program and its subcommand or script.
 
     Any other word may be a password, and this text goes into the pod's status and the verdict.
@@ -85,14 +85,14 @@ def _beginning(command: str) -> str:
     return f"{name} {second}" if is_plain and name not in ("echo", "printf") else name
 
 
-def _words(shell: Shell, command: str) -> list[str] | None:
+def _split_words(shell: Shell, command: str) -> list[str] | None:
     """Returns a simple command's words; None if they depend on something that only a real build knows."""
     if _NEEDS_A_SHELL.search(re.sub(r"""'[^']*'|"(?:[^"$`]|\$(?!\())*\"""", "", command)):
         return None
     if shell.unknown_variables.intersection(re.findall(r"\$\{?(\w+)", command)):
         return None
     try:
-        return dockerfile.words(command, {"HOME": shell.home} | shell.variables)
+        return dockerfile.expand_words(command, {"HOME": shell.home} | shell.variables)
     except ValueError:
         return None
 
@@ -102,10 +102,10 @@ def _apply(shell: Shell, command: str) -> bool:
     if redirection := _TO_PIP_CONF.search(command):
         return _write_pip_conf(shell, command, redirection)
     if "pip" in command:
-        for argument in missing_arguments.in_index_options(shell.missing, command):
-            shell.doubt(missing_arguments.describe("an index option", argument))
-        command = _without_empty_extra_indexes(shell, command)
-    words = _words(shell, command)
+        for argument in missing_arguments.find_in_index_options(shell.missing, command):
+            shell.add_index_hint(missing_arguments.describe("an index option", argument))
+        command = _drop_empty_extra_indexes(shell, command)
+    words = _split_words(shell, command)
     if words is None:
         return False
     is_export = words[0] == "export"
@@ -114,7 +114,7 @@ def _apply(shell: Shell, command: str) -> bool:
     while words and _ASSIGNMENT.match(words[0]):
         name, _, value = words.pop(0).partition("=")
         assigned[name] = value
-    missing = missing_arguments.after_assignments(shell.missing, command, assigned)
+    missing = missing_arguments.update_after_assignments(shell.missing, command, assigned)
     if is_export or not words:
         shell.variables |= assigned
         shell.missing = missing
@@ -124,7 +124,7 @@ def _apply(shell: Shell, command: str) -> bool:
     return _apply_program(replace(shell, variables=shell.variables | assigned, missing=missing), words)
 
 
-def _without_empty_extra_indexes(shell: Shell, command: str) -> str:
+def _drop_empty_extra_indexes(shell: Shell, command: str) -> str:
     """Drops `--extra-index-url "$NAME"` if NAME is known to be empty: pip ignores such an index."""
     return _EXTRA_INDEX.sub(lambda option: "" if shell.variables.get(option[2]) == "" else option[0], command)
 
@@ -138,12 +138,12 @@ def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
         return _apply_pip(shell, words, subcommand=pip[2], by_uv=bool(pip[1]))
     if venv := _VENV.match(line):
         subcommand_length = len(venv[0].split()) - 1  # Such as `-m venv`, which follow the program.
-        return _make_environment(shell, _operands(arguments[subcommand_length:]))
-    operands = _operands(arguments)
+        return _make_environment(shell, _get_operands(arguments[subcommand_length:]))
+    operands = _get_operands(arguments)
     if program == "cd" and operands:
-        shell.directory = shell.path(operands[0])
+        shell.directory = shell.resolve_path(operands[0])
     elif program == "mkdir" or (program == "install" and "-d" in arguments):
-        for path in _new_directories(shell, arguments):
+        for path in _parse_new_directories(shell, arguments):
             put(stage.files, path, None)
     elif program == "chmod" and operands:
         _chmod(shell, mode=operands[0], patterns=operands[1:])
@@ -156,7 +156,7 @@ def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
     return True
 
 
-def _operands(arguments: Sequence[str]) -> list[str]:
+def _get_operands(arguments: Sequence[str]) -> list[str]:
     return [argument for argument in arguments if not argument.startswith("-")]
 
 
@@ -168,23 +168,23 @@ def _apply_pip(shell: Shell, words: Sequence[str], *, subcommand: str, by_uv: bo
     if subcommand == "config":
         return _configure_pip(shell, arguments)
     if subcommand == "uninstall":
-        return installs.uninstall(shell, arguments)
-    return installs.add(shell, arguments, by_uv=by_uv, only_builds=subcommand != "install")
+        return installs.add_uninstall(shell, arguments)
+    return installs.add_install(shell, arguments, by_uv=by_uv, only_builds=subcommand != "install")
 
 
 def _make_environment(shell: Shell, operands: Sequence[str]) -> bool:
     """Adds a virtual environment to the stage. Returns False if it would hide files of the image."""
     stage = shell.stage
-    path = shell.path(operands[-1] if operands else ".venv")
-    if any(subtree(stage.files, path).values()):
+    path = shell.resolve_path(operands[-1] if operands else ".venv")
+    if any(get_subtree(stage.files, path).values()):
         return False
     stage.environments.append(path)
-    for directory in base_image.of_environment(path, stage.python):
+    for directory in base_image.list_python_directories(path, stage.python):
         stage.add_directory(directory)
     return True
 
 
-def _new_directories(shell: Shell, arguments: Sequence[str]) -> list[str]:
+def _parse_new_directories(shell: Shell, arguments: Sequence[str]) -> list[str]:
     """Returns the operands of `mkdir` or `install -d`, with `a/{b,c}` expanded."""
     paths: list[str] = []
     for before, word in zip(["", *arguments], arguments, strict=False):
@@ -194,17 +194,17 @@ def _new_directories(shell: Shell, arguments: Sequence[str]) -> list[str]:
             paths += [braces[1] + choice + braces[3] for choice in braces[2].split(",")]
         else:
             paths.append(word)
-    return [shell.path(path) for path in paths]
+    return [shell.resolve_path(path) for path in paths]
 
 
-def _note_directories(shell: Shell, command: str) -> None:
+def _record_directories(shell: Shell, command: str) -> None:
     """Records the directories of a skipped `mkdir`, as in `mkdir /data || true`.
 
     They decide where COPY puts a file.
     """
     for arguments in re.findall(r"\bmkdir\s([^|<>)]*)", command):
         with suppress(ValueError):
-            for path in _new_directories(shell, dockerfile.words(arguments, shell.variables)):
+            for path in _parse_new_directories(shell, dockerfile.expand_words(arguments, shell.variables)):
                 shell.stage.add_directory(path)
 
 
@@ -213,7 +213,7 @@ def _chmod(shell: Shell, mode: str, patterns: Sequence[str]) -> None:
     if not re.search(r"[+=][rw]*x|^\d?[1357]\d\d$", mode):
         return
     for pattern in patterns:
-        for top, tree in matching(shell.stage.files, shell.path(pattern)).items():
+        for top, tree in find_matching(shell.stage.files, shell.resolve_path(pattern)).items():
             for path, file in tree.items():
                 shell.stage.files[top + path] = file._replace(executable=True) if file else None
 
@@ -234,7 +234,7 @@ def _add_user(shell: Shell, arguments: Sequence[str], line: str) -> None:
     if makes_home:
         home_option = re.search(r" (?:-[a-zA-Z]*[dh]|--home(?:-dir)?)[ =](/\S*)", line)
         for home in [home_option[1]] if home_option else [f"/home/{name}" for name in arguments]:
-            shell.stage.add_directory(shell.path(home))
+            shell.stage.add_directory(shell.resolve_path(home))
 
 
 def _configure_pip(shell: Shell, arguments: Sequence[str]) -> bool:
@@ -245,10 +245,12 @@ def _configure_pip(shell: Shell, arguments: Sequence[str]) -> bool:
         return True
     if len(words) != 3 or words[0] != "set" or "." not in words[1] or not words[2]:
         return False
-    default_path = shell.variables.get("PIP_CONFIG_FILE") or indexes.user_configuration(
+    default_path = shell.variables.get("PIP_CONFIG_FILE") or indexes.get_user_configuration_path(
         shell.variables, shell.home
     )
-    path = shell.path(next((scopes[argument] for argument in arguments if argument in scopes), default_path))
+    path = shell.resolve_path(
+        next((scopes[argument] for argument in arguments if argument in scopes), default_path)
+    )
     section, _, key = words[1].partition(".")
     try:
         configuration = indexes.parse_configuration(shell.read(path) or "")
@@ -257,7 +259,7 @@ def _configure_pip(shell: Shell, arguments: Sequence[str]) -> bool:
         return False
     text = io.StringIO()
     configuration.write(text)
-    shell.stage.written[path] = text.getvalue()
+    shell.stage.written_configs[path] = text.getvalue()
     return True
 
 
@@ -267,7 +269,7 @@ def _write_pip_conf(shell: Shell, command: str, redirection: re.Match[str]) -> b
     Returns whether it was understood.
     """
     producer = re.sub(r"<<\S+", "", command.replace(redirection[0], "")).replace("$'", "'")
-    words, target = _words(shell, producer), _words(shell, redirection[2])
+    words, target = _split_words(shell, producer), _split_words(shell, redirection[2])
     if not words or not target:
         return False
     arguments = [word for word in words[1:] if word != "-e"]
@@ -281,9 +283,9 @@ def _write_pip_conf(shell: Shell, command: str, redirection: re.Match[str]) -> b
         text = arguments[0]
     else:
         return False
-    path = shell.path(target[0])
-    for argument in missing_arguments.in_configuration(shell.missing, producer):
-        shell.doubt(missing_arguments.describe(f"a setting in {path}", argument))
+    path = shell.resolve_path(target[0])
+    for argument in missing_arguments.find_in_configuration(shell.missing, producer):
+        shell.add_index_hint(missing_arguments.describe(f"a setting in {path}", argument))
     before = shell.read(path) if redirection[1] == ">>" else None
-    shell.stage.written[path] = (before or "") + text.replace(r"\n", "\n")
+    shell.stage.written_configs[path] = (before or "") + text.replace(r"\n", "\n")
     return True

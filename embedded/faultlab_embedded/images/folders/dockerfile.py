@@ -11,7 +11,7 @@ from typing import NamedTuple
 _OPTION = re.compile(r"--([a-z-]+)(?:=(\S*))?\s+")
 _HEREDOC = re.compile(r"""(?:^|(?<=\s))<<-?(["']?)([A-Za-z_]\w*)\1""")
 _VARIABLE = r"\$(?:\w+|\{(?:[^{}]|\{[^{}]*\})*\})"
-_PIECE = re.compile(rf"""'[^']*'|"(?:\\.|[^"\\])*"|\\.|{_VARIABLE}|\s+|.""", re.DOTALL)
+_TOKEN = re.compile(rf"""'[^']*'|"(?:\\.|[^"\\])*"|\\.|{_VARIABLE}|\s+|.""", re.DOTALL)
 _IN_DOUBLE_QUOTES = re.compile(rf"""\\["$\\]|{_VARIABLE}""")
 
 
@@ -24,7 +24,7 @@ class Instruction(NamedTuple):
     text: str
     heredoc: str | None = None
 
-    def exec_form(self) -> list[str] | None:
+    def parse_exec_form(self) -> list[str] | None:
         """Returns the words of `["a", "b"]`; None for any other text."""
         try:
             value = json.loads(self.text)
@@ -37,7 +37,7 @@ class Instruction(NamedTuple):
         )
 
 
-def instructions(source: str) -> Iterator[Instruction]:
+def parse_instructions(source: str) -> Iterator[Instruction]:
     """Yields a Dockerfile's instructions, with continuation lines joined and here-documents attached."""
     lines = enumerate(source.replace("\r\n", "\n").split("\n"), start=1)
     significant = ((number, line) for number, line in lines if line.strip()[:1] not in ("", "#"))
@@ -60,23 +60,23 @@ def instructions(source: str) -> Iterator[Instruction]:
         yield Instruction(number, keyword, options, text, heredoc)
 
 
-def words(text: str, variables: Mapping[str, str]) -> list[str]:
+def expand_words(text: str, variables: Mapping[str, str]) -> list[str]:
     """Splits at spaces outside of quotes, removes the quotes, and replaces variables."""
     result = [""]
-    for token in _PIECE.findall(text.strip()):
+    for token in _TOKEN.findall(text.strip()):
         if token.isspace():
             result.append("")
         else:
-            result[-1] += _value(token, variables)
+            result[-1] += _expand_token(token, variables)
     return result if text.strip() else []
 
 
-def word(text: str, variables: Mapping[str, str]) -> str:
+def expand_word(text: str, variables: Mapping[str, str]) -> str:
     """Removes the quotes and replaces the variables in a single value, which may contain spaces."""
-    return "".join(_value(token, variables) for token in _PIECE.findall(text))
+    return "".join(_expand_token(token, variables) for token in _TOKEN.findall(text))
 
 
-def commands(script: str) -> list[str]:
+def split_commands(script: str) -> list[str]:
     """Splits a shell script at `&&`, `;` and line ends outside of quotes, and drops its comments."""
     token_pattern = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\.|(?<!\S)#[^\n]*|&&|."""
     result = [""]
@@ -88,41 +88,41 @@ def commands(script: str) -> list[str]:
     return [command.strip() for command in result if command.strip() not in ("", "#")]
 
 
-def nesting(command: str) -> int:
+def count_nesting_change(command: str) -> int:
     """Returns how many `if`, `case` and loop blocks a shell command opens, minus those that it closes."""
     unquoted = re.sub(r"""'[^']*'|"(?:\\.|[^"\\])*"|\\.""", "_", command)
     change = 0
     for part in re.split(r"[|&(){}]", unquoted):
-        first, *_ = (*without_keywords(part.strip()).split(), "")
+        first, *_ = (*strip_keywords(part.strip()).split(), "")
         change += (first in ("if", "for", "while", "until", "case")) - (first in ("fi", "done", "esac"))
     return change
 
 
-def without_keywords(command: str) -> str:
+def strip_keywords(command: str) -> str:
     """Returns the command without the `then`, `else` or `do` before it."""
     return re.sub(r"^(?:(?:then|else|elif|do|!)(?:\s+|$))+", "", command)
 
 
-def _value(piece: str, variables: Mapping[str, str]) -> str:
+def _expand_token(token: str, variables: Mapping[str, str]) -> str:
     """Returns the value of one token: a character, an escape, a quoted string or a variable reference."""
-    if piece in ("'", '"'):
-        raise ValueError(f"the quote {piece} is not closed")
-    if len(piece) == 1 or piece.isspace():
-        return piece
-    if piece[0] == "\\":
-        return piece[1]
-    if piece[0] == "'":
-        return piece[1:-1]
-    if piece[0] == '"':
-        return _IN_DOUBLE_QUOTES.sub(lambda inner: _value(inner[0], variables), piece[1:-1])
-    reference = re.fullmatch(r"(\w+)(?:(:?)([-+?])(.*))?", piece[2:-1] if piece[1] == "{" else piece[1:])
+    if token in ("'", '"'):
+        raise ValueError(f"the quote {token} is not closed")
+    if len(token) == 1 or token.isspace():
+        return token
+    if token[0] == "\\":
+        return token[1]
+    if token[0] == "'":
+        return token[1:-1]
+    if token[0] == '"':
+        return _IN_DOUBLE_QUOTES.sub(lambda inner: _expand_token(inner[0], variables), token[1:-1])
+    reference = re.fullmatch(r"(\w+)(?:(:?)([-+?])(.*))?", token[2:-1] if token[1] == "{" else token[1:])
     if reference is None:
-        start = re.sub(r"(?s)^(..\w*.).*", r"\1", piece)  # The rest may be a password.
+        start = re.sub(r"(?s)^(..\w*.).*", r"\1", token)  # The rest may be a password.
         raise ValueError(f"{start}...}} is not supported: use $NAME, ${{NAME:-default}} or ${{NAME:+value}}")
     name, colon, operator, operand = reference.groups()
     is_set = bool(variables.get(name)) if colon else name in variables
     if operator == "+":
-        return word(operand, variables) if is_set else ""
+        return expand_word(operand, variables) if is_set else ""
     if operator == "?" and not is_set:
         raise ValueError(f"{name} is not set: give it with --build-arg")
-    return word(operand, variables) if operator == "-" and not is_set else variables.get(name, "")
+    return expand_word(operand, variables) if operator == "-" and not is_set else variables.get(name, "")

@@ -15,7 +15,7 @@ from faultlab_embedded.images.folders.files import File, Tree, read_text
 from faultlab_embedded.images.folders.shell import Shell
 from faultlab_embedded.images.folders.stage import Stage
 
-UV_DIFFERS = "uv prefers its extra index, but pip would take a newer version from the main one"
+UV_DIFFERS_MESSAGE = "uv prefers its extra index, but pip would take a newer version from the main one"
 _INDEX_WORDS = re.compile(
     r"index-url|extra-index|default-index|pypi-mirror|tool\.uv\.index"
     r"|pip\.conf\b(?!\.)|uv\.toml|/\.pip\b|config/(?:pip|uv)\b"
@@ -33,13 +33,13 @@ _PROJECT_TOOLS = re.compile(r"(?<![\w.-])(?:uv|poetry|pdm|pipenv|micropipenv|rye
 _PIP = re.compile(r"(?<![\w.-])pip(?:[\d.]*|-sync|-compile)\s")
 _PATH = re.compile(r"[\w./~+-]+")
 _LOADS_VARIABLES = re.compile(r"""(?:\.|source|eval)\s|(?:export|env)\s+"?[$`]""")
-_OF_NO_CONCERN = ("rm", "apt", "apt-get", "apk", "dnf", "yum")
+_HARMLESS_COMMANDS = ("rm", "apt", "apt-get", "apk", "dnf", "yum")
 """Commands that may mention pip or its files, but neither run nor configure it."""
 _MAX_FILES_SEARCHED = 50
 _MAX_SCRIPT_BYTES = 1 << 20
 
 
-def names_an_index(text: str, stage: Stage) -> bool:
+def mentions_index(text: str, stage: Stage) -> bool:
     """Returns whether a command, a script or a path contains words that choose an index other than PyPI."""
     text = re.sub(r"(?m)^[ \t]*#.*", "", text).replace("\\\n", " ")
     text = re.sub(rf"""(?:-i|(?:extra-)?index-url)[ =]{{1,9}}["']?{indexes.PYPI.pattern}""", "", text)
@@ -51,79 +51,83 @@ def names_an_index(text: str, stage: Stage) -> bool:
     return bool(_WHEEL_FOLDER_WORDS.search(text) or re.search(r"\s-[Uqv]*f", arguments))
 
 
-def note_skipped(shell: Shell, command: str, summary: str) -> None:
+def record_skipped_command(shell: Shell, command: str, summary: str) -> None:
     """Records what a skipped command may mean for later installs. Raises OSError and ValueError."""
-    if posixpath.basename(command.split()[0]) in _OF_NO_CONCERN and "|" not in command:
+    if posixpath.basename(command.split()[0]) in _HARMLESS_COMMANDS and "|" not in command:
         return
     stage, text = shell.stage, f"{command}\n{shell.heredoc}"
     with suppress(ValueError):
-        text += "\n" + dockerfile.word(command, shell.variables)
-    for path, content in _named_files(shell, text):
+        text += "\n" + dockerfile.expand_word(command, shell.variables)
+    for path, content in _iter_referenced_files(shell, text):
         if path.endswith((".txt", ".in")):
-            _note_requirements(stage, path, content)
+            _record_requirements(stage, path, content)
         else:
             text += f"\n{content}"
     uses_project, uses_pip = _PROJECT_TOOLS.search(text), _PIP.search(text)
     reads_secret = any(path in text for path in shell.secret_files) or any(
         re.search(rf"\$\{{?{re.escape(name)}\b", command) for name in shell.unknown_variables
     )
-    if names_an_index(text, stage):
-        shell.doubt(f"RUN {summary}, which is left out")
+    if mentions_index(text, stage):
+        shell.add_index_hint(f"RUN {summary}, which is left out")
     elif reads_secret and (uses_project or uses_pip or _LOADS_VARIABLES.match(command)):
-        shell.doubt(f"RUN {summary}, which uses a secret or a computed value")
+        shell.add_index_hint(f"RUN {summary}, which uses a secret or a computed value")
     if uses_project:
-        named_paths = [shell.path(word) for word in _PATH.findall(command)]  # As in `uv sync --project api`.
-        note_projects(shell, shell.files, [shell.directory, *named_paths])
-        if indexes.uv_differs(indexes.uv_options(shell.variables), shell.variables.get("UV_INDEX_STRATEGY")):
-            shell.doubt(UV_DIFFERS)
+        named_paths = [
+            shell.resolve_path(word) for word in _PATH.findall(command)
+        ]  # As in `uv sync --project api`.
+        record_project_indexes(shell, shell.files, [shell.directory, *named_paths])
+        if indexes.may_uv_differ(
+            indexes.read_uv_options(shell.variables), shell.variables.get("UV_INDEX_STRATEGY")
+        ):
+            shell.add_index_hint(UV_DIFFERS_MESSAGE)
     if uses_project or uses_pip:
-        options, hints = shell.index_options(for_uv=bool(uses_project))
-        stage.note_sources(options)
-        stage.doubts += hints
+        options, hints = shell.read_index_options(for_uv=bool(uses_project))
+        stage.record_sources(options)
+        stage.index_hints += hints
     if uses_pip and re.search(r"\suninstall\s", text):
         stage.skipped_uninstall = shell.location
     stage.makes_wheels |= bool(_MAKES_WHEELS.search(text))
 
 
-def note_projects(shell: Shell, files: Tree, directories: Sequence[str]) -> None:
+def record_project_indexes(shell: Shell, files: Tree, directories: Sequence[str]) -> None:
     """Records the indexes that uv, Poetry, PDM or Pipenv would use in these directories."""
     stage = shell.stage
-    for address, variable in indexes.in_other_variables(shell.variables).items():
-        stage.note_wanted(address, variable)
+    for address, variable in indexes.find_in_other_variables(shell.variables).items():
+        stage.require_index(address, variable)
     if shell.variables.get("UV_CONFIG_FILE"):
-        shell.doubt("UV_CONFIG_FILE, which is not read")
+        shell.add_index_hint("UV_CONFIG_FILE, which is not read")
     for path, file in files.items():
         parent, name = posixpath.split(path)
         if not file or name not in indexes.PROJECT_FILES:
             continue
         # The tools search upwards from their directory; uv also reads /etc/uv and ~/.config/uv.
         if any(_is_within(directory, parent) for directory in directories) or path.endswith("/uv/uv.toml"):
-            _note_project_file(stage, path, file)
+            _record_project_file(stage, path, file)
 
 
-def _note_project_file(stage: Stage, path: str, file: File) -> None:
+def _record_project_file(stage: Stage, path: str, file: File) -> None:
     name, text = posixpath.basename(path), read_text(file.source)
     try:
-        addresses = indexes.in_project_file(name, text)
+        addresses = indexes.find_in_project_file(name, text)
     except ValueError:
         if re.search("index|source", text):
-            stage.doubts.append(f"{path}, which cannot be parsed")
+            stage.index_hints.append(f"{path}, which cannot be parsed")
         return
     for address in addresses:
-        stage.note_wanted(address, path)
+        stage.require_index(address, path)
 
 
-def _note_requirements(stage: Stage, path: str, text: str) -> None:
-    for option, value in requirements.entries(text):
-        if indexes.long_name(option) in (indexes.MAIN, indexes.EXTRA, indexes.LINKS):
-            stage.note_wanted(value, path)
+def _record_requirements(stage: Stage, path: str, text: str) -> None:
+    for option, value in requirements.parse_entries(text):
+        if indexes.get_canonical_option(option) in (indexes.MAIN, indexes.EXTRA, indexes.LINKS):
+            stage.require_index(value, path)
 
 
 def _is_within(path: str, directory: str) -> bool:
     return f"{path}/".startswith(directory.rstrip("/") + "/")
 
 
-def _named_files(shell: Shell, command: str) -> Iterator[tuple[str, str]]:
+def _iter_referenced_files(shell: Shell, command: str) -> Iterator[tuple[str, str]]:
     """Yields the path and the text of the files that a command names, and of those that they name in turn."""
     files = shell.files
     seen: set[str] = set()
@@ -134,7 +138,7 @@ def _named_files(shell: Shell, command: str) -> Iterator[tuple[str, str]]:
         for word in dict.fromkeys(_PATH.findall(text)):
             name = "Makefile" if word == "make" else word
             for start in (shell.directory, parent, *on_path):
-                path = shell.path(name if name.startswith("~") else posixpath.join(start, name))
+                path = shell.resolve_path(name if name.startswith("~") else posixpath.join(start, name))
                 file = files.get(path)
                 if not file or path in seen or posixpath.basename(path) in indexes.PROJECT_FILES:
                     continue

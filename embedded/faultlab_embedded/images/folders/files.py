@@ -39,7 +39,7 @@ In a subtree, the root's path is "" and the others begin with a slash.
 """
 
 
-def absolute(directory: str, path: str) -> str:
+def to_absolute(directory: str, path: str) -> str:
     """Resolves a path of the image; `..` cannot leave its root."""
     return "/" + posixpath.normpath(posixpath.join(directory, path)).lstrip("/")
 
@@ -62,18 +62,18 @@ def read_text(file: Path) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def subtree(tree: Tree, top: str) -> Tree:
+def get_subtree(tree: Tree, top: str) -> Tree:
     """Returns the entries at and below `top`, with paths relative to it."""
     top = top.rstrip("/")
     return {path[len(top) :]: file for path, file in tree.items() if f"{path}/".startswith(f"{top}/")}
 
 
-def matching(tree: Tree, pattern: str) -> dict[str, Tree]:
+def find_matching(tree: Tree, pattern: str) -> dict[str, Tree]:
     """Returns the subtree at each path that matches an absolute pattern."""
     if pattern == "/":
         return {"": dict(tree)}
-    regex = _regex(pattern)
-    return {path: subtree(tree, path) for path in tree if regex.fullmatch(path)}
+    regex = _compile_pattern(pattern)
+    return {path: get_subtree(tree, path) for path in tree if regex.fullmatch(path)}
 
 
 def put(tree: Tree, path: str, file: File | None) -> None:
@@ -100,11 +100,11 @@ def write(tree: Tree, root: Path) -> None:
         if file:
             shutil.copyfile(file.source, target)
             target.chmod(0o755 if file.executable else 0o644)
-            if _digest(target) != file.digest:
+            if _hash_file(target) != file.digest:
                 raise OSError(f"{file.source} changed while it was being copied")
 
 
-class Context:
+class BuildContext:
     """The build context: the user's folder as COPY sees it.
 
     Methods raise OSError, and ValueError beyond MAX_FILES or MAX_BYTES.
@@ -116,18 +116,20 @@ class Context:
         self._bytes = 0
         self._rules: list[tuple[re.Pattern[str], bool]] = []
         self._exceptions: list[str] = []
-        self.outside: list[str] = []
+        self.skipped_links: list[str] = []
         """Symbolic links that were left out, because they lead out of the folder or in a circle."""
         text = read_text(ignore_file) if ignore_file.is_file() else ""
         for line in map(str.strip, text.splitlines()):
             if line and not line.startswith("#"):
-                pattern = absolute("/", line.removeprefix("!").strip())
-                self._rules.append((re.compile(f"(?:{_regex(pattern).pattern})(?:/.*)?"), line[0] != "!"))
+                pattern = to_absolute("/", line.removeprefix("!").strip())
+                self._rules.append(
+                    (re.compile(f"(?:{_compile_pattern(pattern).pattern})(?:/.*)?"), line[0] != "!")
+                )
                 self._exceptions += [pattern] if line[0] == "!" else []
 
-    def matching(self, pattern: str) -> Mapping[str, Tree]:
+    def find_matching(self, pattern: str) -> Mapping[str, Tree]:
         """Returns the subtree at each path that matches a pattern relative to the folder."""
-        relative = absolute("/", pattern).lstrip("/")
+        relative = to_absolute("/", pattern).lstrip("/")
         names = glob.glob(relative, root_dir=self._folder, include_hidden=True) if relative else [""]
         found: dict[str, Tree] = {}
         for name in sorted(names):
@@ -135,28 +137,28 @@ class Context:
             top = f"/{name}".rstrip("/")
             self._walk(top, tree, ())
             if tree:
-                found[top] = subtree(tree, top)
+                found[top] = get_subtree(tree, top)
         return found
 
-    def _walk(self, path: str, tree: Tree, above: tuple[Path, ...]) -> None:
+    def _walk(self, path: str, tree: Tree, ancestors: tuple[Path, ...]) -> None:
         ignored = bool(path) and self._is_ignored(path)
         if (ignored and not self._has_exceptions(path)) or posixpath.basename(path) in _NEVER_COPIED:
             return
         source = Path(os.path.realpath(f"{self._folder}{path}"))
         if path and os.path.exists(source / "pyvenv.cfg"):
             return
-        if not source.is_relative_to(self._folder) or source in above or not source.exists():
-            self.outside += [] if ignored else [path.lstrip("/")]
+        if not source.is_relative_to(self._folder) or source in ancestors or not source.exists():
+            self.skipped_links += [] if ignored else [path.lstrip("/")]
         elif source.is_dir():
             if not ignored:
                 self._count(path, 0)
                 tree[path] = None
             for name in sorted(os.listdir(source)):
-                self._walk(f"{path}/{name}", tree, (*above, source))
+                self._walk(f"{path}/{name}", tree, (*ancestors, source))
         elif source.is_file() and not ignored:
             status = source.stat()
             self._count(path, status.st_size)
-            tree[path] = File(source, _digest(source), bool(status.st_mode & 0o100))
+            tree[path] = File(source, _hash_file(source), bool(status.st_mode & 0o100))
 
     def _is_ignored(self, path: str) -> bool:
         """Returns whether .dockerignore excludes the path. The last rule that matches decides."""
@@ -176,7 +178,7 @@ class Context:
             )
 
 
-def _regex(pattern: str) -> re.Pattern[str]:
+def _compile_pattern(pattern: str) -> re.Pattern[str]:
     """Translates a pattern with Docker's wildcards to a regular expression."""
     translated = ""
     for token in re.findall(r"\*\*/?|\[[^\]\[\\]+\]|\\?.", pattern):
@@ -188,6 +190,6 @@ def _regex(pattern: str) -> re.Pattern[str]:
         raise ValueError(f"{pattern!r} is not a valid pattern: {error}") from error
 
 
-def _digest(file: Path) -> str:
+def _hash_file(file: Path) -> str:
     with file.open("rb") as source:
         return hashlib.file_digest(source, "sha256").hexdigest()

@@ -18,7 +18,7 @@ EXTRA = "--extra-index-url"
 LINKS = "--find-links"
 NO_INDEX = "--no-index"
 TRUSTED = "--trusted-host"
-_SHORT = {"-i": MAIN, "-f": LINKS, "--pypi-url": MAIN, "--default-index": MAIN}
+_ALIASES = {"-i": MAIN, "-f": LINKS, "--pypi-url": MAIN, "--default-index": MAIN}
 _VARIABLES = {
     "PIP_PYPI_URL": MAIN,
     "PIP_INDEX_URL": MAIN,
@@ -58,10 +58,10 @@ PROJECT_FILES = {
 """The keys under which each project file names an index, by file name."""
 
 
-def long_name(option: str) -> str:
+def get_canonical_option(option: str) -> str:
     """Returns the usual name of an option that chooses an index; "" for any other. pip accepts prefixes."""
-    if option in _SHORT:
-        return _SHORT[option]
+    if option in _ALIASES:
+        return _ALIASES[option]
     names = (MAIN, EXTRA, LINKS, NO_INDEX, TRUSTED)
     return next((name for name in names if len(option) > len("--no-") and name.startswith(option)), "")
 
@@ -70,7 +70,7 @@ def is_remote(address: str) -> bool:
     return address.lower().startswith(("http://", "https://"))
 
 
-def trust(addresses: Iterable[str]) -> list[Option]:
+def build_trusted_host_options(addresses: Iterable[str]) -> list[Option]:
     """Returns the options without which pip would ignore those of the addresses that use plain HTTP."""
     hosts = [re.match(r"http://(?:[^/]*@)?([^/]+)", address) for address in addresses]
     return [(TRUSTED, host[1]) for host in hosts if host]
@@ -83,7 +83,7 @@ def is_index_variable(name: str, *, of_any_tool: bool) -> bool:
     return of_any_tool and (name in _UV_VARIABLES or bool(_OTHER_VARIABLES.fullmatch(name)))
 
 
-def of_this_shell() -> dict[str, str]:
+def read_shell_variables() -> dict[str, str]:
     """Returns the values of PIP_VARIABLES in this process, with "" for those that are not set."""
     variables = {name: os.environ.get(name, "") for name in PIP_VARIABLES}
     if variables["PIP_CONFIG_FILE"]:
@@ -91,12 +91,14 @@ def of_this_shell() -> dict[str, str]:
     return variables
 
 
-def user_configuration(variables: Mapping[str, str], home: str) -> str:
+def get_user_configuration_path(variables: Mapping[str, str], home: str) -> str:
     """Returns the path of the file that `pip config set` writes."""
     return f"{variables.get('XDG_CONFIG_HOME') or posixpath.join(home, '.config')}/pip/pip.conf"
 
 
-def configuration_paths(variables: Mapping[str, str], home: str, prefixes: Sequence[str] = ()) -> list[str]:
+def list_configuration_paths(
+    variables: Mapping[str, str], home: str, prefixes: Sequence[str] = ()
+) -> list[str]:
     """Returns the files that pip reads; a later one overrides an earlier one."""
     config_file = variables.get("PIP_CONFIG_FILE")
     if config_file == "/dev/null":
@@ -104,7 +106,7 @@ def configuration_paths(variables: Mapping[str, str], home: str, prefixes: Seque
     shared = (variables.get("XDG_CONFIG_DIRS") or "/etc/xdg").split(":")
     paths = [*(f"{directory}/pip/pip.conf" for directory in shared), "/etc/pip.conf"]
     if not config_file:
-        paths += [posixpath.join(home, ".pip/pip.conf"), user_configuration(variables, home)]
+        paths += [posixpath.join(home, ".pip/pip.conf"), get_user_configuration_path(variables, home)]
     paths += [f"{prefix}/pip.conf" for prefix in prefixes]
     return [*paths, config_file] if config_file else paths
 
@@ -119,7 +121,7 @@ def parse_configuration(text: str) -> configparser.RawConfigParser:
     return parser
 
 
-def pip_options(configurations: Iterable[str], variables: Mapping[str, str]) -> list[Option]:
+def read_pip_options(configurations: Iterable[str], variables: Mapping[str, str]) -> list[Option]:
     """Returns the index options that the texts of pip.conf files and the variables add up to.
 
     Raises ValueError.
@@ -129,7 +131,7 @@ def pip_options(configurations: Iterable[str], variables: Mapping[str, str]) -> 
     for section in ("global", "download", "wheel", "install"):
         for parser in parsers:
             for key, value in parser.items(section) if parser.has_section(section) else ():
-                option = long_name("--" + key.replace("_", "-").removeprefix("--"))
+                option = get_canonical_option("--" + key.replace("_", "-").removeprefix("--"))
                 if option and value:
                     settings[option] = value
     settings |= {option: variables[name] for name, option in _VARIABLES.items() if variables.get(name)}
@@ -142,16 +144,16 @@ def pip_options(configurations: Iterable[str], variables: Mapping[str, str]) -> 
     return options
 
 
-def uv_options(variables: Mapping[str, str]) -> list[Option]:
+def read_uv_options(variables: Mapping[str, str]) -> list[Option]:
     """Returns uv's variables as options of pip."""
     options: list[Option] = []
     for name, option in _UV_VARIABLES.items():
         values = variables.get(name, "").replace(",", " ").split()
         options += [(option, re.sub(r"^[\w-]+=", "", value)) for value in values]  # An index may have a name.
-    return [*options, *trust(value for _, value in options)]
+    return [*options, *build_trusted_host_options(value for _, value in options)]
 
 
-def uv_differs(options: Iterable[Option], strategy: str | None) -> bool:
+def may_uv_differ(options: Iterable[Option], strategy: str | None) -> bool:
     """Returns whether uv may choose a different index than pip.
 
     uv takes a package from the first index that has it.
@@ -160,21 +162,21 @@ def uv_differs(options: Iterable[Option], strategy: str | None) -> bool:
     return has_extra and strategy != "unsafe-best-match"
 
 
-def in_other_variables(variables: Mapping[str, str]) -> dict[str, str]:
+def find_in_other_variables(variables: Mapping[str, str]) -> dict[str, str]:
     """Returns the indexes that variables of Poetry, PDM and Pipenv name, each with its variable."""
     return {value: name for name, value in variables.items() if value and _OTHER_VARIABLES.fullmatch(name)}
 
 
 @lru_cache(maxsize=16)  # A lock file is large, and several commands may use it.
-def in_project_file(name: str, text: str) -> Sequence[str]:
+def find_in_project_file(name: str, text: str) -> Sequence[str]:
     """Returns the indexes that one of PROJECT_FILES names. Raises ValueError."""
     parse: Callable[[str], Any] = json.loads if name == "Pipfile.lock" else tomllib.loads
     document = parse(text)
     values: list[Any] = []
     for key in PROJECT_FILES[name]:
-        values += _at(document, key.split("."))
+        values += _iter_values_at(document, key.split("."))
     if name == "poetry.lock":  # The other types are Git, paths and URLs, which an export keeps.
-        values = [source.get("url") for source in values if "legacy" in _at(source, ["type"])]
+        values = [source.get("url") for source in values if "legacy" in _iter_values_at(source, ["type"])]
     if name == "pdm.lock":  # It has the URLs of files, which tell only the host of their index.
         hosts = {"/".join(str(url).split("/")[:3]) for url in values if is_remote(str(url))}
         values = sorted(hosts - {"https://files.pythonhosted.org"})
@@ -186,34 +188,34 @@ def has_uv_sources(pyproject: str) -> bool:
 
     That table makes uv take a dependency from Git, a path or a specific index.
     """
-    return any(_at(tomllib.loads(pyproject), ["tool", "uv", "sources"]))
+    return any(_iter_values_at(tomllib.loads(pyproject), ["tool", "uv", "sources"]))
 
 
-def identity(address: str) -> str:
+def normalize_address(address: str) -> str:
     """Returns an index address without its login and trailing slash, so that spellings compare equal."""
     return re.sub(r"(?<=://)[^/]*@", "", address).rstrip("/")
 
 
-def is_among(wanted: str, addresses: Iterable[str]) -> bool:
+def is_among(normalized: str, addresses: Iterable[str]) -> bool:
     """Returns whether a normalized address is among `addresses`.
 
     A bare host matches any index on that host.
     """
-    is_host = is_remote(wanted) and wanted.count("/") == 2
+    is_host = is_remote(normalized) and normalized.count("/") == 2
     return any(
-        address == wanted or (is_host and address.startswith(f"{wanted}/"))
-        for address in map(identity, addresses)
+        address == normalized or (is_host and address.startswith(f"{normalized}/"))
+        for address in map(normalize_address, addresses)
     )
 
 
-def _at(value: Any, keys: Sequence[str]) -> Iterator[Any]:
+def _iter_values_at(value: Any, keys: Sequence[str]) -> Iterator[Any]:
     """Yields the values at a path of keys, in which `*` is any key. Lists are searched on the way."""
     if isinstance(value, list):
         for element in value:
-            yield from _at(element, keys)
+            yield from _iter_values_at(element, keys)
     elif not keys:
         yield value
     elif isinstance(value, dict):
         for key, child in value.items():
             if keys[0] in ("*", key):
-                yield from _at(child, keys[1:])
+                yield from _iter_values_at(child, keys[1:])

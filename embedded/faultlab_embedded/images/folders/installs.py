@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from functools import partial
 
 from faultlab_embedded.images.folders import doubts, indexes
-from faultlab_embedded.images.folders.files import matching, read_text, subtree
+from faultlab_embedded.images.folders.files import find_matching, get_subtree, read_text
 from faultlab_embedded.images.folders.indexes import EXTRA, LINKS, MAIN, NO_INDEX, TRUSTED, Option
 from faultlab_embedded.images.folders.requirements import (
     FILE_OPTIONS,
     PROJECT_OPTIONS,
     Find,
-    Inputs,
+    PipInputs,
     is_local,
-    package_name,
+    parse_package_name,
 )
 from faultlab_embedded.images.folders.shell import Shell
 from faultlab_embedded.images.folders.stage import Install
@@ -35,32 +35,32 @@ _DROPPED_FLAGS = re.compile(
 _REPLACING_FLAGS = re.compile(r"-[qv]*U[qv]*|-I|--(upgrade|force-reinstall|ignore-installed)")
 
 
-def add(shell: Shell, arguments: Sequence[str], *, by_uv: bool, only_builds: bool) -> bool:
+def add_install(shell: Shell, arguments: Sequence[str], *, by_uv: bool, only_builds: bool) -> bool:
     """Adds a command's install to the stage, and returns whether the command was understood.
 
     `pip wheel` and `pip download` count as the install, and a later install of their wheels adds nothing.
     Raises OSError and ValueError.
     """
-    command = _Command(shell, partial(matching, shell.files), _pairs(arguments))
-    settings, command.doubts = shell.index_options(for_uv=by_uv)
+    command = _InstallCommand(shell, partial(find_matching, shell.files), _pair_options(arguments))
+    settings, command.index_hints = shell.read_index_options(for_uv=by_uv)
     if not command.read(settings):
         return False
     if command.uses_own_wheels:
         command.use_earlier_sources()
     if by_uv:
         command.check_uv_files()
-        command.follow_uv()
+        command.adapt_uv_options()
     if only_builds or command.uses_own_wheels:
         command.options = [pair for pair in command.options if pair[0] != "--no-deps"]
     if only_builds:
         shell.stage.makes_wheels = True
-        shell.stage.note_sources(command.sources)
+        shell.stage.record_sources(command.sources)
     command.replace_earlier_packages()
     command.add_to_stage()
     return True
 
 
-def uninstall(shell: Shell, arguments: Sequence[str]) -> bool:
+def add_uninstall(shell: Shell, arguments: Sequence[str]) -> bool:
     """Notes the packages of a `pip uninstall`, and returns whether the command was understood."""
     names = [
         argument
@@ -73,34 +73,34 @@ def uninstall(shell: Shell, arguments: Sequence[str]) -> bool:
     return True
 
 
-def add_stand_in(shell: Shell, find: Find, name: str) -> None:
+def add_fallback_install(shell: Shell, find: Find, name: str) -> None:
     """Adds an install of the requirements file `name`, in place of skipped commands and from their indexes.
 
     `find` searches the user's folder. Raises OSError and ValueError.
     """
     for project_file in indexes.PROJECT_FILES:
         found = {path: tree.get("") for path, tree in find(f"/{project_file}").items()}
-        doubts.note_projects(shell, found, ["/"])
-    command = _Command(shell, find, [("-r", name)])
-    settings, command.doubts = shell.index_options(for_uv=True)
+        doubts.record_project_indexes(shell, found, ["/"])
+    command = _InstallCommand(shell, find, [("-r", name)])
+    settings, command.index_hints = shell.read_index_options(for_uv=True)
     command.read([] if shell.stage.earlier_sources else settings)
     command.use_earlier_sources()
     command.check_earlier_installs()
     command.add_to_stage()
 
 
-class _Command:
+class _InstallCommand:
     """One pip or uv install command, while it is being turned into an `Install`."""
 
     def __init__(self, shell: Shell, find: Find, pairs: Sequence[Option]) -> None:
         self._shell = shell
         self._pairs = pairs
-        self._inputs = Inputs(find, shell.directory)
-        self._wanted: list[Option] = []
+        self._inputs = PipInputs(find, shell.directory)
+        self._requirements: list[Option] = []
         self.sources: list[Option] = []
         """The index options; a later --index-url overrides an earlier one."""
         self.options: list[Option] = []
-        self.doubts: list[str] = []
+        self.index_hints: list[str] = []
         self.uses_own_wheels = False
         """Whether the command installs wheels that an earlier command built, and that do not exist here."""
 
@@ -118,39 +118,40 @@ class _Command:
         return True
 
     def _add_source(self, option: str, value: str) -> None:
-        name = indexes.long_name(option)
+        name = indexes.get_canonical_option(option)
         if name in (NO_INDEX, TRUSTED) or indexes.is_remote(value):
             self.sources.append((MAIN if option == "--default-index" else option, value))
         elif name != LINKS:
-            self._doubt(f"{name} is not given an http or https URL; it may need a --build-arg")
+            self._add_index_hint(f"{name} is not given an http or https URL; it may need a --build-arg")
         else:
-            found = self._local(option, value.removeprefix("file://")) if value else []
+            found = self._find_local_paths(option, value.removeprefix("file://")) if value else []
             self.options += [(option, path) for path in found]
             has_files = any(
-                any(subtree(self._inputs.files, self._shell.path(path)).values()) for path in found
+                any(get_subtree(self._inputs.files, self._shell.resolve_path(path)).values())
+                for path in found
             )
             if self._shell.stage.makes_wheels and not has_files:
                 self.uses_own_wheels = True
             elif not found:
-                self._doubt(f"{name} names a folder that is not among the image's files")
+                self._add_index_hint(f"{name} names a folder that is not among the image's files")
 
     def _add_requirement(self, option: str, value: str) -> bool:
         """Adds a requirement, a requirements file or a constraints file.
 
         Returns False if it cannot be found.
         """
-        values = self._local(option, value) if is_local(option, value) else [value]
+        values = self._find_local_paths(option, value) if is_local(option, value) else [value]
         if not values and (option in FILE_OPTIONS or not self._shell.stage.installs):
             return False
         self.uses_own_wheels |= not values and self._shell.stage.makes_wheels
-        destination = self.options if option in ("-c", "--constraint") else self._wanted
+        destination = self.options if option in ("-c", "--constraint") else self._requirements
         destination += [(option, requirement) for requirement in values]
         return True
 
-    def _local(self, option: str, value: str) -> list[str]:
+    def _find_local_paths(self, option: str, value: str) -> list[str]:
         """Returns the paths that match, relative to the working directory."""
         path, bracket, extras = value.partition("[")
-        found = self._inputs.add(option, self._shell.path(path))
+        found = self._inputs.add(option, self._shell.resolve_path(path))
         return [f"./{posixpath.relpath(match, self._shell.directory)}{bracket}{extras}" for match in found]
 
     def use_earlier_sources(self) -> None:
@@ -158,7 +159,7 @@ class _Command:
         earlier = self._shell.stage.earlier_sources
         self.sources = [source for source in self.sources if source[0] != NO_INDEX]
         if len(earlier) > 1:
-            self.doubts.append("earlier commands use several different indexes")
+            self.index_hints.append("earlier commands use several different indexes")
         for option, value in earlier[0] if earlier else ():
             self._add_source(option, value)
 
@@ -168,10 +169,10 @@ class _Command:
         A package that the Dockerfile takes from one index must not be replaced by one from another.
         """
         for install in self._shell.stage.installs:
-            if self._inputs.names & set(map(package_name, install.arguments)):
+            if self._inputs.names & set(map(parse_package_name, install.arguments)):
                 for option, address in install.sources:
                     if option in (MAIN, EXTRA, LINKS):
-                        self._shell.stage.note_wanted(address, "an earlier pip install")
+                        self._shell.stage.require_index(address, "an earlier pip install")
 
     def replace_earlier_packages(self) -> None:
         """Keeps flags such as `--upgrade` if this command has its own index and follows other installs.
@@ -183,42 +184,44 @@ class _Command:
             return
         self.options += [pair for pair in self._pairs if _REPLACING_FLAGS.fullmatch(pair[0])]
         if stage.skipped_uninstall:
-            self.doubts.append(f"a pip uninstall that is left out ({stage.skipped_uninstall})")
+            self.index_hints.append(f"a pip uninstall that is left out ({stage.skipped_uninstall})")
 
     def check_uv_files(self) -> None:
         """Records the indexes in uv's project files, and any `[tool.uv.sources]`, which pip does not read."""
         projects = [path for path in self._inputs.files if path.endswith("/pyproject.toml")]
-        doubts.note_projects(self._shell, self._shell.files, [self._shell.directory, *projects])
+        doubts.record_project_indexes(self._shell, self._shell.files, [self._shell.directory, *projects])
         for path, file in self._inputs.files.items():
             if file and path.endswith("/pyproject.toml") and _has_uv_sources(read_text(file.source)):
-                self.doubts.append(f"[tool.uv.sources] in {path}, which pip does not read")
+                self.index_hints.append(f"[tool.uv.sources] in {path}, which pip does not read")
 
-    def follow_uv(self) -> None:
+    def adapt_uv_options(self) -> None:
         """Adapts uv's index options to pip.
 
         uv needs no --trusted-host for plain HTTP, and prefers an extra index to the main one.
         """
         sources = self._all_sources()
-        self.sources += indexes.trust(value for _, value in sources)
+        self.sources += indexes.build_trusted_host_options(value for _, value in sources)
         strategy = dict(self._pairs).get("--index-strategy", self._shell.variables.get("UV_INDEX_STRATEGY"))
-        if indexes.uv_differs(sources, strategy):
-            self._doubt(doubts.UV_DIFFERS)
+        if indexes.may_uv_differ(sources, strategy):
+            self._add_index_hint(doubts.UV_DIFFERS_MESSAGE)
 
     def add_to_stage(self) -> None:
         """Appends the command to the stage's installs, unless it is a duplicate or installs only pip."""
         stage, variables, sources = self._shell.stage, self._shell.variables, self._all_sources()
-        if self._wanted in ([], [("", "pip")]):
+        if self._requirements in ([], [("", "pip")]):
             return
         for name, value in self._inputs.sources:
             if name in (MAIN, EXTRA, LINKS) and not indexes.is_remote(value) and not value.startswith("${"):
-                self._doubt(f"{name} in a requirements file names a path that pip cannot reach here")
+                self._add_index_hint(f"{name} in a requirements file names a path that pip cannot reach here")
         used = [value for _, value in sources]
         unused = [
-            origin for address, origin in stage.wanted_indexes.items() if not indexes.is_among(address, used)
+            origin
+            for address, origin in stage.required_indexes.items()
+            if not indexes.is_among(address, used)
         ]
-        self.doubts += [f"{origin} names an index that pip would not use" for origin in unused]
+        self.index_hints += [f"{origin} names an index that pip would not use" for origin in unused]
         arguments: list[str] = []
-        for pair in (*self.sources, *self.options, *self._wanted):
+        for pair in (*self.sources, *self.options, *self._requirements):
             arguments += [word for word in pair if word]
         install = Install(
             arguments=tuple(arguments),
@@ -226,7 +229,7 @@ class _Command:
             files=self._inputs.files,
             sources=tuple(sources),
             variables={name: variables[name] for name in sorted(self._inputs.variables & variables.keys())},
-            doubts=tuple(dict.fromkeys([*stage.doubts, *self.doubts])),
+            index_hints=tuple(dict.fromkeys([*stage.index_hints, *self.index_hints])),
             uninstalls=tuple(stage.uninstalls),
         )
         stage.uninstalls = {}
@@ -235,11 +238,12 @@ class _Command:
 
     def _all_sources(self) -> list[Option]:
         return [
-            (indexes.long_name(option), value) for option, value in (*self.sources, *self._inputs.sources)
+            (indexes.get_canonical_option(option), value)
+            for option, value in (*self.sources, *self._inputs.sources)
         ]
 
-    def _doubt(self, description: str) -> None:
-        self.doubts.append(f"{description} ({self._shell.location})")
+    def _add_index_hint(self, description: str) -> None:
+        self.index_hints.append(f"{description} ({self._shell.location})")
 
 
 def _has_uv_sources(pyproject: str) -> bool:
@@ -249,7 +253,7 @@ def _has_uv_sources(pyproject: str) -> bool:
         return False  # pip reports the file.
 
 
-def _pairs(arguments: Sequence[str]) -> list[Option]:
+def _pair_options(arguments: Sequence[str]) -> list[Option]:
     """Pairs pip's options with their values. An empty word is a variable without a value."""
     with_value = (*FILE_OPTIONS, "-e", "--editable", *_INDEX_OPTIONS, *_KEPT_OPTIONS, *_DROPPED_OPTIONS)
     pairs: list[Option] = []

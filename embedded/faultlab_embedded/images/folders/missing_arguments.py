@@ -17,7 +17,7 @@ _AFTER_INDEX_OPTION = re.compile(rf"(?:index-url|default-index|find-links|[\s+]-
 _WHOLE_VALUE = re.compile(rf"(?:[\s=]|\\n){_REFERENCE}")
 
 
-def after_assignments(missing: Missing, text: str, assigned: Mapping[str, str]) -> Missing:
+def update_after_assignments(missing: Missing, text: str, assigned: Mapping[str, str]) -> Missing:
     """Returns what is missing after `text`, such as `A=$B`, has assigned these values."""
     origins = dict(_ASSIGNED.findall(text))
     result = {name: argument for name, argument in missing.items() if name not in assigned}
@@ -27,12 +27,12 @@ def after_assignments(missing: Missing, text: str, assigned: Mapping[str, str]) 
     return result
 
 
-def in_index_options(missing: Missing, command: str) -> list[str]:
+def find_in_index_options(missing: Missing, command: str) -> list[str]:
     """Returns the missing arguments that a command would have given pip as an index."""
     return [missing[name] for name in _AFTER_INDEX_OPTION.findall(command) if name in missing]
 
 
-def in_configuration(missing: Missing, command: str) -> list[str]:
+def find_in_configuration(missing: Missing, command: str) -> list[str]:
     """Returns the missing arguments that a command would have written as a line or a value of a pip.conf."""
     return [missing[name] for name in _WHOLE_VALUE.findall(command) if name in missing]
 

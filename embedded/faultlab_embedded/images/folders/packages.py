@@ -20,7 +20,7 @@ from faultlab_embedded.images.folders.stage import Install
 _TIMEOUT_S = 1800
 _MAX_ERROR_LINES = 6
 _MAX_LINE_CHARACTERS = 240
-_PASSED_OVER = re.compile(r"Could not fetch URL \S+ (.*) - skipping|(is (?:being )?ignored)")
+_SKIPPED_INDEX = re.compile(r"Could not fetch URL \S+ (.*) - skipping|(is (?:being )?ignored)")
 """Matches what `pip install -vv` prints about an index that it skips."""
 
 
@@ -48,7 +48,7 @@ def install(python: str, installs: Sequence[Install], progress: Progress, stagin
             ["pip install", *("URL" if "://" in word else word for word in pip_install.arguments)]
         )
         progress(command, 0, 0)
-        variables = _variables(pip_install)
+        variables = _build_pip_variables(pip_install)
         _check_extra_sources(pip, pip_install, variables, root)
         if pip_install.uninstalls and (
             problem := _run([*program, "uninstall", "--yes", *pip_install.uninstalls], root)
@@ -59,7 +59,7 @@ def install(python: str, installs: Sequence[Install], progress: Progress, stagin
     _relocate(staging, final)
 
 
-def _variables(install: Install) -> dict[str, str]:
+def _build_pip_variables(install: Install) -> dict[str, str]:
     """Returns the variables that keep the user's own settings from overriding the install's indexes.
 
     pip combines all configured indexes, and takes the newest version. It ignores an empty variable, but a
@@ -82,7 +82,7 @@ def _check_extra_sources(
     pip skips an index that is down or needs a login, and takes the package from another. So each index is
     first probed with a request for a version that cannot exist.
     """
-    sources = _with_variables_expanded(install.sources, os.environ | dict(variables))
+    sources = _expand_variables(install.sources, os.environ | dict(variables))
     trusted: list[str] = []
     for option, host in sources:
         if option == TRUSTED:
@@ -94,13 +94,13 @@ def _check_extra_sources(
         "PIP_FIND_LINKS": " ",
         "PIP_QUIET": "0",
     }
-    for option, address in _sources_to_check(sources):
+    for option, address in _select_sources_to_check(sources):
         source = (NO_INDEX, LINKS, address) if option == LINKS else (MAIN, address)
         result = _execute(
             [*pip, "-vv", "--retries=1", *trusted, *source, "pip<0"], root, single_source_variables
         )
         output = (result.stdout + result.stderr).decode(errors="replace")
-        if reason := _why_passed_over(output, is_index=option != LINKS):
+        if reason := _explain_skipped_source(output, is_index=option != LINKS):
             host = re.sub(r"^(\w+://[^/?]*).*", r"\1", re.sub(r"(?<=://).*@", "", address))
             raise ImageError(
                 f"the package index at {host} {reason}, and pip would take its packages from another index. "
@@ -108,7 +108,7 @@ def _check_extra_sources(
             )
 
 
-def _with_variables_expanded(sources: Sequence[Option], variables: Mapping[str, str]) -> list[Option]:
+def _expand_variables(sources: Sequence[Option], variables: Mapping[str, str]) -> list[Option]:
     """Replaces each `${NAME}` whose variable has a value, as pip does in a requirements file."""
     return [
         (option, VARIABLE.sub(lambda name: variables.get(name[1]) or name[0], value))
@@ -116,7 +116,7 @@ def _with_variables_expanded(sources: Sequence[Option], variables: Mapping[str, 
     ]
 
 
-def _sources_to_check(sources: Sequence[Option]) -> list[Option]:
+def _select_sources_to_check(sources: Sequence[Option]) -> list[Option]:
     """Returns the indexes and link pages to probe, except PyPI; none if pip uses only the main index."""
     others = [source for source in sources if source[0] in (EXTRA, LINKS)]
     if any(option == NO_INDEX for option, _ in sources) or not others:
@@ -125,9 +125,9 @@ def _sources_to_check(sources: Sequence[Option]) -> list[Option]:
     return [source for source in dict.fromkeys([*main, *others]) if not indexes.PYPI.match(source[1])]
 
 
-def _why_passed_over(output: str, *, is_index: bool) -> str:
+def _explain_skipped_source(output: str, *, is_index: bool) -> str:
     """Returns why pip skipped a source, given the output of `pip install -vv`; "" if the source responded."""
-    skipped = _PASSED_OVER.search(output)
+    skipped = _SKIPPED_INDEX.search(output)
     if not skipped:
         return ""
     status = re.match(r"\d{3}\b", skipped[1] or "")

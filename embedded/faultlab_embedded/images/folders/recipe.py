@@ -24,23 +24,23 @@ from faultlab_embedded.images.folders import (
 )
 from faultlab_embedded.images.folders.dockerfile import Instruction
 from faultlab_embedded.images.folders.files import (
-    Context,
+    BuildContext,
     File,
     Tree,
-    absolute,
-    matching,
+    find_matching,
+    get_subtree,
     put,
     read_text,
-    subtree,
+    to_absolute,
 )
 from faultlab_embedded.images.folders.registry import Folder
 from faultlab_embedded.images.folders.shell import Shell
 from faultlab_embedded.images.folders.stage import Install, Stage
-from faultlab_embedded.images.versions import normalize, parse, tag_of
+from faultlab_embedded.images.versions import get_tag, normalize, parse
 
 REQUIREMENTS = "requirements.txt"
 _MAX_DOCKERFILE_BYTES = 1 << 18
-_MAX_DOUBTS_SHOWN = 4
+_MAX_HINTS_SHOWN = 4
 _NOT_FOR_KUBERNETES = ("EXPOSE", "LABEL", "MAINTAINER", "HEALTHCHECK")
 _ARCHIVES = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tar.xz")
 
@@ -51,61 +51,67 @@ def read(name: str, folder: Folder) -> Stage:
     Raises ImageError.
     """
     root = Path(folder.path)
-    file = Path(folder.dockerfile or _dockerfile_in(root))
+    file = Path(folder.dockerfile or _find_dockerfile(root))
     where = str(root)
     try:
         if not root.is_dir():
             raise ValueError(f"no such folder; `faultlab images add {name} FOLDER` names another")
         dockerfile_ignore = Path(f"{file}.dockerignore")
-        context = Context(root, dockerfile_ignore if dockerfile_ignore.exists() else root / ".dockerignore")
+        context = BuildContext(
+            root, dockerfile_ignore if dockerfile_ignore.exists() else root / ".dockerignore"
+        )
         has_dockerfile = bool(folder.dockerfile) or file.exists()
-        reader = _Reader(context, folder.build_args)
-        for instruction in dockerfile.instructions(_text(file) if has_dockerfile else _default(name)):
+        reader = _DockerfileInterpreter(context, folder.build_args)
+        for instruction in dockerfile.parse_instructions(
+            _read_dockerfile(file) if has_dockerfile else _make_default_dockerfile(name)
+        ):
             if instruction.keyword == "FROM" and folder.target.lower() in reader.stages:
                 break
             where = f"{file}, line {instruction.line}" if has_dockerfile else where
             reader.apply(instruction)
         where = str(file if has_dockerfile else root)
         stage = reader.finish(folder.target, has_dockerfile=has_dockerfile)
-        stage.installs = [_settled(install, folder) for install in stage.installs]
+        stage.installs = [_apply_user_indexes(install, folder) for install in stage.installs]
         return stage
     except (OSError, ValueError, RecursionError) as error:
         raise ImageError(f"cannot build {name}: {where}: {error}") from error
 
 
-def _settled(install: Install, folder: Folder) -> Install:
+def _apply_user_indexes(install: Install, folder: Folder) -> Install:
     """Returns the install with the indexes that the user has named added.
 
     Raises ValueError if the user named none and the install has unresolved index hints.
     """
     user_sources = [(indexes.MAIN, folder.index_url)] if folder.index_url else []
     user_sources += [(indexes.EXTRA, url) for url in folder.extra_index_urls]
-    if install.doubts and not user_sources:
+    if install.index_hints and not user_sources:
         raise ValueError(
-            f"cannot tell which package index to use: {'; '.join(install.doubts[:_MAX_DOUBTS_SHOWN])}. "
+            f"cannot tell which package index to use: {'; '.join(install.index_hints[:_MAX_HINTS_SHOWN])}. "
             "The default index may have a stranger's package of the same name, so nothing was installed. "
             "Name the index with `faultlab images add --index-url URL` (https://pypi.org/simple if all "
             "packages are public), and any others with --extra-index-url"
         )
-    if install.doubts:  # The wheels that --no-index relies on may be what is missing.
+    if install.index_hints:  # The wheels that --no-index relies on may be what is missing.
         install = install._replace(
             arguments=tuple(word for word in install.arguments if word != indexes.NO_INDEX),
             sources=tuple(source for source in install.sources if source[0] != indexes.NO_INDEX),
         )
-    user_sources += indexes.trust(url for _, url in user_sources)
+    user_sources += indexes.build_trusted_host_options(url for _, url in user_sources)
     arguments = list(install.arguments)
     for option in user_sources:
         arguments += option
-    return install._replace(arguments=tuple(arguments), sources=(*install.sources, *user_sources), doubts=())
+    return install._replace(
+        arguments=tuple(arguments), sources=(*install.sources, *user_sources), index_hints=()
+    )
 
 
-def _dockerfile_in(root: Path) -> Path:
+def _find_dockerfile(root: Path) -> Path:
     """Returns the path of the folder's Dockerfile. Like Docker, falls back on the lower-case name."""
     usual, lower_case = root / "Dockerfile", root / "dockerfile"
     return lower_case if os.path.isfile(lower_case) and not os.path.exists(usual) else usual
 
 
-def _text(file: Path) -> str:
+def _read_dockerfile(file: Path) -> str:
     if not file.is_file() or file.stat().st_size > _MAX_DOCKERFILE_BYTES:
         raise ValueError(f"{file} is not a file of at most {_MAX_DOCKERFILE_BYTES >> 10} KiB")
     text = read_text(file)
@@ -114,7 +120,7 @@ def _text(file: Path) -> str:
     return text
 
 
-def _default(name: str) -> str:
+def _make_default_dockerfile(name: str) -> str:
     """Returns the text of the Dockerfile for a folder that has none."""
     base = name if _is_python(name) else "python"
     return f"FROM {base}\nWORKDIR /app\nCOPY . .\n"
@@ -127,17 +133,17 @@ def _is_python(image: str) -> bool:
     return posixpath.basename(normalize(image)).startswith("python:")
 
 
-class _Reader:
+class _DockerfileInterpreter:
     """Applies a Dockerfile's instructions, one by one, to its stages.
 
     Methods raise ValueError and OSError.
     """
 
-    def __init__(self, context: Context, build_args: Mapping[str, str]) -> None:
+    def __init__(self, context: BuildContext, build_args: Mapping[str, str]) -> None:
         self._context = context
         self._build_args = build_args
         self._preamble = self._stage = Stage(env={})
-        self._count = 0
+        self._stage_count = 0
         self._declared: set[str] = set()
         self._renamed: dict[str, tuple[str, File]] = {}
         """The (source name, file) of each file that this stage copied to no known directory, by destination.
@@ -149,31 +155,31 @@ class _Reader:
         self._check(instruction)
         stage, keyword, text = self._stage, instruction.keyword, instruction.text
         if keyword == "FROM":
-            self._begin(instruction)
+            self._begin_stage(instruction)
         elif keyword == "ARG":
-            self._declare(text)
+            self._declare_arg(text)
         elif keyword == "ENV":
-            assigned = _assignments(text, stage.variables)
+            assigned = _parse_assignments(text, stage.variables)
             stage.env |= assigned
-            stage.missing = missing_arguments.after_assignments(stage.missing, text, assigned)
+            stage.missing = missing_arguments.update_after_assignments(stage.missing, text, assigned)
         elif keyword == "WORKDIR":
-            stage.working_dir = absolute(stage.working_dir, dockerfile.word(text, stage.variables))
+            stage.working_dir = to_absolute(stage.working_dir, dockerfile.expand_word(text, stage.variables))
             put(stage.files, stage.working_dir, None)
         elif keyword in ("COPY", "ADD"):
             self._copy(instruction)
         elif keyword == "RUN":
             self._run(instruction)
         elif keyword == "CMD":
-            stage.command, stage.sets_command = self._command_line(instruction), True
+            stage.command, stage.sets_command = self._parse_command_line(instruction), True
         elif keyword == "ENTRYPOINT":
-            stage.entrypoint = self._command_line(instruction)
+            stage.entrypoint = self._parse_command_line(instruction)
             stage.command = stage.command if stage.sets_command else ()
         elif keyword == "SHELL":
-            stage.shell = tuple(instruction.exec_form() or stage.shell)
+            stage.shell = tuple(instruction.parse_exec_form() or stage.shell)
         elif keyword == "USER":
-            stage.user = dockerfile.word(text, stage.variables).partition(":")[0]
+            stage.user = dockerfile.expand_word(text, stage.variables).partition(":")[0]
         elif keyword == "STOPSIGNAL":
-            stage.stop_signal = _signal_name(dockerfile.word(text, stage.variables))
+            stage.stop_signal = _parse_signal_name(dockerfile.expand_word(text, stage.variables))
         elif keyword == "VOLUME":
             self._add_volumes(instruction)
         elif keyword == "ONBUILD":
@@ -194,18 +200,20 @@ class _Reader:
             raise ValueError(f"it has no stage named {target}")
         # What was skipped may have installed the packages in another way, such as `uv sync`.
         may_lack_packages = stage.skipped and not any(install.files for install in stage.installs)
-        if (may_lack_packages or not has_dockerfile) and self._context.matching(REQUIREMENTS):
+        if (may_lack_packages or not has_dockerfile) and self._context.find_matching(REQUIREMENTS):
             self._install_requirements(has_dockerfile=has_dockerfile)
         stage.skipped += [f"RUN pip uninstall ({location})" for location in stage.uninstalls.values()]
         ignored = [name for name in self._build_args if name not in self._declared]
         unused = [
             f"--build-arg {name}, for which there is no ARG"
             for name in ignored
-            if doubts.names_an_index(name, stage)
+            if doubts.mentions_index(name, stage)
         ]
-        stage.installs = [install._replace(doubts=(*install.doubts, *unused)) for install in stage.installs]
+        stage.installs = [
+            install._replace(index_hints=(*install.index_hints, *unused)) for install in stage.installs
+        ]
         stage.skipped += [
-            f"the link {path}, which leads to no file of the folder" for path in self._context.outside
+            f"the link {path}, which leads to no file of the folder" for path in self._context.skipped_links
         ]
         stage.skipped = list(dict.fromkeys(stage.skipped))
         return stage
@@ -226,77 +234,79 @@ class _Reader:
     def _skip_and_search(self, description: str, instruction: Instruction) -> None:
         """Skips an instruction that may bring pip settings along, and searches it for index hints."""
         self._skip(description, instruction)
-        self._search(description, instruction)
+        self._search_for_index_hints(description, instruction)
 
-    def _search(self, description: str, instruction: Instruction) -> None:
-        if doubts.names_an_index(
+    def _search_for_index_hints(self, description: str, instruction: Instruction) -> None:
+        if doubts.mentions_index(
             f"{description} {instruction.text}\n{instruction.heredoc or ''}", self._stage
         ):
-            self._stage.doubts.append(f"{description}, which is left out (line {instruction.line})")
+            self._stage.index_hints.append(f"{description}, which is left out (line {instruction.line})")
 
     def _install_requirements(self, *, has_dockerfile: bool) -> None:
         stage = self._stage
         shell = Shell(stage, REQUIREMENTS, "/", stage.variables, stage.missing)
-        if not has_dockerfile and self._context.matching("pip.conf"):
+        if not has_dockerfile and self._context.find_matching("pip.conf"):
             shell.variables["PIP_CONFIG_FILE"] = "/app/pip.conf"
-        installs.add_stand_in(shell, self._context.matching, REQUIREMENTS)
+        installs.add_fallback_install(shell, self._context.find_matching, REQUIREMENTS)
 
-    def _begin(self, instruction: Instruction) -> None:
-        base, *alias = dockerfile.words(instruction.text, self._preamble.args)
+    def _begin_stage(self, instruction: Instruction) -> None:
+        base, *alias = dockerfile.expand_words(instruction.text, self._preamble.args)
         if base.lower() in self.stages:
             self._stage = copy.deepcopy(self.stages[base.lower()])
             self._stage.sets_command = False
         elif _is_python(base):
-            self._stage = Stage(python=tag_of(base) if parse(tag_of(base)) else "")
+            self._stage = Stage(python=get_tag(base) if parse(get_tag(base)) else "")
         else:
             version = re.search(r"python-?(3\.\d+)", base)
             self._stage = Stage(python=version[1] if version else "")
             self._skip(f"FROM {base}", instruction)
-        for path in base_image.directories(self._stage.python):
+        for path in base_image.list_directories(self._stage.python):
             self._stage.add_directory(path)
         self._renamed = {}
-        for name in (str(self._count), *alias[1:]):
+        for name in (str(self._stage_count), *alias[1:]):
             self.stages[name.lower()] = self._stage
-        self._count += 1
+        self._stage_count += 1
 
-    def _declare(self, text: str) -> None:
-        for declaration in dockerfile.words(text, self._stage.variables):
+    def _declare_arg(self, text: str) -> None:
+        for declaration in dockerfile.expand_words(text, self._stage.variables):
             name, has_default, default = declaration.partition("=")
             value = self._build_args.get(name, default if has_default else self._preamble.args.get(name))
             if self._stage is not self._preamble:
                 self._declared.add(name)
             if value is not None:
                 self._stage.args[name] = value
-            self._note_if_missing(name, text, has_default=bool(has_default))
+            self._record_if_missing(name, text, has_default=bool(has_default))
 
-    def _note_if_missing(self, name: str, text: str, *, has_default: bool) -> None:
+    def _record_if_missing(self, name: str, text: str, *, has_default: bool) -> None:
         """Records whether the variable is empty for lack of a build argument. `text` is the ARG line."""
         stage, value = self._stage, self._stage.variables.get(name, "")
         if value or name in self._build_args:
             stage.missing.pop(name, None)
         elif re.search(rf"""\b{re.escape(name)}=["']?\$""", text):
-            stage.missing = missing_arguments.after_assignments(stage.missing, text, {name: value})
+            stage.missing = missing_arguments.update_after_assignments(stage.missing, text, {name: value})
         elif has_default or name not in self._preamble.args or name in self._preamble.missing:
             stage.missing[name] = self._preamble.missing.get(name, name)
 
-    def _command_line(self, instruction: Instruction) -> tuple[str, ...]:
-        words = instruction.exec_form()
+    def _parse_command_line(self, instruction: Instruction) -> tuple[str, ...]:
+        words = instruction.parse_exec_form()
         return (*self._stage.shell, instruction.text) if words is None else tuple(words)
 
-    def _paths(self, instruction: Instruction) -> list[str]:
-        words, variables = instruction.exec_form(), self._stage.variables
+    def _parse_paths(self, instruction: Instruction) -> list[str]:
+        words, variables = instruction.parse_exec_form(), self._stage.variables
         if words is None:
-            return dockerfile.words(instruction.text, variables)
-        return [dockerfile.word(word, variables) for word in words]
+            return dockerfile.expand_words(instruction.text, variables)
+        return [dockerfile.expand_word(word, variables) for word in words]
 
     def _add_volumes(self, instruction: Instruction) -> None:
         stage = self._stage
-        stage.volumes += [absolute("/", path) for path in self._paths(instruction) if path.strip("/")]
+        stage.volumes += [
+            to_absolute("/", path) for path in self._parse_paths(instruction) if path.strip("/")
+        ]
         for path in stage.volumes:
             stage.add_directory(path)
 
     def _run(self, instruction: Instruction) -> None:
-        stage, words = self._stage, instruction.exec_form()
+        stage, words = self._stage, instruction.parse_exec_form()
         script = instruction.text if words is None else shlex.join(words)
         if instruction.heredoc is not None and re.fullmatch(r"<<\S+", script):
             script = instruction.heredoc
@@ -305,20 +315,20 @@ class _Reader:
             shell.heredoc = instruction.heredoc or ""
         for option, value in instruction.options:
             if option == "mount":
-                settings = dockerfile.word(value, stage.variables).split(",")
+                settings = dockerfile.expand_word(value, stage.variables).split(",")
                 self._mount(shell, dict(setting.partition("=")[::2] for setting in settings))
-        if skipped := commands.run(shell, script):
+        if skipped := commands.apply_script(shell, script):
             self._skip(f"RUN {', '.join(skipped)}", instruction)
 
     def _mount(self, shell: Shell, mount: Mapping[str, str]) -> None:
         stage, kind = self._stage, mount.get("type", "bind")
         named_target = mount.get("target") or mount.get("dst") or mount.get("destination")
-        target = absolute(stage.working_dir, named_target or ".")
+        target = to_absolute(stage.working_dir, named_target or ".")
         source = mount.get("source") or mount.get("src") or "."
         origin = self.stages.get(mount.get("from", "").lower())
         if kind == "bind" and "from" not in mount:
-            for tree in self._context.matching(source).values():
-                shell.mounted |= {absolute("/", target + path): file for path, file in tree.items()}
+            for tree in self._context.find_matching(source).values():
+                shell.mounted |= {to_absolute("/", target + path): file for path, file in tree.items()}
         elif kind in ("bind", "secret"):
             if origin:
                 stage.inherit_packages(origin)
@@ -326,17 +336,19 @@ class _Reader:
                 shell.secret_files.append(target if named_target else "/run/secrets")
                 shell.unknown_variables.update(filter(None, [mount.get("env")]))
             is_requirements = kind == "secret" and "requirements" in target
-            if is_requirements or doubts.names_an_index(f"{target} {mount.get('env', '')}", stage):
-                shell.doubt(f"a {kind} mount with settings for pip or uv, whose content is not known")
+            if is_requirements or doubts.mentions_index(f"{target} {mount.get('env', '')}", stage):
+                shell.add_index_hint(
+                    f"a {kind} mount with settings for pip or uv, whose content is not known"
+                )
 
     def _copy(self, instruction: Instruction) -> None:
         stage, keyword, options = self._stage, instruction.keyword, dict(instruction.options)
-        paths = self._paths(instruction)
+        paths = self._parse_paths(instruction)
         if len(paths) < 2:
             raise ValueError(f"{keyword} needs a source and a destination")
         *sources, destination = paths
-        target = absolute(stage.working_dir, destination)
-        origin = dockerfile.word(options.get("from", ""), stage.variables).lower()
+        target = to_absolute(stage.working_dir, destination)
+        origin = dockerfile.expand_word(options.get("from", ""), stage.variables).lower()
         if instruction.heredoc is not None or (origin and origin not in self.stages):
             self._copy_heredoc_or_image(instruction, target, into_directory=destination.endswith("/"))
             return
@@ -349,11 +361,11 @@ class _Reader:
         )
         executable = re.search(r"x|^\d?[1357]\d\d$", options.get("chmod", "")) is not None
         for source in sources:
-            found = self._files_to_copy(instruction, source, origin, target)
+            found = self._find_files_to_copy(instruction, source, origin, target)
             for top, tree in found.items():
-                self._place(
+                self._put_copied_tree(
                     posixpath.basename(top),
-                    _made_executable(tree) if executable else tree,
+                    _make_executable(tree) if executable else tree,
                     target,
                     into_directory=into_directory or len(found) > 1,
                 )
@@ -362,12 +374,12 @@ class _Reader:
         """Leaves the instruction out, unless it writes a pip.conf whose text is known."""
         heredoc = instruction.heredoc
         if heredoc is not None and target.endswith("/pip.conf") and "$" not in heredoc:
-            self._stage.written[target] = heredoc
+            self._stage.written_configs[target] = heredoc
             return
         self._stage.add_directory(target if into_directory else posixpath.dirname(target))
         self._skip_and_search(f"{instruction.keyword} to {target}", instruction)
 
-    def _files_to_copy(
+    def _find_files_to_copy(
         self, instruction: Instruction, source: str, origin: str, target: str
     ) -> Mapping[str, Tree]:
         """Returns what `source` matches in the stage `origin`, or in the folder if `origin` is empty."""
@@ -376,21 +388,21 @@ class _Reader:
             self._skip_and_search(description, instruction)
             return {}
         if not origin:
-            return self._own(source)
-        found = self._from_stage(self.stages[origin], source, target)
-        if not found and not self.stages[origin].has_written(absolute("/", source)):
+            return self._find_in_context(source)
+        found = self._find_in_stage(self.stages[origin], source, target)
+        if not found and not self.stages[origin].has_written(to_absolute("/", source)):
             # It comes from that stage's base image, or from a command that was left out.
-            self._search(description, instruction)
+            self._search_for_index_hints(description, instruction)
         return found
 
-    def _place(self, name: str, tree: Tree, target: str, *, into_directory: bool) -> None:
+    def _put_copied_tree(self, name: str, tree: Tree, target: str, *, into_directory: bool) -> None:
         """Puts a copied file, or the content of a copied directory, into the stage."""
         is_file = tree.get("") is not None
-        base_path = absolute(target, name) if is_file and into_directory else target
+        base_path = to_absolute(target, name) if is_file and into_directory else target
         for path, file in tree.items():
-            destination = absolute("/", base_path + path)
+            destination = to_absolute("/", base_path + path)
             put(self._stage.files, destination, file)
-            self._stage.written.pop(destination, None)
+            self._stage.written_configs.pop(destination, None)
             if file and is_file and base_path == target:
                 self._renamed[target] = (name, file)
 
@@ -407,47 +419,49 @@ class _Reader:
                 put(stage.files, f"{target}/{name}", file)
                 del self._renamed[target]
 
-    def _own(self, source: str) -> Mapping[str, Tree]:
-        found = self._context.matching(source)
+    def _find_in_context(self, source: str) -> Mapping[str, Tree]:
+        found = self._context.find_matching(source)
         if not found and not re.search(r"[*?\[]", source):
             raise ValueError(f"{source} is not in the folder, or .dockerignore excludes it")
         return found
 
-    def _from_stage(self, origin: Stage, source: str, target: str) -> Mapping[str, Tree]:
+    def _find_in_stage(self, origin: Stage, source: str, target: str) -> Mapping[str, Tree]:
         """Returns the files of `origin` that `source` matches, and inherits that stage's packages.
 
         Anything else that a real build would copy is either those packages or the output of a skipped
         command.
         """
-        stage, source = self._stage, absolute("/", source)
+        stage, source = self._stage, to_absolute("/", source)
         stage.inherit_packages(origin)
-        for environment in subtree(dict.fromkeys(origin.environments), source):
-            stage.environments.append(absolute("/", target + environment))
-        for directory in subtree(dict.fromkeys(origin.directories), source):
-            stage.add_directory(absolute("/", target + directory))
-        for path in subtree(dict.fromkeys(origin.written), source):
-            destination = absolute("/", target + path)
-            destination = destination if destination.endswith(".conf") else absolute(destination, "pip.conf")
-            stage.written[destination] = origin.written[source.rstrip("/") + path]
-        return matching(origin.files, source)
+        for environment in get_subtree(dict.fromkeys(origin.environments), source):
+            stage.environments.append(to_absolute("/", target + environment))
+        for directory in get_subtree(dict.fromkeys(origin.directories), source):
+            stage.add_directory(to_absolute("/", target + directory))
+        for path in get_subtree(dict.fromkeys(origin.written_configs), source):
+            destination = to_absolute("/", target + path)
+            destination = (
+                destination if destination.endswith(".conf") else to_absolute(destination, "pip.conf")
+            )
+            stage.written_configs[destination] = origin.written_configs[source.rstrip("/") + path]
+        return find_matching(origin.files, source)
 
 
-def _made_executable(tree: Tree) -> Tree:
+def _make_executable(tree: Tree) -> Tree:
     return {path: file._replace(executable=True) if file else None for path, file in tree.items()}
 
 
-def _assignments(text: str, variables: Mapping[str, str]) -> dict[str, str]:
+def _parse_assignments(text: str, variables: Mapping[str, str]) -> dict[str, str]:
     """Reads `A=1 B=2`, or the older `A some value`."""
     name, *value = text.split(maxsplit=1)
     if "=" not in name and value:
-        return {name: dockerfile.word(value[0], variables)}
-    pairs = [assignment.partition("=") for assignment in dockerfile.words(text, variables)]
+        return {name: dockerfile.expand_word(value[0], variables)}
+    pairs = [assignment.partition("=") for assignment in dockerfile.expand_words(text, variables)]
     if not all(name and equals for name, equals, _ in pairs):
         raise ValueError("write ENV NAME=VALUE")
     return {name: value for name, _, value in pairs}
 
 
-def _signal_name(text: str) -> str:
+def _parse_signal_name(text: str) -> str:
     for name, number in signal.Signals.__members__.items():
         if text.upper() in (name, name.removeprefix("SIG"), str(number.value)):
             return name

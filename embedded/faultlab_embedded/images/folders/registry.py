@@ -31,7 +31,7 @@ class Folder(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """The index variables from the user's shell, "" if unset. A world may have been started without them."""
 
 
-def checked_name(name: str) -> str:
+def validate_name(name: str) -> str:
     """Validates an image name and returns it as the registry stores it. Raises ImageError."""
     full = normalize(name)
     if not _NAME.fullmatch(full):
@@ -39,7 +39,7 @@ def checked_name(name: str) -> str:
     return full
 
 
-class Registry:
+class FolderRegistry:
     """The file that maps image names to folders.
 
     Methods raise ImageError. The file is replaced by a rename, so readers need no lock.
@@ -63,11 +63,11 @@ class Registry:
         return folders.get(full) or next(matching, None)
 
     def add(self, name: str, folder: Folder) -> None:
-        with self._changing() as folders:
-            folders[checked_name(name)] = folder
+        with self._edit() as folders:
+            folders[validate_name(name)] = folder
 
     def remove(self, name: str) -> Folder:
-        with self._changing() as folders:
+        with self._edit() as folders:
             if normalize(name) not in folders:
                 raise ImageError(
                     f"{name} stands for no folder; those that do: {', '.join(folders) or 'none'}"
@@ -75,7 +75,7 @@ class Registry:
             return folders.pop(normalize(name))
 
     @contextmanager
-    def _changing(self) -> Iterator[dict[str, Folder]]:
+    def _edit(self) -> Iterator[dict[str, Folder]]:
         """Locks the file and yields its folders, then writes them back."""
         try:
             self._file.parent.mkdir(parents=True, exist_ok=True)

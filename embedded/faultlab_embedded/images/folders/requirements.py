@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from faultlab_embedded.images.folders import indexes
-from faultlab_embedded.images.folders.files import Tree, absolute, read_text
+from faultlab_embedded.images.folders.files import Tree, read_text, to_absolute
 from faultlab_embedded.images.folders.indexes import Option
 
 FILE_OPTIONS = ("-r", "--requirement", "-c", "--constraint")
@@ -21,7 +21,7 @@ Find = Callable[[str], Mapping[str, Tree]]
 
 
 @dataclass
-class Inputs:
+class PipInputs:
     """The local files, index options and variables that one `pip install` reads."""
 
     find: Find
@@ -50,12 +50,12 @@ class Inputs:
         return [top or "/" for top in found]
 
     def _follow(self, text: str, parent: str) -> None:
-        for option, value in entries(text):
+        for option, value in parse_entries(text):
             self.variables.update(VARIABLE.findall(value))
-            source = indexes.long_name(option)
+            source = indexes.get_canonical_option(option)
             is_folder = source == indexes.LINKS and "://" not in value and not value.startswith("/")
             if is_folder and any(
-                self.add(option, absolute(base, value)) for base in (parent, self.directory)
+                self.add(option, to_absolute(base, value)) for base in (parent, self.directory)
             ):
                 continue
             if source:
@@ -63,12 +63,12 @@ class Inputs:
             elif option in (*FILE_OPTIONS, *PROJECT_OPTIONS) and is_local(option, value):
                 # pip resolves a project against its working directory, and a file against the referring file.
                 start = self.directory if option in PROJECT_OPTIONS else parent
-                self.add(option, absolute(start, value.partition("[")[0]))
+                self.add(option, to_absolute(start, value.partition("[")[0]))
             elif not option:
-                self.names.add(package_name(value))
+                self.names.add(parse_package_name(value))
 
 
-def entries(text: str) -> Iterator[Option]:
+def parse_entries(text: str) -> Iterator[Option]:
     """Yields the options of a requirements file, and its requirements without their markers and hashes."""
     without_comments = re.sub(r"(?m)(?<!\S)#.*", "", "\n".join(text.splitlines()))
     for line in map(str.strip, without_comments.replace("\\\n", "").splitlines()):
@@ -86,13 +86,16 @@ def _parse_options(line: str) -> Iterator[Option]:
         return  # pip reports the line.
     for word in words:
         option, value = word.partition("=")[::2] if word.startswith("--") else (word[:2], word[2:])
-        needs_value = option in _OPTIONS_WITH_VALUE or indexes.long_name(option) not in ("", indexes.NO_INDEX)
+        needs_value = option in _OPTIONS_WITH_VALUE or indexes.get_canonical_option(option) not in (
+            "",
+            indexes.NO_INDEX,
+        )
         if needs_value and not value:
             value = next(words, "")
         yield option, re.sub(r"^file:(?!//)", "./", value)
 
 
-def package_name(requirement: str) -> str:
+def parse_package_name(requirement: str) -> str:
     """Returns the normalised name with which a requirement begins."""
     return re.sub(r"[-_.]+", "-", re.split(r"[^\w.-]", requirement)[0]).lower()
 

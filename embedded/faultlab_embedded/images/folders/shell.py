@@ -4,7 +4,7 @@ import posixpath
 from dataclasses import dataclass, field
 
 from faultlab_embedded.images.folders import indexes, missing_arguments
-from faultlab_embedded.images.folders.files import Tree, absolute, read_text
+from faultlab_embedded.images.folders.files import Tree, read_text, to_absolute
 from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.missing_arguments import Missing
 from faultlab_embedded.images.folders.stage import Stage
@@ -35,36 +35,36 @@ class Shell:
     def home(self) -> str:
         return self.variables.get("HOME") or self.stage.home
 
-    def path(self, word: str) -> str:
+    def resolve_path(self, word: str) -> str:
         """Returns the absolute path that a word of a command names."""
-        return absolute(self.directory, self.home + word[1:] if word.partition("/")[0] == "~" else word)
+        return to_absolute(self.directory, self.home + word[1:] if word.partition("/")[0] == "~" else word)
 
     def read(self, path: str) -> str | None:
         """Returns a file's text; None if there is no such file. Raises OSError and ValueError."""
-        if path in self.stage.written and path not in self.mounted:
-            return self.stage.written[path]
+        if path in self.stage.written_configs and path not in self.mounted:
+            return self.stage.written_configs[path]
         file = self.mounted.get(path) or self.stage.files.get(path)
         return read_text(file.source) if file else None
 
-    def doubt(self, description: str) -> None:
+    def add_index_hint(self, description: str) -> None:
         """Records something on this line that may choose an index for later installs."""
-        self.stage.doubts.append(f"{description} ({self.location})")
+        self.stage.index_hints.append(f"{description} ({self.location})")
 
-    def index_options(self, *, for_uv: bool) -> tuple[list[Option], list[str]]:
+    def read_index_options(self, *, for_uv: bool) -> tuple[list[Option], list[str]]:
         """Returns the (index options, index hints) that pip.conf files and variables now give an install.
 
         uv gets pip's settings too, since they show which index the author wants.
         """
         prefixes = ["/usr", "/usr/local", *self.stage.environments]
         paths = [
-            self.path(candidate)
-            for candidate in indexes.configuration_paths(self.variables, self.home, prefixes)
+            self.resolve_path(candidate)
+            for candidate in indexes.list_configuration_paths(self.variables, self.home, prefixes)
         ]
         texts = {path: text for path in paths if (text := self.read(path)) is not None}
         hints = [f"{path}, which is not a valid pip.conf" for path in texts if _is_invalid(texts[path])]
-        options = indexes.pip_options([] if hints else texts.values(), self.variables)
+        options = indexes.read_pip_options([] if hints else texts.values(), self.variables)
         if for_uv:
-            options += indexes.uv_options(self.variables)
+            options += indexes.read_uv_options(self.variables)
         for name, argument in self.missing.items():
             if indexes.is_index_variable(name, of_any_tool=for_uv) and not self.variables.get(name):
                 hints.append(missing_arguments.describe(name, argument))
@@ -72,24 +72,24 @@ class Shell:
             hints.append(f"PIP_CONFIG_FILE names {paths[-1]}, which is not among the image's files")
         if all(option == indexes.TRUSTED for option, _ in options):
             hints += [
-                f"{path}, which may be meant for this user" for path in self._other_configurations(paths)
+                f"{path}, which may be meant for this user" for path in self._find_other_configurations(paths)
             ]
         return options, hints
 
-    def _other_configurations(self, known: list[str]) -> list[str]:
+    def _find_other_configurations(self, known: list[str]) -> list[str]:
         """Returns the pip.conf files that name an index but lie in an unexpected home or environment.
 
         `known` are the expected paths. A copy of the whole folder may also bring along a file that nothing
         reads.
         """
         found: list[str] = []
-        for path in {**self.files, **self.stage.written}:
+        for path in {**self.files, **self.stage.written_configs}:
             if not path.endswith("/pip.conf") or path in known:
                 continue
             parent = posixpath.basename(posixpath.dirname(path))
-            if parent in ("pip", ".pip") or "env" in parent or path in self.stage.written:
+            if parent in ("pip", ".pip") or "env" in parent or path in self.stage.written_configs:
                 text = self.read(path) or ""
-                if _is_invalid(text) or indexes.pip_options([text], {}):
+                if _is_invalid(text) or indexes.read_pip_options([text], {}):
                     found.append(path)
         return found
 

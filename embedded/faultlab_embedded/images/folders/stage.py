@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from faultlab_embedded.images.folders import indexes
-from faultlab_embedded.images.folders.files import Tree, absolute, subtree
+from faultlab_embedded.images.folders.files import Tree, get_subtree, to_absolute
 from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.missing_arguments import Missing
 from faultlab_embedded.images.image import STANDARD_PATH
@@ -26,7 +26,7 @@ class Install(NamedTuple):
     """The index options among the arguments and in the requirements files, by their long names."""
     variables: Mapping[str, str]
     """The variables to add to pip's environment."""
-    doubts: tuple[str, ...]
+    index_hints: tuple[str, ...]
     """Hints that a real build may have chosen another index. An install with any hint is refused."""
     uninstalls: tuple[str, ...] = ()
     """The packages to remove first."""
@@ -61,11 +61,11 @@ class Stage:
 
     They only decide where COPY puts a file.
     """
-    written: dict[str, str] = field(default_factory=dict)
+    written_configs: dict[str, str] = field(default_factory=dict)
     """The text of the pip.conf files that the Dockerfile itself writes, by path."""
-    doubts: list[str] = field(default_factory=list)
+    index_hints: list[str] = field(default_factory=list)
     """Descriptions of the skipped steps that may choose the index of later installs."""
-    wanted_indexes: dict[str, str] = field(default_factory=dict)
+    required_indexes: dict[str, str] = field(default_factory=dict)
     """Indexes that later installs must use, each with the file or variable that names it."""
     earlier_sources: list[tuple[Option, ...]] = field(default_factory=list)
     """The index options of commands that built wheels or were skipped, for the installs that replace them."""
@@ -91,7 +91,7 @@ class Stage:
     def home(self) -> str:
         name, uid = self.account
         if name:
-            return absolute("/home", posixpath.basename(name))
+            return to_absolute("/home", posixpath.basename(name))
         return "/" if uid else "/root"
 
     def add_directory(self, path: str) -> None:
@@ -106,24 +106,24 @@ class Stage:
 
     def has_written(self, path: str) -> bool:
         """Returns whether the Dockerfile wrote a pip.conf at or below this path."""
-        return bool(subtree(dict.fromkeys(self.written), path))
+        return bool(get_subtree(dict.fromkeys(self.written_configs), path))
 
-    def note_sources(self, options: Sequence[Option]) -> None:
+    def record_sources(self, options: Sequence[Option]) -> None:
         """Adds the options to `earlier_sources`, if they choose an index and are new."""
         chooses = any(option != indexes.TRUSTED for option, _ in options)
         if chooses and tuple(options) not in self.earlier_sources:
             self.earlier_sources.append(tuple(options))
 
-    def note_wanted(self, address: str, where: str) -> None:
+    def require_index(self, address: str, origin: str) -> None:
         """Records that later installs must use this index, unless it is PyPI. `origin` names it."""
         if not indexes.PYPI.match(address):
-            self.wanted_indexes.setdefault(indexes.identity(address), where)
+            self.required_indexes.setdefault(indexes.normalize_address(address), origin)
 
     def inherit_packages(self, origin: "Stage") -> None:
         """Inherits another stage's installs, and all that is known about its indexes."""
         self.installs += [install for install in origin.installs if install not in self.installs]
         self.skipped = list(dict.fromkeys([*origin.skipped, *self.skipped]))
-        self.doubts = list(dict.fromkeys([*origin.doubts, *self.doubts]))
-        self.wanted_indexes |= origin.wanted_indexes
+        self.index_hints = list(dict.fromkeys([*origin.index_hints, *self.index_hints]))
+        self.required_indexes |= origin.required_indexes
         self.earlier_sources = list(dict.fromkeys([*origin.earlier_sources, *self.earlier_sources]))
         self.makes_wheels |= origin.makes_wheels

@@ -7,16 +7,16 @@ import os
 from collections.abc import AsyncIterator, Mapping
 
 from faultlab_embedded.node.runtime import stdio
-from faultlab_embedded.node.runtime.launch import Extra, Launcher, Process
+from faultlab_embedded.node.runtime.launch import ExecSpec, Launcher, Process
 from faultlab_embedded.node.runtime.sessions import end_session
 from faultlab_kube.remote.channels import Channel
 
-KEPT_OUTPUT_BYTES = 10_240
+MAX_OUTPUT_BYTES = 10_240
 LINGER_S = 1.0
 """Timeout for other processes to close a program's output after it exits."""
 
 
-async def run(launcher: Launcher, pid: int, extra: Extra, timeout_s: float) -> tuple[int, str]:
+async def run(launcher: Launcher, pid: int, exec_spec: ExecSpec, timeout_s: float) -> tuple[int, str]:
     """Runs a command without input in the container of `pid`. Returns (exit code, tail of its output).
 
     Raises StartFailed, or TimeoutError after killing the command.
@@ -25,9 +25,9 @@ async def run(launcher: Launcher, pid: int, extra: Extra, timeout_s: float) -> t
 
     def collect(_: str, data: bytes) -> None:
         collected.extend(data)
-        del collected[:-KEPT_OUTPUT_BYTES]
+        del collected[:-MAX_OUTPUT_BYTES]
 
-    process = await launcher.execute(pid, extra, collect)
+    process = await launcher.execute(pid, exec_spec, collect)
     try:
         async with asyncio.timeout(timeout_s):
             code = await process.exited
@@ -37,23 +37,25 @@ async def run(launcher: Launcher, pid: int, extra: Extra, timeout_s: float) -> t
     return code, collected.decode(errors="replace")
 
 
-class Command:
+class ExecSession:
     """A running program whose streams belong to a remote client: a `remote.sessions.Program`."""
 
-    def __init__(self, process: Process, stdin: stdio.Input | None, outputs: Mapping[Channel, int]) -> None:
+    def __init__(
+        self, process: Process, stdin: stdio.ProcessInput | None, outputs: Mapping[Channel, int]
+    ) -> None:
         self._process = process
         self._input = stdin
         self._outputs = dict(outputs)
-        self._late = asyncio.Event()
+        self._linger_expired = asyncio.Event()
         loop = asyncio.get_running_loop()
-        process.exited.add_done_callback(lambda _: loop.call_later(LINGER_S, self._late.set))
+        process.exited.add_done_callback(lambda _: loop.call_later(LINGER_S, self._linger_expired.set))
 
     @property
     def exited(self) -> asyncio.Future[int]:
         return self._process.exited
 
     def outputs(self) -> dict[Channel, AsyncIterator[bytes]]:
-        return {channel: stdio.read(fd, self._late) for channel, fd in self._outputs.items()}
+        return {channel: stdio.read(fd, self._linger_expired) for channel, fd in self._outputs.items()}
 
     async def write(self, data: bytes) -> None:
         if self._input is not None:
@@ -78,14 +80,16 @@ class Command:
             os.close(self._outputs.popitem()[1])
 
 
-async def start(launcher: Launcher, pid: int, extra: Extra, *, stdin: bool, terminal: bool) -> Command:
+async def start(
+    launcher: Launcher, pid: int, exec_spec: ExecSpec, *, stdin: bool, terminal: bool
+) -> ExecSession:
     """Starts a command in the container of `pid`. Raises StartFailed, or OSError if no terminal is free."""
-    streams = stdio.Ends.terminal() if terminal else stdio.Ends.pipes(stdin=stdin)
+    streams = stdio.StreamEnds.open_terminal() if terminal else stdio.StreamEnds.open_pipes(stdin=stdin)
     try:
-        process = await launcher.converse(pid, extra, streams.theirs, terminal=terminal)
+        process = await launcher.execute_interactive(pid, exec_spec, streams.child, terminal=terminal)
     except BaseException:
-        streams.close_ours()
+        streams.close_node_ends()
         raise
     finally:
-        streams.close_theirs()
-    return Command(process, streams.input(), streams.outputs)
+        streams.close_child_ends()
+    return ExecSession(process, streams.take_input(), streams.outputs)

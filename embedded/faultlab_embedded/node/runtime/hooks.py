@@ -12,11 +12,11 @@ from faultlab_embedded.node.runtime import probes
 from faultlab_embedded.node.runtime.launch import StartFailed
 
 Object = Mapping[str, Any]
-POST_START_S = 24 * 3600.0
+POST_START_TIMEOUT_S = 24 * 3600.0
 """The postStart timeout. The kubelet sets no limit; the hook ends with its container."""
 
 
-async def run(name: str, target: probes.Target, timeout_s: float) -> str:
+async def run(name: str, target: probes.ProbeTarget, timeout_s: float) -> str:
     """Runs the container's hook of that name, if it has one. Returns why it failed, or "" on success."""
     hook = (target.container.get("lifecycle") or {}).get(name) or {}
     try:
@@ -25,7 +25,9 @@ async def run(name: str, target: probes.Target, timeout_s: float) -> str:
                 code, output = await target.execute(list(action["command"]), timeout_s)
                 return f"command exited with {code}: {output.strip()}" if code else ""
             if action := hook.get("httpGet"):
-                await probes.http_status(action, target, timeout_s)  # As in the kubelet, any status will do.
+                await probes.fetch_http_status(
+                    action, target, timeout_s
+                )  # As in the kubelet, any status will do.
             elif action := hook.get("sleep"):
                 await asyncio.sleep(action.get("seconds", 0))
     except TimeoutError:

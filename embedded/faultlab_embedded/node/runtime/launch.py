@@ -17,21 +17,21 @@ from typing import Any
 from faultlab_embedded.node.priority import renice_session
 from faultlab_embedded.node.runtime.reaper import Reaper
 from faultlab_embedded.node.runtime.rootfs import Bind
-from faultlab_embedded.node.runtime.stdio import Ends, Input, Stdio
+from faultlab_embedded.node.runtime.stdio import ProcessInput, Stdio, StreamEnds
 from faultlab_embedded.node.runtime.syscalls import memfd_create
 
 START_TIMEOUT_S = 60.0
-CREATED_S = 0.05
+CREATED_PAUSE_S = 0.05
 """How long a created container waits before its program runs, as between runc's `create` and `start`.
 
 An agent that keeps the member down attaches during that time.
 """
 _SHIM = str(Path(__file__).with_name("shim.py"))
-_CHUNK = 65536
+_CHUNK_BYTES = 65536
 
-Output = Callable[[str, bytes], None]
+OutputCallback = Callable[[str, bytes], None]
 """Receives ("stdout" or "stderr", bytes); empty bytes mean the stream's end."""
-Created = Callable[[int], None]
+CreatedCallback = Callable[[int], None]
 """Receives the PID of a container's process before it runs the program."""
 
 
@@ -40,7 +40,7 @@ class StartFailed(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Launch:
+class ContainerLaunch:
     """The specification of a container to start. The caller still owns the descriptors in `namespaces`."""
 
     argv: Sequence[str]
@@ -63,7 +63,7 @@ class Launch:
 
 
 @dataclass(frozen=True, slots=True)
-class Extra:
+class ExecSpec:
     """The specification of an additional process in a running container."""
 
     argv: Sequence[str]
@@ -72,7 +72,7 @@ class Extra:
     no_new_privileges: bool = False
     niceness: int = 0
 
-    def spec(self) -> dict[str, object]:
+    def to_shim_spec(self) -> dict[str, object]:
         """Builds the spec passed to the shim."""
         return {
             "mode": "exec",
@@ -90,7 +90,7 @@ class Process:
 
     pid: int
     exited: asyncio.Future[int]
-    input: Input | None = None
+    input: ProcessInput | None = None
     """The container's standard input, if any; closed by the task that waits for its exit."""
 
     def signal(self, number: int) -> None:
@@ -111,7 +111,9 @@ class Launcher:
     def __init__(self, reaper: Reaper) -> None:
         self._reaper = reaper
 
-    async def run(self, launch: Launch, output: Output, created: Created | None = None) -> Process:
+    async def run(
+        self, launch: ContainerLaunch, output: OutputCallback, created: CreatedCallback | None = None
+    ) -> Process:
         """Starts a container. Raises StartFailed."""
         spec = {
             "mode": "run",
@@ -128,48 +130,52 @@ class Launcher:
             "niceness": launch.niceness,
             "user": launch.user,
         }
-        streams = Ends.terminal() if launch.terminal else Ends.pipes(stdin=launch.stdin)
-        return await self._read_report(spec, dict(launch.namespaces), streams, output, created)
+        streams = StreamEnds.open_terminal() if launch.terminal else StreamEnds.open_pipes(stdin=launch.stdin)
+        return await self._start_with_output(spec, dict(launch.namespaces), streams, output, created)
 
-    async def execute(self, pid: int, extra: Extra, output: Output) -> Process:
+    async def execute(self, pid: int, exec_spec: ExecSpec, output: OutputCallback) -> Process:
         """Starts a process in all namespaces of the process `pid`. Raises StartFailed."""
-        with _namespaces_of(pid) as namespaces:
-            return await self._read_report(extra.spec(), namespaces, Ends.pipes(stdin=False), output)
+        with _open_namespaces(pid) as namespaces:
+            return await self._start_with_output(
+                exec_spec.to_shim_spec(), namespaces, StreamEnds.open_pipes(stdin=False), output
+            )
 
-    async def converse(self, pid: int, extra: Extra, stdio: Stdio, *, terminal: bool) -> Process:
+    async def execute_interactive(
+        self, pid: int, exec_spec: ExecSpec, stdio: Stdio, *, terminal: bool
+    ) -> Process:
         """Starts a process in all namespaces of `pid`, on the caller's streams. Raises StartFailed.
 
         With `terminal`, its stdin is a terminal, which becomes its controlling terminal.
         """
-        with _namespaces_of(pid) as namespaces:
-            return await self._start({**extra.spec(), "terminal": terminal}, namespaces, stdio)
+        with _open_namespaces(pid) as namespaces:
+            return await self._start({**exec_spec.to_shim_spec(), "terminal": terminal}, namespaces, stdio)
 
-    async def _read_report(
+    async def _start_with_output(
         self,
         spec: Mapping[str, Any],
         namespaces: dict[str, int],
-        ends: Ends,
-        output: Output,
-        created: Created | None = None,
+        streams: StreamEnds,
+        output: OutputCallback,
+        created: CreatedCallback | None = None,
     ) -> Process:
         """Starts a process whose output goes to `output`."""
         silent = {"stdout", "stderr"}
-        for channel, fd in ends.outputs.items():
+        for channel, fd in streams.outputs.items():
             silent.discard(channel.name.lower())
             _read_stream(fd, channel.name.lower(), output)
         for name in silent:
             output(name, b"")
         try:
             process = await self._start(
-                {**spec, "terminal": ends.is_terminal}, namespaces, ends.theirs, created
+                {**spec, "terminal": streams.is_terminal}, namespaces, streams.child, created
             )
         except BaseException:
-            if ends.stdin is not None:
-                os.close(ends.stdin)
+            if streams.stdin is not None:
+                os.close(streams.stdin)
             raise
         finally:
-            ends.close_theirs()
-        process.input = ends.input()
+            streams.close_child_ends()
+        process.input = streams.take_input()
         return process
 
     async def _start(
@@ -177,7 +183,7 @@ class Launcher:
         spec: Mapping[str, Any],
         namespaces: dict[str, int],
         stdio: Stdio,
-        created: Created | None = None,
+        created: CreatedCallback | None = None,
     ) -> Process:
         """Runs the shim and waits until the program runs. The caller still owns `namespaces` and `stdio`."""
         with ExitStack() as node_fds:
@@ -203,49 +209,49 @@ class Launcher:
             try:
                 async with asyncio.timeout(START_TIMEOUT_S):
                     await _read(status_read, received, until=b"\n")
-                    if created and (pid := _pid_in(received.decode(errors="replace").splitlines())):
+                    if created and (pid := _parse_pid(received.decode(errors="replace").splitlines())):
                         created(pid)
-                        await asyncio.sleep(CREATED_S)
+                        await asyncio.sleep(CREATED_PAUSE_S)
                     gate.close()
                     await _read(status_read, received)
             except TimeoutError as error:
                 _abandon(shim, received)
                 text = f"the container did not start within {START_TIMEOUT_S:.0f} s"
                 raise StartFailed(text) from error
-        process = self._started(received.decode(errors="replace").splitlines())
+        process = self._parse_shim_status(received.decode(errors="replace").splitlines())
         renice_session(process.pid, spec["niceness"], process.exited)
         return process
 
-    def _spawn(self, document: int, status: int, stdio: Stdio, passed: list[int]) -> int:
+    def _spawn(self, spec_fd: int, status_fd: int, stdio: Stdio, passed: list[int]) -> int:
         shim = subprocess.Popen(
-            [sys.executable, "-I", "-S", _SHIM, str(document)],
+            [sys.executable, "-I", "-S", _SHIM, str(spec_fd)],
             stdin=stdio.stdin,
             stdout=stdio.stdout,
             stderr=stdio.stderr,
-            pass_fds=(document, status, *passed),
+            pass_fds=(spec_fd, status_fd, *passed),
             cwd="/",
             env={},
         )
         shim.returncode = 0  # the reaper waits for it, and subprocess must not
         return shim.pid
 
-    def _started(self, lines: list[str]) -> Process:
+    def _parse_shim_status(self, lines: list[str]) -> Process:
         """Returns the process that the shim's status lines report.
 
         Raises StartFailed if they report an error.
         """
-        pid = _pid_in(lines)
+        pid = _parse_pid(lines)
         error = next((line[6:] for line in lines if line.startswith("error ")), None)
         if pid is None:
             raise StartFailed(error or "the container's shim exited without a message; see the world's log")
-        exited = self._reaper.exit_code(pid)
+        exited = self._reaper.watch_exit(pid)
         if error is not None:
             raise StartFailed(error)
         return Process(pid, exited)
 
 
 @contextmanager
-def _namespaces_of(pid: int) -> Iterator[dict[str, int]]:
+def _open_namespaces(pid: int) -> Iterator[dict[str, int]]:
     """Opens descriptors of all namespaces of a process. Raises StartFailed if the process is gone."""
     with ExitStack() as opened:
         namespaces: dict[str, int] = {}
@@ -261,14 +267,14 @@ def _namespaces_of(pid: int) -> Iterator[dict[str, int]]:
         yield namespaces
 
 
-def _pid_in(lines: list[str]) -> int | None:
+def _parse_pid(lines: list[str]) -> int | None:
     return next((int(line[4:]) for line in lines if line.startswith("pid ")), None)
 
 
 def _abandon(shim: int, received: bytearray) -> None:
     """Kills a start that takes too long: the container if it already exists, else the shim."""
     with suppress(ProcessLookupError):
-        os.kill(_pid_in(received.decode(errors="replace").splitlines()) or shim, signal.SIGKILL)
+        os.kill(_parse_pid(received.decode(errors="replace").splitlines()) or shim, signal.SIGKILL)
 
 
 async def _read(fd: int, data: bytearray, until: bytes | None = None) -> None:
@@ -279,7 +285,7 @@ async def _read(fd: int, data: bytearray, until: bytes | None = None) -> None:
 
     def readable() -> None:
         try:
-            chunk = os.read(fd, _CHUNK)
+            chunk = os.read(fd, _CHUNK_BYTES)
         except BlockingIOError:
             return
         data.extend(chunk)
@@ -293,14 +299,14 @@ async def _read(fd: int, data: bytearray, until: bytes | None = None) -> None:
         loop.remove_reader(fd)
 
 
-def _read_stream(fd: int, name: str, output: Output) -> None:
+def _read_stream(fd: int, name: str, output: OutputCallback) -> None:
     """Hands a pipe's bytes to `output` until its end, then closes it."""
     loop = asyncio.get_running_loop()
     os.set_blocking(fd, False)
 
     def readable() -> None:
         try:
-            chunk = os.read(fd, _CHUNK)
+            chunk = os.read(fd, _CHUNK_BYTES)
         except BlockingIOError:
             return
         except OSError:  # EIO: nobody has the terminal open any more

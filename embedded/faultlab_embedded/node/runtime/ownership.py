@@ -37,17 +37,17 @@ def ignore_chown() -> None:
         raise OSError(f"the numbers of chown on {machine} are not known here")
     architecture, calls = _CHOWN_CALLS[machine]
     program = [
-        _instruction(_LOAD, _ARCHITECTURE),
-        _instruction(_JUMP_IF_EQUAL, architecture, skip_if_true=1),
-        _instruction(_RETURN, _ALLOW),
-        _instruction(_LOAD, _CALL_NUMBER),
+        _encode_instruction(_LOAD, _ARCHITECTURE),
+        _encode_instruction(_JUMP_IF_EQUAL, architecture, skip_if_true=1),
+        _encode_instruction(_RETURN, _ALLOW),
+        _encode_instruction(_LOAD, _CALL_NUMBER),
     ]
     for call in calls:
-        program.append(_instruction(_JUMP_IF_EQUAL, call, skip_if_false=1))
-        program.append(_instruction(_RETURN, _SKIP_AND_SUCCEED))
-    program.append(_instruction(_RETURN, _ALLOW))
+        program.append(_encode_instruction(_JUMP_IF_EQUAL, call, skip_if_false=1))
+        program.append(_encode_instruction(_RETURN, _SKIP_AND_SUCCEED))
+    program.append(_encode_instruction(_RETURN, _ALLOW))
     sc.add_seccomp_filter(program)
 
 
-def _instruction(code: int, operand: int, skip_if_true: int = 0, skip_if_false: int = 0) -> bytes:
+def _encode_instruction(code: int, operand: int, skip_if_true: int = 0, skip_if_false: int = 0) -> bytes:
     return struct.pack("HBBI", code, skip_if_true, skip_if_false, operand)

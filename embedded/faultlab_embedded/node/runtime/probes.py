@@ -18,12 +18,12 @@ Execute = Callable[[list[str], float], Awaitable[tuple[int, str]]]
 EAGER_PERIODS = 10
 """A container that has failed this many periodic probes is no longer probed eagerly between them."""
 _EAGER_PAUSE_S = 0.04
-_EAGER_TURN_S = 0.02
+_EAGER_SLOT_S = 0.02
 """Limits the node to 50 eager probes a second, however many pods start."""
 
 
 @dataclass(frozen=True, slots=True)
-class Timing:
+class ProbeTiming:
     """A probe's intervals and thresholds; times are in seconds."""
 
     delay: float
@@ -33,7 +33,7 @@ class Timing:
     failure: int
 
     @classmethod
-    def of(cls, probe: Object) -> Timing:
+    def from_probe(cls, probe: Object) -> ProbeTiming:
         """Reads a probe's timing, with Kubernetes' defaults for missing fields."""
         return cls(
             delay=float(probe.get("initialDelaySeconds") or 0),
@@ -45,23 +45,23 @@ class Timing:
 
 
 @dataclass(slots=True)
-class Streak:
+class ProbeStreak:
     """Counts a probe's consecutive successes and failures, and compares them with its thresholds."""
 
-    timing: Timing
-    _good: int = 0
-    _bad: int = 0
+    timing: ProbeTiming
+    _successes: int = 0
+    _failures: int = 0
 
-    def add(self, good: bool) -> bool | None:
+    def add(self, succeeded: bool) -> bool | None:
         """Records one attempt. Returns True or False while the matching threshold is reached, else None."""
-        if good:
-            self._good, self._bad = self._good + 1, 0
-            return True if self._good >= self.timing.success else None
-        self._good, self._bad = 0, self._bad + 1
-        return False if self._bad >= self.timing.failure else None
+        if succeeded:
+            self._successes, self._failures = self._successes + 1, 0
+            return True if self._successes >= self.timing.success else None
+        self._successes, self._failures = 0, self._failures + 1
+        return False if self._failures >= self.timing.failure else None
 
 
-def port_number(container: Object, port: int | str) -> int:
+def resolve_port(container: Object, port: int | str) -> int:
     """Resolves a probe's port, looking up a name in the container's ports. Raises ValueError."""
     if isinstance(port, int) or str(port).isdigit():
         return int(port)
@@ -72,7 +72,7 @@ def port_number(container: Object, port: int | str) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class Target:
+class ProbeTarget:
     """A running container, as probes and hooks reach it."""
 
     container: Object
@@ -81,8 +81,11 @@ class Target:
     execute: Execute
 
 
-async def verdicts(
-    probe: Object, target: Target, failed: Callable[[str], None], eager_turns: asyncio.Lock | None = None
+async def run_probe_loop(
+    probe: Object,
+    target: ProbeTarget,
+    on_failure: Callable[[str], None],
+    eager_lock: asyncio.Lock | None = None,
 ) -> AsyncIterator[bool]:
     """Probes until cancelled, and yields success or failure whenever a threshold is reached.
 
@@ -90,41 +93,43 @@ async def verdicts(
     wait for its period. That applies only to an HTTP probe with Kubernetes' shortest period, one second. The
     additional attempts never count as failures.
     """
-    timing = Timing.of(probe)
-    streak = Streak(timing)
+    timing = ProbeTiming.from_probe(probe)
+    streak = ProbeStreak(timing)
     eager_periods = EAGER_PERIODS if timing.period == 1 and "httpGet" in probe else 0
     await asyncio.sleep(timing.delay)
     while True:
-        succeeded, reason = await ask(probe, target)
+        succeeded, reason = await probe_once(probe, target)
         if not succeeded:
-            failed(reason)
+            on_failure(reason)
         if (result := streak.add(succeeded)) is not None:
             yield result
         eager_periods = 0 if succeeded else eager_periods - 1
-        if eager_turns is not None and eager_periods > 0:
-            await _await_success(probe, target, eager_turns, timing.period)
+        if eager_lock is not None and eager_periods > 0:
+            await _await_success(probe, target, eager_lock, timing.period)
         else:
             await asyncio.sleep(timing.period)
 
 
-async def _await_success(probe: Object, target: Target, turns: asyncio.Lock, within_s: float) -> None:
+async def _await_success(
+    probe: Object, target: ProbeTarget, eager_lock: asyncio.Lock, timeout_s: float
+) -> None:
     """Probes rapidly until the probe succeeds or the timeout expires."""
     with suppress(TimeoutError):
-        async with asyncio.timeout(within_s):
+        async with asyncio.timeout(timeout_s):
             succeeded = False
             while not succeeded:
                 await asyncio.sleep(_EAGER_PAUSE_S)
-                async with turns:
-                    await asyncio.sleep(_EAGER_TURN_S)
-                succeeded, _ = await ask(probe, target)
+                async with eager_lock:
+                    await asyncio.sleep(_EAGER_SLOT_S)
+                succeeded, _ = await probe_once(probe, target)
 
 
-async def ask(probe: Object, target: Target) -> tuple[bool, str]:
+async def probe_once(probe: Object, target: ProbeTarget) -> tuple[bool, str]:
     """Runs a probe once, within its timeout. Returns (whether it succeeded, the reason if it did not)."""
-    timeout = Timing.of(probe).timeout
+    timeout = ProbeTiming.from_probe(probe).timeout
     try:
         if action := probe.get("httpGet"):
-            status = await http_status(action, target, timeout)
+            status = await fetch_http_status(action, target, timeout)
             return 200 <= status < 400, f"HTTP probe failed with statuscode: {status}"
         if action := probe.get("tcpSocket"):
             return await _connect(action, target.container, target.address, timeout)
@@ -138,13 +143,13 @@ async def ask(probe: Object, target: Target) -> tuple[bool, str]:
     return False, "the probe has no httpGet, tcpSocket or exec"
 
 
-async def http_status(action: Object, target: Target, timeout: float) -> int:
+async def fetch_http_status(action: Object, target: ProbeTarget, timeout: float) -> int:
     """Sends an `httpGet` action and returns the response's status.
 
     Raises TimeoutError, ValueError, OSError or aiohttp.ClientError.
     """
     scheme = str(action.get("scheme") or "HTTP").lower()
-    port = port_number(target.container, action["port"])
+    port = resolve_port(target.container, action["port"])
     path = "/" + str(action.get("path") or "/").lstrip("/")
     headers = {header["name"]: header["value"] for header in action.get("httpHeaders") or ()}
     headers.setdefault("User-Agent", "kube-probe/embedded")
@@ -158,7 +163,7 @@ async def http_status(action: Object, target: Target, timeout: float) -> int:
 
 
 async def _connect(action: Object, container: Object, address: str, timeout: float) -> tuple[bool, str]:
-    port = port_number(container, action["port"])
+    port = resolve_port(container, action["port"])
     async with asyncio.timeout(timeout):
         _, writer = await asyncio.open_connection(action.get("host") or address, port)
     writer.close()

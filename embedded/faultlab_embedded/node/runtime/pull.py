@@ -7,14 +7,19 @@ from dataclasses import replace
 from faultlab_embedded.images.client import ImageClient
 from faultlab_embedded.images.errors import ImageError, UnknownImage
 from faultlab_embedded.images.image import Image
-from faultlab_embedded.images.requirements import INSTALLED, NOT_INSTALLED, Wanted, wanted_by
-from faultlab_embedded.node.images import ImageTable, environment_image
+from faultlab_embedded.images.requirements import (
+    INSTALLED,
+    NOT_INSTALLED,
+    PackageRequest,
+    parse_package_request,
+)
+from faultlab_embedded.node.images import ImageTable, make_environment_image
 
-Event = Callable[[str, str], None]
+RecordEvent = Callable[[str, str], None]
 """Records an Event by its reason and message."""
 
 
-class Puller:
+class ImagePuller:
     """Looks in the world's fixed images first, then asks the image service, if the world has one."""
 
     def __init__(self, fixed: ImageTable, client: ImageClient | None) -> None:
@@ -22,7 +27,7 @@ class Puller:
         self._client = client
 
     async def pull(
-        self, name: str, volumes: Sequence[str], event: Event, env: Mapping[str, str] | None = None
+        self, name: str, volumes: Sequence[str], event: RecordEvent, env: Mapping[str, str] | None = None
     ) -> Image:
         """Returns the image for a container that will write to `volumes`. Raises ImageError.
 
@@ -36,8 +41,10 @@ class Puller:
             event("Pulling", f'Pulling image "{name}"')
 
         image = await self._find(name, volumes, on_pulling)
-        if self._client is not None and (package_request := wanted_by(image.installer, env or {})):
-            image = await _with_packages(self._client, image, package_request, on_pulling)
+        if self._client is not None and (
+            package_request := parse_package_request(image.installer, env or {})
+        ):
+            image = await _add_packages(self._client, image, package_request, on_pulling)
         message = f'Container image "{name}" already present on machine'
         if pulled:
             message = f'Successfully pulled image "{name}" in {time.monotonic() - began:.3f}s'
@@ -58,14 +65,14 @@ class Puller:
             ) from None
         if image.contents:
             return image  # A script that its requirements lack must not be found among the lab's.
-        tools = environment_image(name)  # Like the machine's programs, these are in every container.
+        tools = make_environment_image(name)  # Like the machine's programs, these are in every container.
         return replace(
             image, path=image.path + tools.path, keep_visible=image.keep_visible + tools.keep_visible
         )
 
 
-async def _with_packages(
-    client: ImageClient, image: Image, wanted: Wanted, on_pulling: Callable[[], None]
+async def _add_packages(
+    client: ImageClient, image: Image, package_request: PackageRequest, on_pulling: Callable[[], None]
 ) -> Image:
     """Installs the requested packages and returns the image with them, or with the error in its `env`.
 
@@ -73,7 +80,7 @@ async def _with_packages(
     container can reach it.
     """
     try:
-        folder = await client.install(wanted, on_pulling)
+        folder = await client.install(package_request, on_pulling)
     except ImageError as error:
         return replace(image, env={**image.env, NOT_INSTALLED: str(error)})
     return replace(

@@ -11,7 +11,7 @@ import os
 import signal
 from collections import OrderedDict
 
-_KEPT_EXITS = 1024
+_MAX_UNCLAIMED_EXITS = 1024
 
 
 class Reaper:
@@ -22,21 +22,21 @@ class Reaper:
 
     def __init__(self) -> None:
         self._awaited: dict[int, asyncio.Future[int]] = {}
-        self._early: OrderedDict[int, int] = OrderedDict()
+        self._unclaimed: OrderedDict[int, int] = OrderedDict()
 
     def install(self) -> None:
         """Starts reaping children. No other part of the process may call waitpid afterwards."""
         asyncio.get_running_loop().add_signal_handler(signal.SIGCHLD, self.reap)
         self.reap()
 
-    def exit_code(self, pid: int) -> asyncio.Future[int]:
+    def watch_exit(self, pid: int) -> asyncio.Future[int]:
         """Returns a future of the child's exit code (128 + N if signal N ended it).
 
         The codes of children that exit before this call are remembered, up to the latest 1024.
         """
         future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        if pid in self._early:
-            future.set_result(self._early.pop(pid))
+        if pid in self._unclaimed:
+            future.set_result(self._unclaimed.pop(pid))
         else:
             self._awaited[pid] = future
         return future
@@ -51,14 +51,14 @@ class Reaper:
             if pid == 0:
                 return
             code = os.waitstatus_to_exitcode(status)
-            self._settle(pid, code if code >= 0 else 128 - code)
+            self._deliver(pid, code if code >= 0 else 128 - code)
 
-    def _settle(self, pid: int, code: int) -> None:
+    def _deliver(self, pid: int, code: int) -> None:
         future = self._awaited.pop(pid, None)
         if future is not None:
             if not future.done():
                 future.set_result(code)
             return
-        self._early[pid] = code
-        if len(self._early) > _KEPT_EXITS:
-            self._early.popitem(last=False)
+        self._unclaimed[pid] = code
+        if len(self._unclaimed) > _MAX_UNCLAIMED_EXITS:
+            self._unclaimed.popitem(last=False)

@@ -43,7 +43,7 @@ class Bind:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class RootLayout:
     """The layout of a container's root: directories to expand, entries to omit, and binds with resolved
     targets.
     """
@@ -57,7 +57,7 @@ Stat = Callable[[str], int | None]
 """Returns a host path's st_mode without following a symbolic link, or None if it does not exist."""
 
 
-def host_mode(path: str) -> int | None:
+def get_host_mode(path: str) -> int | None:
     """Returns a path's st_mode on the running system, or None. The default `Stat`."""
     try:
         return os.lstat(path).st_mode
@@ -68,9 +68,9 @@ def host_mode(path: str) -> int | None:
 def plan(
     binds: list[Bind],
     keep_visible: list[str],
-    mode: Stat = host_mode,
+    mode: Stat = get_host_mode,
     readlink: Callable[[str], str] = os.readlink,
-) -> Plan:
+) -> RootLayout:
     """Plans how to make every mount point exist. It only reads the host, through `mode` and `readlink`.
 
     `keep_visible` are host directories (interpreter, project) that stay visible read-only, even where a mount
@@ -78,17 +78,19 @@ def plan(
     """
     expand: set[str] = {"/"}
     omit: set[str] = set()
-    resolved = [_place(bind, expand, omit, mode, readlink) for bind in binds]
+    resolved = [_resolve_bind(bind, expand, omit, mode, readlink) for bind in binds]
     covers = [*OWN_DIRECTORIES, *(bind.target for bind in resolved if bind.directory)]
     for path in sorted(set(keep_visible)):
         covered = any(path == cover or path.startswith(cover.rstrip("/") + "/") for cover in covers)
         if covered and mode(path) is not None:
             resolved.append(Bind(path, path, directory=True, read_only=True))
     resolved.sort(key=lambda bind: bind.target.count("/"))
-    return Plan(frozenset(expand), frozenset(omit), tuple(resolved))
+    return RootLayout(frozenset(expand), frozenset(omit), tuple(resolved))
 
 
-def _place(bind: Bind, expand: set[str], omit: set[str], mode: Stat, readlink: Callable[[str], str]) -> Bind:
+def _resolve_bind(
+    bind: Bind, expand: set[str], omit: set[str], mode: Stat, readlink: Callable[[str], str]
+) -> Bind:
     """Resolves `bind.target` on the host, and adds to `expand` and `omit` what its mount point needs."""
     target = os.path.normpath("/" + bind.target.lstrip("/"))
     if target == "/":
@@ -133,7 +135,7 @@ def _expand_down_to(directory: str, expand: set[str]) -> None:
         directory = os.path.dirname(directory)
 
 
-def build(staging: str, layout: Plan, *, read_only: bool, privileged: bool) -> None:
+def build(staging: str, layout: RootLayout, *, read_only: bool, privileged: bool) -> None:
     """Builds the root at `staging` (an empty directory) and makes it this mount namespace's root.
 
     Call it as PID 1 of the container's PID namespace (a fresh `/proc` shows that one), in a mount namespace
@@ -160,7 +162,7 @@ def build(staging: str, layout: Plan, *, read_only: bool, privileged: bool) -> N
     sc.pivot_root(staging)
 
 
-def _populate(source: str, target: str, layout: Plan) -> None:
+def _populate(source: str, target: str, layout: RootLayout) -> None:
     with os.scandir(source) as entries:
         for entry in entries:
             if entry.path in OWN_DIRECTORIES or entry.path in layout.omit:

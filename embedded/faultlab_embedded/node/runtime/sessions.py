@@ -20,7 +20,7 @@ async def end_session(leader: int) -> None:
     _signal(leader, signal.SIGCONT)  # a stopped process would not handle SIGHUP
     try:
         for _ in range(int(HANGUP_GRACE_S / _POLL_S)):
-            if not members(leader):
+            if not list_members(leader):
                 return
             await asyncio.sleep(_POLL_S)
     finally:  # even if the waiter is cancelled
@@ -33,14 +33,14 @@ async def end_session(leader: int) -> None:
 
 def _signal(leader: int, number: signal.Signals) -> bool:
     """Sends a signal to every process of the session. Returns whether there were any."""
-    pids = members(leader)
+    pids = list_members(leader)
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, number)
     return bool(pids)
 
 
-def members(leader: int, proc: Path = Path("/proc")) -> list[int]:
+def list_members(leader: int, proc: Path = Path("/proc")) -> list[int]:
     """Returns the PIDs of a session's live processes."""
     pids: list[int] = []
     for entry in proc.iterdir():

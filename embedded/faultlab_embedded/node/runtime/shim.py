@@ -49,7 +49,7 @@ def main() -> None:
             spec["user"] = None
         child = _enter_and_fork(spec)
         if child == 0:
-            _become(spec)
+            _exec_program(spec)
         else:
             os.write(status, f"pid {child}\n".encode())
             os._exit(0)
@@ -68,7 +68,7 @@ def _enter_and_fork(spec: dict[str, Any]) -> int:
     return os.fork()
 
 
-def _become(spec: dict[str, Any]) -> None:
+def _exec_program(spec: dict[str, Any]) -> None:
     """Sets up the container around this process, then executes the program. Returns only by raising."""
     os.setsid()
     if spec.get("terminal"):
@@ -91,7 +91,7 @@ def _become(spec: dict[str, Any]) -> None:
         if ownership.is_the_only_user():
             ownership.ignore_chown()
     if spec["noNewPrivileges"]:
-        sc.no_new_privileges()
+        sc.forbid_new_privileges()
     os.umask(0o022)
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
@@ -100,10 +100,10 @@ def _become(spec: dict[str, Any]) -> None:
         os.read(gate, 1)  # Returns when the node closes the other end.
         os.close(gate)
     argv, env = spec["argv"], spec["env"]
-    os.execve(_find(argv[0], env.get("PATH", os.defpath)), argv, env)
+    os.execve(_find_executable(argv[0], env.get("PATH", os.defpath)), argv, env)
 
 
-def _find(program: str, path: str) -> str:
+def _find_executable(program: str, path: str) -> str:
     if "/" in program:
         if not os.path.exists(program):
             raise FileNotFoundError(f'exec: "{program}": no such file or directory')

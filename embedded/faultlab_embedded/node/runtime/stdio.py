@@ -27,7 +27,7 @@ class Stdio:
     stderr: int
 
 
-class Input:
+class ProcessInput:
     """The standard input of a process. Owns its descriptor."""
 
     def __init__(self, fd: int, *, terminal: bool) -> None:
@@ -45,7 +45,7 @@ class Input:
             try:
                 rest = rest[os.write(self._fd, rest) :]
             except BlockingIOError:
-                await ready(self._fd, writing=True)
+                await wait_until_ready(self._fd, writing=True)
             except OSError:
                 return
 
@@ -70,10 +70,10 @@ class Input:
 
 
 @dataclass(frozen=True, slots=True)
-class Ends:
+class StreamEnds:
     """The node's and the child's ends of a process's standard streams, before it starts."""
 
-    theirs: Stdio
+    child: Stdio
     stdin: int | None
     outputs: dict[Channel, int]
     """Non-blocking descriptors, by channel."""
@@ -84,14 +84,14 @@ class Ends:
             os.set_blocking(fd, False)
 
     @staticmethod
-    def terminal() -> Ends:
+    def open_terminal() -> StreamEnds:
         """Opens a pseudo-terminal, which has a single output. Raises OSError if none is available."""
         controller, terminal = os.openpty()
         outputs = {Channel.STDOUT: os.dup(controller)}
-        return Ends(Stdio(terminal, terminal, terminal), controller, outputs, is_terminal=True)
+        return StreamEnds(Stdio(terminal, terminal, terminal), controller, outputs, is_terminal=True)
 
     @staticmethod
-    def pipes(*, stdin: bool) -> Ends:
+    def open_pipes(*, stdin: bool) -> StreamEnds:
         """Opens pipes for stdout and stderr, and for stdin if requested (otherwise it is /dev/null)."""
         ours: int | None = None
         if stdin:
@@ -99,22 +99,22 @@ class Ends:
         else:
             theirs = os.open(os.devnull, os.O_RDONLY | os.O_CLOEXEC)
         (out, out_end), (err, err_end) = os.pipe(), os.pipe()
-        return Ends(Stdio(theirs, out_end, err_end), ours, {Channel.STDOUT: out, Channel.STDERR: err})
+        return StreamEnds(Stdio(theirs, out_end, err_end), ours, {Channel.STDOUT: out, Channel.STDERR: err})
 
-    def input(self) -> Input | None:
+    def take_input(self) -> ProcessInput | None:
         """Returns the node's end of stdin, which takes ownership of the descriptor, or None."""
-        return None if self.stdin is None else Input(self.stdin, terminal=self.is_terminal)
+        return None if self.stdin is None else ProcessInput(self.stdin, terminal=self.is_terminal)
 
-    def close_theirs(self) -> None:
-        for fd in {self.theirs.stdin, self.theirs.stdout, self.theirs.stderr}:
+    def close_child_ends(self) -> None:
+        for fd in {self.child.stdin, self.child.stdout, self.child.stderr}:
             os.close(fd)
 
-    def close_ours(self) -> None:
+    def close_node_ends(self) -> None:
         for fd in (*self.outputs.values(), *(() if self.stdin is None else (self.stdin,))):
             os.close(fd)
 
 
-async def read(fd: int, late: asyncio.Event) -> AsyncIterator[bytes]:
+async def read(fd: int, stop_waiting: asyncio.Event) -> AsyncIterator[bytes]:
     """Yields the data of a pipe or terminal until it ends.
 
     Once `stop_waiting` is set, only the buffered data is drained. Nothing is read ahead, so a slow reader
@@ -122,13 +122,13 @@ async def read(fd: int, late: asyncio.Event) -> AsyncIterator[bytes]:
     """
     drain_bytes = _PIPE_BYTES  # bounds the drain to one pipe buffer, since others may keep writing
     while drain_bytes > 0:
-        is_draining = late.is_set()
+        is_draining = stop_waiting.is_set()
         try:
             chunk = os.read(fd, CHUNK_BYTES)
         except BlockingIOError:
             if is_draining:
                 return
-            await _ready_or(fd, late)
+            await _wait_readable_or(fd, stop_waiting)
             continue
         except OSError:  # EIO: nobody has the terminal open any more
             return
@@ -138,8 +138,11 @@ async def read(fd: int, late: asyncio.Event) -> AsyncIterator[bytes]:
         yield chunk
 
 
-async def _ready_or(fd: int, late: asyncio.Event) -> None:
-    waits = [asyncio.ensure_future(ready(fd, writing=False)), asyncio.ensure_future(late.wait())]
+async def _wait_readable_or(fd: int, stop_waiting: asyncio.Event) -> None:
+    waits = [
+        asyncio.ensure_future(wait_until_ready(fd, writing=False)),
+        asyncio.ensure_future(stop_waiting.wait()),
+    ]
     try:
         await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
     finally:
@@ -148,7 +151,7 @@ async def _ready_or(fd: int, late: asyncio.Event) -> None:
         await asyncio.gather(*waits, return_exceptions=True)
 
 
-async def ready(fd: int, *, writing: bool) -> None:
+async def wait_until_ready(fd: int, *, writing: bool) -> None:
     """Waits until a descriptor is readable, or writable if `writing`."""
     loop = asyncio.get_running_loop()
     add, remove = (loop.add_writer, loop.remove_writer) if writing else (loop.add_reader, loop.remove_reader)

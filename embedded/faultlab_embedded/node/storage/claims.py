@@ -15,7 +15,7 @@ from faultlab_embedded.store.registry import Registry
 Object = Mapping[str, Any]
 
 
-class Claims:
+class ClaimStorage:
     """Manages one directory per claim, named by its uid, so a recreated claim starts empty.
 
     A deleted claim's data is removed once no pod that was started with it is left.
@@ -27,7 +27,7 @@ class Claims:
         self._users: dict[str, set[str]] = {}
         self._deleted: set[str] = set()
 
-    def path(self, namespace: str, name: str, pod_uid: str) -> Path:
+    def acquire(self, namespace: str, name: str, pod_uid: str) -> Path:
         """Returns a claim's directory, and records that the pod uses it.
 
         Raises ConfigError if there is no such claim.
@@ -41,7 +41,7 @@ class Claims:
         directory.chmod(0o777)
         return directory
 
-    async def released(self, pod_uid: str) -> None:
+    async def release(self, pod_uid: str) -> None:
         """Records that a pod is gone, and removes the deleted claims that only it still used."""
         for users in self._users.values():
             users.discard(pod_uid)
@@ -52,7 +52,7 @@ class Claims:
         for uid in self._deleted.intersection(unused):
             await self._remove(uid)
 
-    async def changed(self, event: str, claim: Object) -> None:
+    async def on_claim_event(self, event: str, claim: Object) -> None:
         """Handles a watch event on claims: binds a new claim, or removes a deleted one's data."""
         uid = claim["metadata"]["uid"]
         if event == "DELETED":

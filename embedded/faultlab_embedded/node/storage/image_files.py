@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.node.runtime.rootfs import Bind
 
-_SYSTEM = ("bin", "dev", "etc", "lib", "lib64", "proc", "run", "sbin", "sys", "tmp", "usr", "var")
+_SYSTEM_DIRECTORIES = ("bin", "dev", "etc", "lib", "lib64", "proc", "run", "sbin", "sys", "tmp", "usr", "var")
 """An image's contents are merged into these directories of the machine, and hide any other directory."""
 
 
@@ -18,7 +18,7 @@ class User(NamedTuple):
     gid: int
 
 
-def user_of(pod: Mapping[str, Any], container: Mapping[str, Any], image: Image) -> User:
+def resolve_user(pod: Mapping[str, Any], container: Mapping[str, Any], image: Image) -> User:
     """Returns a container's user: from its security context, else the pod's, else the image."""
     security = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
     uid = security.get("runAsUser", image.uid)
@@ -31,7 +31,7 @@ def copy_contents(image: Image, directory: Path) -> None:
     shutil.copytree(image.contents, directory, dirs_exist_ok=True)
 
 
-def image_binds(
+def prepare_image_binds(
     directory: Path, image: Image, user: User, mounts: Sequence[Bind], *, read_only: bool = False
 ) -> list[Bind]:
     """Creates the files afresh in `directory`, and returns binds for those that `mounts` do not cover.
@@ -40,7 +40,7 @@ def image_binds(
     """
     binds: dict[str, Bind] = {}
     if image.contents:
-        for target in _tops(image.contents):
+        for target in _iter_mount_roots(image.contents):
             source = f"{directory}{target}"
             binds[target] = Bind(source, target, os.path.isdir(source), read_only)
         _make_mount_points(
@@ -49,7 +49,7 @@ def image_binds(
     else:
         shutil.rmtree(directory, ignore_errors=True)
     binds |= {target: Bind(source, target, read_only=True) for target, source in image.mounts.items()}
-    accounts = _accounts(image, user) if user.uid or image.uid else {}
+    accounts = _build_account_files(image, user) if user.uid or image.uid else {}
     for volume in image.volumes:
         Path(f"{directory}{volume}").mkdir(parents=True, exist_ok=True)
     for name, text in {**image.files, **accounts}.items():
@@ -67,12 +67,12 @@ def image_binds(
     ]
 
 
-def _tops(contents: str, parent: str = "") -> Iterator[str]:
+def _iter_mount_roots(contents: str, parent: str = "") -> Iterator[str]:
     """Yields the paths to mount so that a container sees all of `contents`, and the machine's programs."""
     for entry in sorted(Path(contents + parent).iterdir()):
         path = f"{parent}/{entry.name}"
-        if (parent or entry.name in _SYSTEM) and entry.is_dir() and os.path.isdir(path):
-            yield from _tops(contents, path)
+        if (parent or entry.name in _SYSTEM_DIRECTORIES) and entry.is_dir() and os.path.isdir(path):
+            yield from _iter_mount_roots(contents, path)
         else:
             yield path
 
@@ -86,7 +86,7 @@ def _make_mount_points(directory: Path, mounts: Sequence[Bind]) -> None:
             point.touch()
 
 
-def _accounts(image: Image, user: User) -> dict[str, str]:
+def _build_account_files(image: Image, user: User) -> dict[str, str]:
     """Returns /etc/passwd and /etc/group by path. Programs such as initdb refuse a user without a name."""
     name, home = image.user or "nonroot", image.env.get("HOME", "/")
     uid, gid = user if user.uid else (image.uid, image.uid)

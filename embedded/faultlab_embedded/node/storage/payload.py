@@ -16,9 +16,9 @@ from typing import Any
 from faultlab_embedded.node.environment import (
     ConfigError,
     Lookup,
-    field_value,
-    object_data,
-    resource_value,
+    decode_object_data,
+    resolve_field_ref,
+    resolve_resource_ref,
 )
 
 Object = Mapping[str, Any]
@@ -28,7 +28,7 @@ Payload = dict[str, tuple[bytes, int]]
 DEFAULT_MODE = 0o644
 
 
-def config_payload(resource: str, source: Object, name: str, mode: int, lookup: Lookup) -> Payload:
+def build_config_payload(resource: str, source: Object, name: str, mode: int, lookup: Lookup) -> Payload:
     """Returns the files of a `configMap` or `secret` volume or projection.
 
     Raises ConfigError if the object or one of the listed keys is missing and not optional.
@@ -38,7 +38,7 @@ def config_payload(resource: str, source: Object, name: str, mode: int, lookup: 
         if source.get("optional"):
             return {}
         raise ConfigError(f'{resource[:-1]} "{name}" not found')
-    data = object_data(resource, found)
+    data = decode_object_data(resource, found)
     mode = source.get("defaultMode") or mode
     items = source.get("items")
     if not items:
@@ -46,48 +46,51 @@ def config_payload(resource: str, source: Object, name: str, mode: int, lookup: 
     files: Payload = {}
     for key_to_path in items:
         if key_to_path["key"] in data:
-            files[_inside(key_to_path["path"])] = (data[key_to_path["key"]], key_to_path.get("mode") or mode)
+            files[_validate_item_path(key_to_path["path"])] = (
+                data[key_to_path["key"]],
+                key_to_path.get("mode") or mode,
+            )
         elif not source.get("optional"):
             raise ConfigError(f"{resource[:-1]} {name!r} has no key {key_to_path['key']!r}")
     return files
 
 
-def downward_payload(pod: Object, items: Iterable[Object], mode: int) -> Payload:
+def build_downward_payload(pod: Object, items: Iterable[Object], mode: int) -> Payload:
     """Returns the files of a `downwardAPI` volume or projection."""
     files: Payload = {}
     for file in items:
         if reference := file.get("fieldRef"):
-            text = field_value(pod, reference["fieldPath"])
+            text = resolve_field_ref(pod, reference["fieldPath"])
         else:
-            text = resource_value(pod, {}, file["resourceFieldRef"])
-        files[_inside(file["path"])] = (text.encode(), file.get("mode") or mode)
+            text = resolve_resource_ref(pod, {}, file["resourceFieldRef"])
+        files[_validate_item_path(file["path"])] = (text.encode(), file.get("mode") or mode)
     return files
 
 
-def projected_payload(pod: Object, source: Object, lookup: Lookup, token: Callable[[], str]) -> Payload:
+def build_projected_payload(pod: Object, source: Object, lookup: Lookup, token: Callable[[], str]) -> Payload:
     """Returns the files of a `projected` volume, merging its sources in order."""
     mode = source.get("defaultMode") or DEFAULT_MODE
     files: Payload = {}
     for projection in source.get("sources") or ():
         if "serviceAccountToken" in projection:
             path = projection["serviceAccountToken"].get("path", "token")
-            files[_inside(path)] = (token().encode(), mode)
+            files[_validate_item_path(path)] = (token().encode(), mode)
         elif "configMap" in projection:
-            files |= config_payload(
+            files |= build_config_payload(
                 "configmaps", projection["configMap"], projection["configMap"]["name"], mode, lookup
             )
         elif "secret" in projection:
-            files |= config_payload(
+            files |= build_config_payload(
                 "secrets", projection["secret"], projection["secret"]["name"], mode, lookup
             )
         elif "downwardAPI" in projection:
-            files |= downward_payload(pod, projection["downwardAPI"].get("items") or (), mode)
+            files |= build_downward_payload(pod, projection["downwardAPI"].get("items") or (), mode)
         else:
             raise ConfigError(f"projected source {', '.join(projection)} is not one the embedded world knows")
     return files
 
 
-def _inside(path: str) -> str:
+def _validate_item_path(path: str) -> str:
     parts = Path(path).parts
     if not parts or path.startswith("/") or ".." in parts or parts[0].startswith(".."):
         raise ConfigError(f"path {path!r} of a volume item must be relative and must not contain '..'")
@@ -96,7 +99,7 @@ def _inside(path: str) -> str:
 
 def write_payload(directory: Path, files: Payload) -> bool:
     """Updates the directory atomically to contain exactly `files`. Returns whether anything changed."""
-    if _current(directory) == files:
+    if _read_payload(directory) == files:
         return False
     directory.mkdir(parents=True, exist_ok=True)
     number = 1 + max((int(old_version.name[2:]) for old_version in directory.glob("..[0-9]*")), default=0)
@@ -107,7 +110,7 @@ def write_payload(directory: Path, files: Payload) -> bool:
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_bytes(content)
         file.chmod(mode)
-    _point(directory / "..data", version.name)
+    _replace_symlink(directory / "..data", version.name)
     top_names = {path.split("/")[0] for path in files}
     for top in top_names:
         if not (directory / top).is_symlink():
@@ -121,14 +124,14 @@ def write_payload(directory: Path, files: Payload) -> bool:
     return True
 
 
-def _point(link: Path, target: str) -> None:
+def _replace_symlink(link: Path, target: str) -> None:
     temporary = link.with_name("..data_tmp")
     temporary.unlink(missing_ok=True)
     temporary.symlink_to(target)
     os.replace(temporary, link)
 
 
-def _current(directory: Path) -> Payload | None:
+def _read_payload(directory: Path) -> Payload | None:
     root = directory / "..data"
     if not root.is_dir():
         return None

@@ -18,9 +18,9 @@ from faultlab_embedded.node.runtime.rootfs import Bind
 from faultlab_embedded.node.storage.payload import (
     DEFAULT_MODE,
     Payload,
-    config_payload,
-    downward_payload,
-    projected_payload,
+    build_config_payload,
+    build_downward_payload,
+    build_projected_payload,
     write_payload,
 )
 
@@ -37,7 +37,7 @@ _HOST_PATH_TYPES: dict[str, tuple[Callable[[Path], bool], str]] = {
 
 
 @dataclass(frozen=True, slots=True)
-class Access:
+class ApiAccess:
     """The API server access details that are mounted into pods."""
 
     token: Callable[[str, str], str]
@@ -55,7 +55,7 @@ class PodVolumes:
         pod: Object,
         lookup: Lookup,
         claim_path: Callable[[str], Path],
-        access: Access,
+        access: ApiAccess,
     ) -> None:
         uid: str = pod["metadata"]["uid"]
         self._directory = home / "pods" / uid
@@ -64,15 +64,15 @@ class PodVolumes:
         self._claim_path = claim_path
         self._access = access
         self._sources: dict[str, Path] = {}
-        self._files: set[str] = set()
+        self._generated: set[str] = set()
 
     def prepare(self, pod: Object) -> None:
         """Prepares every volume. Raises ConfigError for the first thing that is missing."""
         self._directory.mkdir(parents=True, exist_ok=True)
         for volume in pod["spec"].get("volumes") or ():
             self._sources[volume["name"]] = self._prepare(pod, volume)
-        if self._wants_token(pod):
-            self._sources[_TOKEN_VOLUME] = self._write(_TOKEN_VOLUME, self._token_files(pod))
+        if self._should_mount_token(pod):
+            self._sources[_TOKEN_VOLUME] = self._write(_TOKEN_VOLUME, self._build_token_files(pod))
 
     def refresh(self, pod: Object) -> None:
         """Rewrites generated files whose sources changed. A source that vanished leaves its last content."""
@@ -94,21 +94,21 @@ class PodVolumes:
                     return True
         return False
 
-    def binds(self, pod: Object, container: Object, env: Mapping[str, str]) -> list[Bind]:
+    def build_binds(self, pod: Object, container: Object, env: Mapping[str, str]) -> list[Bind]:
         """Returns a container's bind mounts. Raises ConfigError for a missing volume or subPath."""
         mounts = list(container.get("volumeMounts") or ())
-        if self._wants_token(pod) and not any(
+        if self._should_mount_token(pod) and not any(
             mount["mountPath"].rstrip("/") == TOKEN_PATH for mount in mounts
         ):
             mounts.append({"name": _TOKEN_VOLUME, "mountPath": TOKEN_PATH, "readOnly": True})
-        return [self._bind(pod, mount, env) for mount in mounts]
+        return [self._build_bind(pod, mount, env) for mount in mounts]
 
     def remove(self) -> None:
         """Deletes the directories that belong only to this pod. Claims are kept."""
         for directory in (self._directory, self._memory):
             shutil.rmtree(directory, ignore_errors=True)
 
-    def file(self, name: str, text: str) -> Path:
+    def write_file(self, name: str, text: str) -> Path:
         """Writes one of the pod's own files, such as its hosts file, outside all volumes.
 
         Returns its path.
@@ -126,7 +126,7 @@ class PodVolumes:
         """Returns the file behind a container's terminationMessagePath."""
         return self._directory / f"{container}.termination-log"
 
-    def _bind(self, pod: Object, mount: Object, env: Mapping[str, str]) -> Bind:
+    def _build_bind(self, pod: Object, mount: Object, env: Mapping[str, str]) -> Bind:
         name = mount["name"]
         source = self._sources.get(name)
         if source is None:
@@ -134,8 +134,8 @@ class PodVolumes:
             raise ConfigError(f"volumeMount {name!r}: the pod has no such volume; it has: {known}")
         sub_path = mount.get("subPath") or expand(mount.get("subPathExpr") or "", env)
         if sub_path:
-            source = self._sub_path(source, sub_path, name in self._files)
-        read_only = bool(mount.get("readOnly")) or name in self._files or name == _TOKEN_VOLUME
+            source = self._resolve_sub_path(source, sub_path, name in self._generated)
+        read_only = bool(mount.get("readOnly")) or name in self._generated or name == _TOKEN_VOLUME
         read_only = read_only or self._claim_is_read_only(pod, name)
         return Bind(str(source), mount["mountPath"], os.path.isdir(source), read_only)
 
@@ -145,7 +145,7 @@ class PodVolumes:
         return bool((volumes.get(name, {}).get("persistentVolumeClaim") or {}).get("readOnly"))
 
     @staticmethod
-    def _sub_path(source: Path, sub_path: str, generated: bool) -> Path:
+    def _resolve_sub_path(source: Path, sub_path: str, generated: bool) -> Path:
         if sub_path.startswith("/") or ".." in Path(sub_path).parts:
             raise ConfigError(f"subPath {sub_path!r} must be relative and must not contain '..'")
         path = Path(os.path.realpath(source / sub_path))
@@ -160,12 +160,12 @@ class PodVolumes:
     def _prepare(self, pod: Object, volume: Object) -> Path:
         name: str = volume["name"]
         if "hostPath" in volume:
-            return _host_path(volume["hostPath"])
+            return _prepare_host_path(volume["hostPath"])
         if "persistentVolumeClaim" in volume:
             return self._claim_path(volume["persistentVolumeClaim"]["claimName"])
-        files = self._payload(pod, volume)
+        files = self._build_payload(pod, volume)
         if files is not None:
-            self._files.add(name)
+            self._generated.add(name)
             return self._write(name, files)
         if "emptyDir" not in volume and len(volume) > 1:
             kind = next(key for key in volume if key != "name")
@@ -176,16 +176,16 @@ class PodVolumes:
         path.chmod(0o777)
         return path
 
-    def _payload(self, pod: Object, volume: Object) -> Payload | None:
+    def _build_payload(self, pod: Object, volume: Object) -> Payload | None:
         if source := volume.get("configMap"):
-            return config_payload("configmaps", source, source["name"], DEFAULT_MODE, self._lookup)
+            return build_config_payload("configmaps", source, source["name"], DEFAULT_MODE, self._lookup)
         if source := volume.get("secret"):
-            return config_payload("secrets", source, source["secretName"], DEFAULT_MODE, self._lookup)
+            return build_config_payload("secrets", source, source["secretName"], DEFAULT_MODE, self._lookup)
         if source := volume.get("downwardAPI"):
             mode = source.get("defaultMode") or DEFAULT_MODE
-            return downward_payload(pod, source.get("items") or (), mode)
+            return build_downward_payload(pod, source.get("items") or (), mode)
         if source := volume.get("projected"):
-            return projected_payload(pod, source, self._lookup, lambda: self._token(pod))
+            return build_projected_payload(pod, source, self._lookup, lambda: self._issue_token(pod))
         return None
 
     def _write(self, name: str, files: Payload) -> Path:
@@ -193,18 +193,18 @@ class PodVolumes:
         write_payload(directory, files)
         return directory
 
-    def _token(self, pod: Object) -> str:
+    def _issue_token(self, pod: Object) -> str:
         account = pod["spec"].get("serviceAccountName") or "default"
         return self._access.token(pod["metadata"]["namespace"], account)
 
-    def _token_files(self, pod: Object) -> Payload:
+    def _build_token_files(self, pod: Object) -> Payload:
         return {
-            "token": (self._token(pod).encode(), DEFAULT_MODE),
+            "token": (self._issue_token(pod).encode(), DEFAULT_MODE),
             "ca.crt": (self._access.ca_pem, DEFAULT_MODE),
             "namespace": (pod["metadata"]["namespace"].encode(), DEFAULT_MODE),
         }
 
-    def _wants_token(self, pod: Object) -> bool:
+    def _should_mount_token(self, pod: Object) -> bool:
         """Returns whether to mount a token automatically.
 
         As in Kubernetes, the pod decides, else its ServiceAccount, and the default is yes. There is no
@@ -221,7 +221,7 @@ class PodVolumes:
         return automount is not False
 
 
-def _host_path(source: Object) -> Path:
+def _prepare_host_path(source: Object) -> Path:
     path, kind = Path(source["path"]), source.get("type") or ""
     if kind == "DirectoryOrCreate":
         path.mkdir(parents=True, exist_ok=True)

@@ -26,12 +26,12 @@ MAX_UPDATE_MANAGERS = 10
 """The limit on managers with Update entries. As in Kubernetes, the oldest are merged beyond it."""
 
 
-def first(kind: Resource, applied: Object, manager: str) -> Object:
+def create_from_apply(kind: Resource, applied: Object, manager: str) -> Object:
     """Returns the new object that a first apply creates, with its managedFields."""
-    owned = _owned(kind, applied, None, containers=False)
-    result: Object = fields.without_nulls(applied)
+    owned = _extract_fields(kind, applied, None, containers=False)
+    result: Object = fields.drop_nulls(applied)
     if owned:
-        result["metadata"]["managedFields"] = [_entry(kind, applied, manager, APPLY, None, owned)]
+        result["metadata"]["managedFields"] = [_make_entry(kind, applied, manager, APPLY, None, owned)]
     return result
 
 
@@ -42,17 +42,19 @@ def merge_applied(
 
     Unless `force` is set, raises ApplyConflict if it would change fields that other managers own.
     """
-    schema = _schema(kind)
+    schema = _get_schema(kind)
     entries = live["metadata"].pop("managedFields", None)
     if entries is None:
-        everything = _owned(kind, live, None)
-        entries = [_entry(kind, live, BEFORE_FIRST_APPLY, UPDATE, None, everything)] if everything else []
-    applied_fields = _owned(kind, applied, subresource, containers=False)
-    previous_entry, others = _split(entries, manager, subresource)
-    conflicts = _conflicts(others, applied_fields, live, applied, schema)
+        everything = _extract_fields(kind, live, None)
+        entries = (
+            [_make_entry(kind, live, BEFORE_FIRST_APPLY, UPDATE, None, everything)] if everything else []
+        )
+    applied_fields = _extract_fields(kind, applied, subresource, containers=False)
+    previous_entry, others = _split_entries(entries, manager, subresource)
+    conflicts = _find_conflicts(others, applied_fields, live, applied, schema)
     if conflicts and not force:
-        raise _conflict(conflicts)
-    merged: Object = fields.merge(live, fields.without_nulls(applied), schema)
+        raise _make_conflict_error(conflicts)
+    merged: Object = fields.merge(live, fields.drop_nulls(applied), schema)
     if previous_entry is not None:
         dropped = fields.difference(previous_entry["fieldsV1"], applied_fields)
         for other in others:
@@ -61,7 +63,7 @@ def merge_applied(
     for entry, path in conflicts:
         entry["fieldsV1"] = fields.difference(entry["fieldsV1"], path)
     kept = [entry for entry in others if entry["fieldsV1"]]
-    new_entry = _entry(kind, applied, manager, APPLY, subresource, applied_fields)
+    new_entry = _make_entry(kind, applied, manager, APPLY, subresource, applied_fields)
     if previous_entry is not None and previous_entry["fieldsV1"] == applied_fields:
         new_entry["time"] = previous_entry["time"]
     merged["metadata"]["managedFields"] = sorted([new_entry, *kept] if applied_fields else kept, key=_rank)
@@ -71,7 +73,7 @@ def merge_applied(
     return merged
 
 
-def follow_update(
+def track_update(
     kind: Resource, before: Object, after: Object, manager: str, subresource: str | None
 ) -> None:
     """Makes the manager of a plain update the owner of the fields it changed, in `after`'s managedFields."""
@@ -84,9 +86,9 @@ def follow_update(
     after["metadata"]["managedFields"] = entries
     if subresource == "status" and not any(entry.get("subresource") for entry in entries):
         return
-    old, new = _owned(kind, before, subresource), _owned(kind, after, subresource)
-    schema = _schema(kind)
-    touched = fields.changed(before, after, old, new, schema)
+    old, new = _extract_fields(kind, before, subresource), _extract_fields(kind, after, subresource)
+    schema = _get_schema(kind)
+    touched = fields.find_changed(before, after, old, new, schema)
     removed = fields.difference(old, new)
     if not touched and not removed:
         return
@@ -99,11 +101,11 @@ def follow_update(
             own_entry = entry
     if touched:
         if own_entry is None:
-            own_entry = _entry(kind, after, manager, UPDATE, subresource, {})
+            own_entry = _make_entry(kind, after, manager, UPDATE, subresource, {})
             entries.append(own_entry)
         own_entry["fieldsV1"] = fields.union(own_entry["fieldsV1"], touched)
         own_entry["time"] = now_rfc3339()
-    entries = _capped([entry for entry in entries if entry["fieldsV1"]])
+    entries = _cap_update_managers([entry for entry in entries if entry["fieldsV1"]])
     after["metadata"]["managedFields"] = sorted(entries, key=_rank)
 
 
@@ -112,7 +114,7 @@ def _rank(entry: Object) -> tuple[str, ...]:
     return tuple(str(entry.get(key, "")) for key in ("operation", "time", "manager", "subresource"))
 
 
-def _capped(entries: list[Object]) -> list[Object]:
+def _cap_update_managers(entries: list[Object]) -> list[Object]:
     """Merges the oldest Update entries so that at most MAX_UPDATE_MANAGERS remain."""
     updates = [entry for entry in entries if entry["operation"] == UPDATE]
     for extra in updates[1 : max(1, len(updates) - MAX_UPDATE_MANAGERS + 1)]:
@@ -122,11 +124,13 @@ def _capped(entries: list[Object]) -> list[Object]:
     return entries
 
 
-def _schema(kind: Resource) -> Schema:
+def _get_schema(kind: Resource) -> Schema:
     return kind.strategy().schema or {}
 
 
-def _owned(kind: Resource, obj: Object, subresource: str | None, *, containers: bool = True) -> FieldSet:
+def _extract_fields(
+    kind: Resource, obj: Object, subresource: str | None, *, containers: bool = True
+) -> FieldSet:
     """Returns an object's fields, excluding its identity and those that only the server sets."""
     content: Object = {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
     meta = {
@@ -141,10 +145,10 @@ def _owned(kind: Resource, obj: Object, subresource: str | None, *, containers: 
         content = {"status": content["status"]} if "status" in content else {}
     elif kind.has_status:
         content.pop("status", None)
-    return fields.extract(content, _schema(kind), containers=containers)
+    return fields.extract(content, _get_schema(kind), containers=containers)
 
 
-def _split(
+def _split_entries(
     entries: list[Object], manager: str, subresource: str | None
 ) -> tuple[Object | None, list[Object]]:
     """Returns (this manager's Apply entry or None, copies of all other entries)."""
@@ -159,11 +163,11 @@ def _split(
     return own_entry, others
 
 
-def _conflicts(
-    others: list[Object], wanted: FieldSet, live: Object, applied: Object, schema: Schema
+def _find_conflicts(
+    others: list[Object], applied_fields: FieldSet, live: Object, applied: Object, schema: Schema
 ) -> list[tuple[Object, FieldSet]]:
     """Returns (entry, fields) for each other manager that owns fields whose value would change."""
-    changed = fields.changed(live, applied, {}, wanted, schema, only_existing=True)
+    changed = fields.find_changed(live, applied, {}, applied_fields, schema, only_existing=True)
     conflicts: list[tuple[Object, FieldSet]] = []
     for entry in others:
         overlap = fields.intersection(entry["fieldsV1"], changed)
@@ -172,11 +176,11 @@ def _conflicts(
     return conflicts
 
 
-def _conflict(conflicts: list[tuple[Object, FieldSet]]) -> ApplyConflict:
+def _make_conflict_error(conflicts: list[tuple[Object, FieldSet]]) -> ApplyConflict:
     causes: list[dict[str, Any]] = []
     lines: list[str] = []
     for entry, owned in conflicts:
-        paths = fields.paths(owned)
+        paths = fields.format_paths(owned)
         owner_text = f'conflict with "{entry["manager"]}"'
         if entry.get("subresource"):
             owner_text += f' with subresource "{entry["subresource"]}"'
@@ -191,7 +195,7 @@ def _conflict(conflicts: list[tuple[Object, FieldSet]]) -> ApplyConflict:
     return ApplyConflict(message, details={"causes": causes})
 
 
-def _entry(
+def _make_entry(
     kind: Resource, obj: Object, manager: str, operation: str, subresource: str | None, owned: FieldSet
 ) -> Object:
     entry: Object = {

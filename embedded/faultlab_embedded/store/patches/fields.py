@@ -29,13 +29,13 @@ def extract(value: Any, schema: Schema, *, containers: bool = True) -> FieldSet:
         if containers and "additionalProperties" in schema and value:
             field_set[SELF] = {}
         for key, inner in value.items():
-            field_set[f"f:{key}"] = extract(inner, _property(schema, key), containers=containers)
+            field_set[f"f:{key}"] = extract(inner, _get_property_schema(schema, key), containers=containers)
         return field_set
-    if isinstance(value, list) and (keys := list_keys(schema)) is not None:
+    if isinstance(value, list) and (keys := get_list_keys(schema)) is not None:
         field_set = {SELF: {}} if value and containers else {}
         for element in value:
             inside = extract(element, schema.get("items") or {}, containers=containers) if keys else {}
-            field_set[_item_key(element, keys)] = {SELF: {}, **inside} if keys else {}
+            field_set[_make_item_key(element, keys)] = {SELF: {}, **inside} if keys else {}
         return field_set
     return {}
 
@@ -45,9 +45,9 @@ def merge(live: Any, applied: Any, schema: Schema) -> Any:
     if isinstance(applied, dict) and isinstance(live, dict) and _is_granular(schema):
         result = dict(live)
         for key, value in applied.items():
-            result[key] = merge(live[key], value, _property(schema, key)) if key in live else value
+            result[key] = merge(live[key], value, _get_property_schema(schema, key)) if key in live else value
         return result
-    if isinstance(applied, list) and isinstance(live, list) and (keys := list_keys(schema)) is not None:
+    if isinstance(applied, list) and isinstance(live, list) and (keys := get_list_keys(schema)) is not None:
         return _merge_lists(live, applied, keys, schema)
     return applied
 
@@ -60,16 +60,16 @@ def remove(value: Any, dropped: FieldSet, schema: Schema) -> Any:
             name = key.removeprefix("f:")
             if key == SELF or name not in result:
                 continue
-            kept = remove(result[name], subset, _property(schema, name)) if subset else None
+            kept = remove(result[name], subset, _get_property_schema(schema, name)) if subset else None
             if not subset or (kept in ({}, []) and result[name] not in ({}, [])):
                 del result[name]
             else:
                 result[name] = kept
         return result
-    if isinstance(value, list) and (keys := list_keys(schema)) is not None:
+    if isinstance(value, list) and (keys := get_list_keys(schema)) is not None:
         items: list[Any] = []
         for element in value:
-            subset = dropped.get(_item_key(element, keys))
+            subset = dropped.get(_make_item_key(element, keys))
             if subset is None:
                 items.append(element)
             elif keys and SELF not in subset:
@@ -78,7 +78,7 @@ def remove(value: Any, dropped: FieldSet, schema: Schema) -> Any:
     return value
 
 
-def changed(
+def find_changed(
     before: Any, after: Any, old: FieldSet, new: FieldSet, schema: Schema, *, only_existing: bool = False
 ) -> FieldSet:
     """Returns the fields of `new` whose values differ between `before` and `after`.
@@ -92,9 +92,9 @@ def changed(
                 result[key] = {}
             continue
         old_value, new_value, child_schema = (
-            _at(before, key, schema),
-            _at(after, key, schema),
-            _child_schema(schema, key),
+            _get_child(before, key, schema),
+            _get_child(after, key, schema),
+            _get_child_schema(schema, key),
         )
         if old_value is _ABSENT:
             if not only_existing:
@@ -104,7 +104,7 @@ def changed(
             if old_value != new_value:
                 result[key] = {}
             continue
-        inner = changed(
+        inner = find_changed(
             old_value, new_value, old.get(key, {}), subset, child_schema, only_existing=only_existing
         )
         if inner:
@@ -145,30 +145,30 @@ def union(left: FieldSet, right: FieldSet) -> FieldSet:
     return result
 
 
-def paths(owned: FieldSet, prefix: str = "") -> list[str]:
+def format_paths(owned: FieldSet, prefix: str = "") -> list[str]:
     """Returns a set's leaves as readable paths, like `.spec.containers[name="a"].image`."""
     leaves: list[str] = []
     for key, subset in owned.items():
         if key == SELF:
             continue
-        path = prefix + (f".{key[2:]}" if key.startswith("f:") else f"[{_readable(key)}]")
-        leaves += paths(subset, path) if set(subset) - {SELF} else [path]
+        path = prefix + (f".{key[2:]}" if key.startswith("f:") else f"[{_format_item_key(key)}]")
+        leaves += format_paths(subset, path) if set(subset) - {SELF} else [path]
     return leaves
 
 
-def without_nulls(value: Any) -> Any:
+def drop_nulls(value: Any) -> Any:
     """Returns a value without its null fields. In an apply, null means the same as omitting the field."""
     if isinstance(value, dict):
-        return {key: without_nulls(inner) for key, inner in value.items() if inner is not None}
-    return [without_nulls(element) for element in value] if isinstance(value, list) else value
+        return {key: drop_nulls(inner) for key, inner in value.items() if inner is not None}
+    return [drop_nulls(element) for element in value] if isinstance(value, list) else value
 
 
 def _merge_lists(live: list[Any], applied: list[Any], keys: list[str], schema: Schema) -> list[Any]:
     items = schema.get("items") or {}
-    positions = {_item_key(element, keys): index for index, element in enumerate(live)}
+    positions = {_make_item_key(element, keys): index for index, element in enumerate(live)}
     result = list(live)
     for element in applied:
-        key = _item_key(element, keys)
+        key = _make_item_key(element, keys)
         if key not in positions:
             positions[key] = len(result)
             result.append(element)
@@ -180,20 +180,20 @@ def _merge_lists(live: list[Any], applied: list[Any], keys: list[str], schema: S
 _ABSENT = object()
 
 
-def _at(value: Any, key: str, schema: Schema) -> Any:
+def _get_child(value: Any, key: str, schema: Schema) -> Any:
     if key.startswith("f:"):
         return value.get(key[2:], _ABSENT) if isinstance(value, dict) else _ABSENT
-    keys = list_keys(schema)
+    keys = get_list_keys(schema)
     if not isinstance(value, list) or keys is None:
         return _ABSENT
-    return next((element for element in value if _item_key(element, keys) == key), _ABSENT)
+    return next((element for element in value if _make_item_key(element, keys) == key), _ABSENT)
 
 
-def _child_schema(schema: Schema, key: str) -> Schema:
-    return _property(schema, key[2:]) if key.startswith("f:") else schema.get("items") or {}
+def _get_child_schema(schema: Schema, key: str) -> Schema:
+    return _get_property_schema(schema, key[2:]) if key.startswith("f:") else schema.get("items") or {}
 
 
-def _property(schema: Schema, name: str) -> Schema:
+def _get_property_schema(schema: Schema, name: str) -> Schema:
     child = (schema.get("properties") or {}).get(name, schema.get("additionalProperties"))
     return child if isinstance(child, dict) else {}
 
@@ -202,7 +202,7 @@ def _is_granular(schema: Schema) -> bool:
     return schema.get("x-kubernetes-map-type") != "atomic"
 
 
-def list_keys(schema: Schema) -> list[str] | None:
+def get_list_keys(schema: Schema) -> list[str] | None:
     """Returns the key fields of a keyed list, [] for a set-like list, and None for an atomic list."""
     kind = schema.get("x-kubernetes-list-type")
     if kind == "map":
@@ -210,12 +210,12 @@ def list_keys(schema: Schema) -> list[str] | None:
     return [] if kind == "set" else None
 
 
-def item_name(item: Any, keys: list[str]) -> str:
+def format_item_name(item: Any, keys: list[str]) -> str:
     """Formats the identity of an item in a keyed or set-like list: `name="a"` or `="a"`."""
-    return _readable(_item_key(item, keys))
+    return _format_item_key(_make_item_key(item, keys))
 
 
-def _item_key(item: Any, keys: list[str]) -> str:
+def _make_item_key(item: Any, keys: list[str]) -> str:
     if not keys:
         return "v:" + msgspec.json.encode(item).decode()
     values = {key: item.get(key) for key in keys} if isinstance(item, dict) else {}
@@ -225,7 +225,7 @@ def _item_key(item: Any, keys: list[str]) -> str:
     return "k:" + msgspec.json.encode(values, order="sorted").decode()
 
 
-def _readable(key: str) -> str:
+def _format_item_key(key: str) -> str:
     if key.startswith("v:"):
         return "=" + key[2:]
     values = msgspec.json.decode(key[2:])

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 
-def go_value(value: Any) -> str:
+def format_go_value(value: Any) -> str:
     """Formats a value like Go's `%v`: `map[a:1 b:[x y]]`, with sorted keys and no quotes."""
     if isinstance(value, dict):
-        return "map[" + " ".join(f"{key}:{go_value(value[key])}" for key in sorted(value)) + "]"
+        return "map[" + " ".join(f"{key}:{format_go_value(value[key])}" for key in sorted(value)) + "]"
     if isinstance(value, list):
-        return "[" + " ".join(map(go_value, value)) + "]"
+        return "[" + " ".join(map(format_go_value, value)) + "]"
     if isinstance(value, bool):
         return "true" if value else "false"
     return "<nil>" if value is None else str(value)

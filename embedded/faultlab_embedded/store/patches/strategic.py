@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from faultlab_embedded.store.errors import Unclassified
-from faultlab_embedded.store.patches.gotext import go_value
+from faultlab_embedded.store.patches.gotext import format_go_value
 
 Schema = dict[str, Any]
 
@@ -30,24 +30,24 @@ def strategic_merge(target: Any, patch: Any, schema: Schema | None) -> Any:
     if directive == "delete":
         return {}
     if directive not in (None, "merge"):
-        raise Unclassified(f"unknown patch type: {directive} in map: {go_value(patch)}")
+        raise Unclassified(f"unknown patch type: {directive} in map: {format_go_value(patch)}")
     live = target if isinstance(target, dict) else {}
-    result = _without_removed(live, patch)
+    result = _apply_removals(live, patch)
     for key, value in patch.items():
         if key in _DIRECTIVES or key.startswith((DELETE_FROM, ELEMENT_ORDER)):
             continue
         if value is None:
             result.pop(key, None)
         else:
-            result[key] = _merge_field(result.get(key), value, _child(schema, key))
+            result[key] = _merge_field(result.get(key), value, _get_child_schema(schema, key))
     for field, order in _list_directives(patch, ELEMENT_ORDER):
         if isinstance(result.get(field), list):
-            merge_key = _merge_key(_child(schema, field))
-            result[field] = _ordered(result[field], order, live.get(field) or [], merge_key)
+            merge_key = _get_merge_key(_get_child_schema(schema, field))
+            result[field] = _reorder(result[field], order, live.get(field) or [], merge_key)
     return result
 
 
-def _without_removed(live: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
+def _apply_removals(live: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
     """Returns a copy of `live` without what `$retainKeys` and `$deleteFromPrimitiveList` remove."""
     result = dict(live)
     if RETAIN_KEYS in patch:
@@ -68,15 +68,15 @@ def _merge_field(current: Any, value: Any, schema: Schema | None) -> Any:
         if value.get(PATCH) == "delete":
             return {}
         return strategic_merge(current if isinstance(current, dict) else {}, value, schema)
-    if not isinstance(value, list) or not _merges(schema):
+    if not isinstance(value, list) or not _has_merge_strategy(schema):
         return value
-    key = _merge_key(schema)
+    key = _get_merge_key(schema)
     live = current or []
     if key is None:
         merged = [*live, *(element for element in value if element not in live)]
     else:
         merged = _merge_keyed(live, value, key, (schema or {}).get("items"))
-    return _ordered(merged, value, live, key)
+    return _reorder(merged, value, live, key)
 
 
 def _merge_keyed(current: list[Any], patch: list[Any], key: str, schema: Schema | None) -> list[Any]:
@@ -85,7 +85,7 @@ def _merge_keyed(current: list[Any], patch: list[Any], key: str, schema: Schema 
     result = list(current)
     for element in patch:
         if not isinstance(element, dict) or key not in element:
-            raise Unclassified(f"map: {go_value(element)} does not contain declared merge key: {key}")
+            raise Unclassified(f"map: {format_go_value(element)} does not contain declared merge key: {key}")
         position = next((index for index, old in enumerate(result) if old.get(key) == element[key]), None)
         if element.get(PATCH) == "delete":
             result = [old for old in result if old.get(key) != element[key]]
@@ -96,7 +96,7 @@ def _merge_keyed(current: list[Any], patch: list[Any], key: str, schema: Schema 
     return result
 
 
-def _ordered(items: list[Any], order: list[Any], live: list[Any], key: str | None) -> list[Any]:
+def _reorder(items: list[Any], order: list[Any], live: list[Any], key: str | None) -> list[Any]:
     """Returns the items, with those that `order` names in that order.
 
     The others keep the order that they had in `live`, and go before the next named item that they preceded.
@@ -126,7 +126,7 @@ def _ordered(items: list[Any], order: list[Any], live: list[Any], key: str | Non
     return [*result, *named, *others]
 
 
-def _child(schema: Schema | None, key: str) -> Schema | None:
+def _get_child_schema(schema: Schema | None, key: str) -> Schema | None:
     if schema is None:
         return None
     child = (schema.get("properties") or {}).get(key)
@@ -135,10 +135,10 @@ def _child(schema: Schema | None, key: str) -> Schema | None:
     return child if isinstance(child, dict) else None
 
 
-def _merges(schema: Schema | None) -> bool:
+def _has_merge_strategy(schema: Schema | None) -> bool:
     return "merge" in str((schema or {}).get("x-kubernetes-patch-strategy", "")).split(",")
 
 
-def _merge_key(schema: Schema | None) -> str | None:
+def _get_merge_key(schema: Schema | None) -> str | None:
     key = (schema or {}).get("x-kubernetes-patch-merge-key")
     return str(key) if key else None

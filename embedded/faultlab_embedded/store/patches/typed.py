@@ -11,8 +11,8 @@ from typing import Any
 
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import Unclassified
-from faultlab_embedded.store.patches.fields import item_name, list_keys
-from faultlab_embedded.store.patches.gotext import go_value
+from faultlab_embedded.store.patches.fields import format_item_name, get_list_keys
+from faultlab_embedded.store.patches.gotext import format_go_value
 from faultlab_embedded.store.strategy import Object, Schema
 
 _SCALARS: dict[str, tuple[str, tuple[type, ...]]] = {
@@ -30,7 +30,7 @@ def check_applied(kind: Resource, version: str, obj: Object) -> None:
     if schema is None:
         return
     content = {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
-    errors = _errors(content, schema, "")
+    errors = _check_value(content, schema, "")
     if not errors:
         return
     meta = obj.get("metadata") or {}
@@ -39,27 +39,27 @@ def check_applied(kind: Resource, version: str, obj: Object) -> None:
     raise Unclassified(f"failed to create typed patch object ({identity}): {details}")
 
 
-def _errors(value: Any, schema: Schema, path: str) -> list[str]:
+def _check_value(value: Any, schema: Schema, path: str) -> list[str]:
     kind = schema.get("type")
     if value is None or schema.get("x-kubernetes-int-or-string") or schema.get("format") == "quantity":
         return []
     if kind == "array":
-        return _of_list(value, schema, path)
+        return _check_list(value, schema, path)
     if kind == "object" or "properties" in schema:
-        return _of_map(value, schema, path)
+        return _check_map(value, schema, path)
     if kind not in _SCALARS:
         return []
     expected, types = _SCALARS[kind]
     if isinstance(value, types) and (bool in types or not isinstance(value, bool)):
         return []
     if isinstance(value, dict | list):
-        return [f"{path}: expected {expected}, got &{{{go_value(value)}}}"]
+        return [f"{path}: expected {expected}, got &{{{format_go_value(value)}}}"]
     return [f"{path}: expected {expected}, got &value.valueUnstructured{{Value:{json.dumps(value)}}}"]
 
 
-def _of_map(value: Any, schema: Schema, path: str) -> list[str]:
+def _check_map(value: Any, schema: Schema, path: str) -> list[str]:
     if not isinstance(value, dict):
-        return [f"{path}: expected map, got &{{{go_value(value)}}}"]
+        return [f"{path}: expected map, got &{{{format_go_value(value)}}}"]
     properties = schema.get("properties") or {}
     others = schema.get("additionalProperties")
     allows_unknown = not properties or any(schema.get(word) for word in _UNDECLARED_OK)
@@ -67,21 +67,21 @@ def _of_map(value: Any, schema: Schema, path: str) -> list[str]:
     for key, inner in value.items():
         child = properties.get(key, others)
         if isinstance(child, dict):
-            errors += _errors(inner, child, f"{path}.{key}")
+            errors += _check_value(inner, child, f"{path}.{key}")
         elif not allows_unknown:
             errors.append(f"{path}.{key}: field not declared in schema")
     return errors
 
 
-def _of_list(value: Any, schema: Schema, path: str) -> list[str]:
+def _check_list(value: Any, schema: Schema, path: str) -> list[str]:
     if not isinstance(value, list):
-        return [f"{path}: expected list, got &{{{go_value(value)}}}"]
-    keys = list_keys(schema)
-    names = [f"[{item_name(element, keys)}]" for element in value] if keys is not None else []
+        return [f"{path}: expected list, got &{{{format_go_value(value)}}}"]
+    keys = get_list_keys(schema)
+    names = [f"[{format_item_name(element, keys)}]" for element in value] if keys is not None else []
     errors = [
         f"{path}: duplicate entries for key {name}" for name, count in Counter(names).items() if count > 1
     ]
     for index, element in enumerate(value):
         where = names[index] if names else f"[{index}]"
-        errors += _errors(element, schema.get("items") or {}, path + where)
+        errors += _check_value(element, schema.get("items") or {}, path + where)
     return errors

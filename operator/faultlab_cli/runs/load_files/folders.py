@@ -65,7 +65,7 @@ def matches(folder: Path, pattern: Sequence[str]) -> list[Path]:
         folder, (component, *rest) = pending.pop()
         if component == "**":
             pending.append((folder, tuple(rest or ["*"])))
-        for path in _entries(folder) if is_pattern(component) else [folder / component]:
+        for path in _list_entries(folder) if is_pattern(component) else [folder / component]:
             if next(entry_counter) > MAX_ENTRIES:
                 raise TooMany
             if component == "**":
@@ -80,7 +80,7 @@ def matches(folder: Path, pattern: Sequence[str]) -> list[Path]:
     return sorted(files)
 
 
-def _entries(folder: Path) -> Iterator[Path]:
+def _list_entries(folder: Path) -> Iterator[Path]:
     try:
         with os.scandir(folder) as entries:
             yield from (Path(entry.path) for entry in entries)

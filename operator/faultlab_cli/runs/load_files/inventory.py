@@ -111,7 +111,7 @@ class _Listing:
     def _list(self, folder: Path) -> None:
         """Records the unsent files of one folder, and queues its subfolders."""
         is_full = len(self.files) + len(self._seen) > MAX_NAMES
-        paths = [] if is_full else _entries(folder)
+        paths = [] if is_full else _list_entries(folder)
         is_incomplete = is_full or len(paths) > MOST_IN_A_FOLDER
         if is_incomplete and not (folder in self._flat and folder in self._ancestors):
             self.folders[folder] = Reason.UNNAMED
@@ -150,7 +150,7 @@ def _is_listed(parcel: Parcel, folder: Path, file: Path) -> bool:
     return not parcel.is_excluded(folder) and why_not_by_name(folder, file.parent) not in OF_NO_LOAD
 
 
-def _entries(folder: Path) -> list[Path]:
+def _list_entries(folder: Path) -> list[Path]:
     try:
         with os.scandir(folder) as entries:
             return sorted(Path(entry.path) for entry in itertools.islice(entries, MOST_IN_A_FOLDER + 1))

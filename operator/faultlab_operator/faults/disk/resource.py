@@ -24,12 +24,12 @@ FilePattern = Annotated[
 ]
 
 
-def _between(field: str, least: str) -> Rule:
+def _between(field: str, minimum: str) -> Rule:
     """Returns the CEL rule that a duration field is between `minimum` and one hour."""
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
-        f"(duration(self.{field}) >= duration('{least}') && duration(self.{field}) <= duration('1h'))",
-        f"{field} must be from {least} to 1h: write for example {field}: 200ms",
+        f"(duration(self.{field}) >= duration('{minimum}') && duration(self.{field}) <= duration('1h'))",
+        f"{field} must be from {minimum} to 1h: write for example {field}: 200ms",
     )
 
 

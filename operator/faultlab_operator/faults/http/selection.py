@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from faultlab_chaos.contract.http import Probe
 from faultlab_chaos.contract.wire import AnyInjection, HttpInjection, RelayedPod
-from faultlab_operator.common.containers import MESH_SIDECARS, port_number
+from faultlab_operator.common.containers import MESH_SIDECARS, resolve_port
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.http.resource import MAX_ADDRESSES, HttpFault, HttpFaultSpec
@@ -135,7 +135,7 @@ def _port_of(spec: HttpFaultSpec, at: PodAt) -> int:
 
     Raises Refusal for a name that the pod does not declare, and if there is no obvious default.
     """
-    if spec.port is not None and (number := port_number(at.containers, spec.port)) is not None:
+    if spec.port is not None and (number := resolve_port(at.containers, spec.port)) is not None:
         return number
     declared: list[Mapping[str, Any]] = []
     for container in at.containers:

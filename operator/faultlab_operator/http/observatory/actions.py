@@ -29,16 +29,21 @@ from faultlab_operator.faults.contract import UiAction
 from faultlab_operator.faults.rounds import awaits_round
 from faultlab_operator.faults.state import HEAL_NOW, is_finished, parsed
 from faultlab_operator.http.observatory import all_members
-from faultlab_operator.http.observatory.keys import Request, Where, answer_of, typed
+from faultlab_operator.http.observatory.keys import (
+    KeyRequest,
+    MemberAddress,
+    format_command,
+    send_key_request,
+)
 from faultlab_operator.http.tokens import Tokens
 from faultlab_operator.replay.view_model import id_of, speaks_of
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
-MOST_SECONDS: Final = 3600
-WAITS_S: Final = 5.0
-LONGEST_ORDER: Final = 16 * 1024
+MAX_FAULT_SECONDS: Final = 3600
+LEADERSHIP_WAIT_S: Final = 5.0
+MAX_REQUEST_BYTES: Final = 16 * 1024
 """The maximum size of a request in bytes."""
 RUN: Final = Action("run", "Run a scenario", "scenario")
 HEAL: Final = Action("heal", "Heal faults", "lab")
@@ -58,16 +63,17 @@ class Actions:
     def __init__(self, services: Services, key: Callable[[], str]) -> None:
         self._services = services
         self.require_token = Tokens(key, services.settings.namespace).require_token
-        self._gestures = {ui_action.name: (kind, ui_action) for kind, ui_action in _gestures()}
+        self._fault_actions = {ui_action.name: (kind, ui_action) for kind, ui_action in _list_fault_actions()}
 
     def routes(self) -> list[web.RouteDef]:
-        return [web.get("/v1/lab/deeds", self.offered), web.post("/v1/lab/deeds", self.do)]
+        return [web.get("/v1/lab/deeds", self.list_actions), web.post("/v1/lab/deeds", self.perform_action)]
 
-    async def offered(self, _request: web.Request) -> web.Response:
+    async def list_actions(self, _request: web.Request) -> web.Response:
         fault_actions = [
-            Action(ui_action.name, ui_action.title, ui_action.on) for _, ui_action in self._gestures.values()
+            Action(ui_action.name, ui_action.title, ui_action.on)
+            for _, ui_action in self._fault_actions.values()
         ]
-        descriptions = await asyncio.to_thread(self._about)
+        descriptions = await asyncio.to_thread(self._describe_library)
         runs = (
             [msgspec.structs.replace(RUN, choices=tuple(descriptions), about=descriptions)]
             if descriptions
@@ -75,15 +81,15 @@ class Actions:
         )
         return _json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
 
-    async def do(self, request: web.Request) -> web.Response:
+    async def perform_action(self, request: web.Request) -> web.Response:
         self.require_token(request)
-        if (request.content_length or 0) > LONGEST_ORDER:
-            raise web.HTTPRequestEntityTooLarge(LONGEST_ORDER, request.content_length or 0)
+        if (request.content_length or 0) > MAX_REQUEST_BYTES:
+            raise web.HTTPRequestEntityTooLarge(MAX_REQUEST_BYTES, request.content_length or 0)
         try:
             action_request = msgspec.json.decode(await request.read(), type=Order)
         except msgspec.DecodeError as error:
             raise web.HTTPBadRequest(text=f"that is no order: {error}\n") from error
-        done = await _written(lambda: self._carry_out(action_request))
+        done = await _write_or_raise_http(lambda: self._dispatch(action_request))
         return _json_response(done, status=200 if action_request.preview else 201)
 
     async def start_scenario(self, manifest: Manifest) -> str:
@@ -91,42 +97,46 @@ class Actions:
 
         Returns its uid; raises HTTPException.
         """
-        manifest["metadata"].setdefault("namespace", self._namespace(None))
-        return await _written(lambda: self._create_scenario(manifest))
+        manifest["metadata"].setdefault("namespace", self._choose_namespace(None))
+        return await _write_or_raise_http(lambda: self._create_scenario(manifest))
 
-    async def _carry_out(self, order: Order) -> Done:
-        if order.deed == HEAL.name:
-            return await self._heal(order)
-        if order.deed == RUN.name:
-            return await self._run(order)
-        if order.deed in (READ.name, WRITE.name):
-            return await self._key_action(order)
-        if order.deed not in self._gestures:
-            names = ", ".join((RUN.name, *self._gestures, READ.name, WRITE.name, HEAL.name))
+    async def _dispatch(self, action_request: Order) -> Done:
+        if action_request.deed == HEAL.name:
+            return await self._heal(action_request)
+        if action_request.deed == RUN.name:
+            return await self._run(action_request)
+        if action_request.deed in (READ.name, WRITE.name):
+            return await self._read_or_write_key(action_request)
+        if action_request.deed not in self._fault_actions:
+            names = ", ".join((RUN.name, *self._fault_actions, READ.name, WRITE.name, HEAL.name))
             raise web.HTTPUnprocessableEntity(
-                text=f"there is no action {order.deed[:50]!r}: write one of {names}\n"
+                text=f"there is no action {action_request.deed[:50]!r}: write one of {names}\n"
             )
-        manifest = self._fault(order)
-        if not order.preview:
+        manifest = self._build_fault(action_request)
+        if not action_request.preview:
             await self._services.kube.create(manifest)
-        return Done(_yaml(manifest), (id_of(key_of(manifest)),))
+        return Done(_to_yaml(manifest), (id_of(key_of(manifest)),))
 
-    def _fault(self, order: Order) -> Manifest:
+    def _build_fault(self, action_request: Order) -> Manifest:
         """Builds the manifest of a fault action.
 
         Raises HTTPUnprocessableEntity for a bad target or duration.
         """
-        kind, ui_action = self._gestures[order.deed]
-        key, obj = self._system(order)
-        target_names = (order.member,) if ui_action.on == "member" else (order.source, order.target)
-        members = all_members.views(self._services, key, obj)
+        kind, ui_action = self._fault_actions[action_request.deed]
+        key, obj = self._find_system(action_request)
+        target_names = (
+            (action_request.member,)
+            if ui_action.on == "member"
+            else (action_request.source, action_request.target)
+        )
+        members = all_members.get_member_views(self._services, key, obj)
         if not all(name in members for name in target_names) or len(set(target_names)) < len(target_names):
             required = "member" if ui_action.on == "member" else "source and target, two"
             raise web.HTTPUnprocessableEntity(
-                text=f"{order.deed} needs {required} of {', '.join(members) or 'members that are there'}\n"
+                text=f"{action_request.deed} needs {required} of {', '.join(members) or 'members that are there'}\n"
             )
-        if not 1 <= order.seconds <= MOST_SECONDS:
-            raise web.HTTPUnprocessableEntity(text=f"seconds must be from 1 to {MOST_SECONDS}\n")
+        if not 1 <= action_request.seconds <= MAX_FAULT_SECONDS:
+            raise web.HTTPUnprocessableEntity(text=f"seconds must be from 1 to {MAX_FAULT_SECONDS}\n")
         return {
             "apiVersion": API_VERSION,
             "kind": kind,
@@ -137,29 +147,29 @@ class Actions:
             "spec": {
                 "selector": {"system": {"kind": key.kind, "name": key.name}},
                 **ui_action.spec(*(name or "" for name in target_names)),
-                "duration": f"{order.seconds}s",
+                "duration": f"{action_request.seconds}s",
             },
         }
 
-    def _system(self, order: Order) -> tuple[Key, Object]:
+    def _find_system(self, action_request: Order) -> tuple[Key, Object]:
         """Returns the (key, object) of the request's system.
 
         Raises HTTPUnprocessableEntity if there is none.
         """
-        key = Key(*parts) if len(parts := (order.system or "").split("/")) == 3 else None
+        key = Key(*parts) if len(parts := (action_request.system or "").split("/")) == 3 else None
         obj = self._services.cache.get(*key) if key is not None and key.kind in SYSTEMS else None
         if key is None or obj is None:
             raise web.HTTPUnprocessableEntity(
-                text=f"there is no system {order.system!r}: write the id of one that runs\n"
+                text=f"there is no system {action_request.system!r}: write the id of one that runs\n"
             )
         return key, obj
 
-    async def _key_action(self, order: Order) -> Done:
+    async def _read_or_write_key(self, action_request: Order) -> Done:
         """Reads or writes a key at a member, as a client would.
 
         A store that needs a login replies with an error.
         """
-        system, obj = self._system(order)
+        system, obj = self._find_system(action_request)
         protocol = speaks_of(obj)
         if protocol is None:
             raise web.HTTPUnprocessableEntity(text=f"{system.name} keeps no keys that can be read here\n")
@@ -172,26 +182,28 @@ class Actions:
                 f"store's own client with `{program} exec MEMBER -n {system.namespace} -- COMMAND`\n"
             )
         endpoints = {endpoint.name: endpoint for endpoint in kind.clients.endpoints(resource)}
-        endpoint = endpoints.get(order.member or "")
+        endpoint = endpoints.get(action_request.member or "")
         if endpoint is None:
             raise web.HTTPUnprocessableEntity(
-                text=f"{order.deed} needs member of {', '.join(endpoints) or 'members that are there'}\n"
+                text=f"{action_request.deed} needs member of {', '.join(endpoints) or 'members that are there'}\n"
             )
-        if not order.key or (order.deed == WRITE.name and order.value is None):
+        if not action_request.key or (action_request.deed == WRITE.name and action_request.value is None):
             raise web.HTTPUnprocessableEntity(
-                text=f"{order.deed} needs a key{' and a value' if order.deed == WRITE.name else ''}\n"
+                text=f"{action_request.deed} needs a key{' and a value' if action_request.deed == WRITE.name else ''}\n"
             )
         pod = self._services.cache.get("Pod", system.namespace, endpoint.name) or {}
         host = (pod.get("status") or {}).get("podIP") or endpoint.host
-        member = Where(system.namespace, system.name, endpoint.name, host, endpoint.client_port)
-        request = Request(order.key, order.value if order.deed == WRITE.name else None)
-        command = typed(protocol, member, request)
-        if order.preview:
+        member = MemberAddress(system.namespace, system.name, endpoint.name, host, endpoint.client_port)
+        request = KeyRequest(
+            action_request.key, action_request.value if action_request.deed == WRITE.name else None
+        )
+        command = format_command(protocol, member, request)
+        if action_request.preview:
             return Done("", command=command)
-        reply = await answer_of(self._services.http, protocol, member, request)
+        reply = await send_key_request(self._services.http, protocol, member, request)
         return Done("", command=command, answer=reply)
 
-    async def _heal(self, order: Order) -> Done:
+    async def _heal(self, action_request: Order) -> Done:
         """Ends the active faults that the request selects early, by setting their annotation."""
         active: list[Key] = []
         for kind in FAULTS:
@@ -200,10 +212,10 @@ class Actions:
                 if fault is not None and is_finished(fault) and not awaits_round(fault):
                     continue
                 key = key_of(obj)
-                is_in_namespace = order.namespace in (None, key.namespace)
-                if is_in_namespace and (order.faults is None or id_of(key) in order.faults):
+                is_in_namespace = action_request.namespace in (None, key.namespace)
+                if is_in_namespace and (action_request.faults is None or id_of(key) in action_request.faults):
                     active.append(key)
-        if not order.preview:
+        if not action_request.preview:
             healing = {"metadata": {"annotations": {HEAL_NOW: "now"}}}
             for key in active:
                 await self._services.kube.patch(*key, healing)
@@ -213,29 +225,31 @@ class Actions:
         ]
         return Done("".join(lines) or "# no fault is active\n", tuple(map(id_of, active)))
 
-    async def _run(self, order: Order) -> Done:
-        if order.scenario is None or order.scenario not in await asyncio.to_thread(self._library):
+    async def _run(self, action_request: Order) -> Done:
+        if action_request.scenario is None or action_request.scenario not in await asyncio.to_thread(
+            self._list_library
+        ):
             raise web.HTTPUnprocessableEntity(
-                text=f"there is no scenario {(order.scenario or '')[:60]!r}: GET v1/lab/deeds lists them\n"
+                text=f"there is no scenario {(action_request.scenario or '')[:60]!r}: GET v1/lab/deeds lists them\n"
             )
         folder = self._services.settings.scenarios_dir
         assert folder is not None  # or the library would be empty
-        text = await asyncio.to_thread((folder / f"{order.scenario}.yaml").read_text, "utf-8")
+        text = await asyncio.to_thread((folder / f"{action_request.scenario}.yaml").read_text, "utf-8")
         try:
-            manifest: Manifest = parse_value(text, f"{order.scenario}.yaml")
+            manifest: Manifest = parse_value(text, f"{action_request.scenario}.yaml")
         except InputError as error:
             raise web.HTTPUnprocessableEntity(text=f"{error}\n") from error
-        manifest["metadata"].setdefault("namespace", self._namespace(order.namespace))
-        if order.preview:
+        manifest["metadata"].setdefault("namespace", self._choose_namespace(action_request.namespace))
+        if action_request.preview:
             return Done(text)
         return Done(text, (await self._create_scenario(manifest),))
 
     async def _create_scenario(self, manifest: Manifest) -> str:
-        await self._make_room(key_of(manifest))
+        await self._delete_if_finished(key_of(manifest))
         created = await self._services.kube.create(manifest)
         return str(created["metadata"]["uid"])
 
-    async def _make_room(self, key: Key) -> None:
+    async def _delete_if_finished(self, key: Key) -> None:
         """Deletes a finished Scenario of this name, like `faultlab run`.
 
         Raises HTTPConflict if it is running.
@@ -247,16 +261,20 @@ class Actions:
             raise web.HTTPConflict(text=f"{key} is running: wait for it, or delete it\n")
         await self._services.kube.delete(*key)
 
-    def _about(self) -> dict[str, str]:
+    def _describe_library(self) -> dict[str, str]:
         """Returns the first sentence of each library scenario's leading comment, by name."""
         folder = self._services.settings.scenarios_dir
-        return {name: _first_sentence(folder / f"{name}.yaml") for name in self._library()} if folder else {}
+        return (
+            {name: _read_first_sentence(folder / f"{name}.yaml") for name in self._list_library()}
+            if folder
+            else {}
+        )
 
-    def _library(self) -> list[str]:
+    def _list_library(self) -> list[str]:
         folder = self._services.settings.scenarios_dir
         return sorted(file.stem for file in folder.glob("*.yaml")) if folder is not None else []
 
-    def _namespace(self, wanted: str | None) -> str:
+    def _choose_namespace(self, requested: str | None) -> str:
         """Picks a served namespace that allows faults: the requested one, or else the first."""
         served = self._services.settings.watch_namespaces
         allowed = [
@@ -268,17 +286,17 @@ class Actions:
             raise web.HTTPUnprocessableEntity(
                 text=f"faults are allowed in no namespace: kubectl label namespace NAME {CHAOS}=enabled\n"
             )
-        if wanted is not None and wanted not in allowed:
+        if requested is not None and requested not in allowed:
             raise web.HTTPUnprocessableEntity(
-                text=f"faults are not allowed in {wanted[:63]!r}: choose one of {', '.join(allowed)}\n"
+                text=f"faults are not allowed in {requested[:63]!r}: choose one of {', '.join(allowed)}\n"
             )
-        return wanted or str(allowed[0])
+        return requested or str(allowed[0])
 
 
-async def _written(write: Callable[[], Awaitable[T]]) -> T:
+async def _write_or_raise_http(write: Callable[[], Awaitable[T]]) -> T:
     """Runs a write, and turns the API server's errors into HTTP errors."""
     try:
-        return await _once_it_leads(write)
+        return await _retry_until_leader(write)
     except Conflict as error:
         raise web.HTTPConflict(text=f"{error}\n") from error
     except (Refused, NotFound) as error:
@@ -287,13 +305,13 @@ async def _written(write: Callable[[], Awaitable[T]]) -> T:
         raise web.HTTPServiceUnavailable(text=f"{error}; try again\n") from error
 
 
-async def _once_it_leads(write: Callable[[], Awaitable[T]]) -> T:
+async def _retry_until_leader(write: Callable[[], Awaitable[T]]) -> T:
     """Runs a write, retrying while the operator is not the leader. Raises LeadershipLost after 5 s.
 
     On a busy machine the operator may lose its lock and regain it within a second or two. A write that it
     attempted meanwhile was not sent.
     """
-    deadline_s = time.monotonic() + WAITS_S
+    deadline_s = time.monotonic() + LEADERSHIP_WAIT_S
     while True:
         try:
             return await write()
@@ -303,13 +321,13 @@ async def _once_it_leads(write: Callable[[], Awaitable[T]]) -> T:
             await asyncio.sleep(0.2)
 
 
-def _first_sentence(file: Path) -> str:
+def _read_first_sentence(file: Path) -> str:
     lines = takewhile(lambda line: line.startswith("# "), file.read_text("utf-8").splitlines())
     first, dot, _ = " ".join(line[2:] for line in lines).partition(". ")
     return first + dot.strip()
 
 
-def _gestures() -> list[tuple[str, UiAction]]:
+def _list_fault_actions() -> list[tuple[str, UiAction]]:
     """Returns the (fault kind, action) of every action that a fault kind offers in the web UI."""
     ui_actions: list[tuple[str, UiAction]] = []
     for kind, fault in FAULTS.items():
@@ -317,7 +335,7 @@ def _gestures() -> list[tuple[str, UiAction]]:
     return ui_actions
 
 
-def _yaml(manifest: Mapping[str, Any]) -> str:
+def _to_yaml(manifest: Mapping[str, Any]) -> str:
     return str(yaml.safe_dump(manifest, sort_keys=False))
 
 

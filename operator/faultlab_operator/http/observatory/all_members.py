@@ -9,7 +9,7 @@ from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
 
-def views(services: Services, key: Key, manifest: Mapping[str, Any]) -> Mapping[str, MemberView]:
+def get_member_views(services: Services, key: Key, manifest: Mapping[str, Any]) -> Mapping[str, MemberView]:
     """Returns a system's members by name, in display order.
 
     A member that reports no status counts as reachable if its pod is ready.

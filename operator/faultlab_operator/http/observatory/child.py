@@ -11,7 +11,7 @@ class ChildFailed(Exception):
     """The child process failed. The message is the last line of its stderr."""
 
 
-async def output_of(module: str, *arguments: str) -> bytes:
+async def run_module(module: str, *arguments: str) -> bytes:
     """Runs `python -m MODULE` and returns its stdout. Raises ChildFailed, or TimeoutError after TIMEOUT_S."""
     process = await asyncio.create_subprocess_exec(
         sys.executable,

@@ -12,21 +12,23 @@ from typing import Final
 
 from aiohttp import web
 
-from faultlab_operator.http.guard import CLOSED
+from faultlab_operator.http.guard import DENY_ALL_POLICY
 
 FOLDER: Final = Path(__file__).parent / "page"
-POLICY: Final = f"{CLOSED}; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'"
-FOR_EVER: Final = "public, max-age=31536000, immutable"
+POLICY: Final = (
+    f"{DENY_ALL_POLICY}; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'"
+)
+CACHE_FOREVER: Final = "public, max-age=31536000, immutable"
 """The caching policy for files with a content hash in their name."""
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,100}")
 
-Page = Callable[[web.Request], Awaitable[web.Response]]
+PageHandler = Callable[[web.Request], Awaitable[web.Response]]
 
 
 class PageFiles:
     """Serves the page's files; `runs` is the handler of the run list."""
 
-    def __init__(self, runs: Page, folder: Path = FOLDER) -> None:
+    def __init__(self, runs: PageHandler, folder: Path = FOLDER) -> None:
         self._runs = runs
         self._folder = folder
 
@@ -34,24 +36,24 @@ class PageFiles:
         return [
             web.get("/", self.index),
             web.get("/runs", self._runs),
-            web.get("/assets/{file}", self.asset),
+            web.get("/assets/{file}", self.serve_asset),
         ]
 
     async def index(self, request: web.Request) -> web.StreamResponse:
         page = self._folder / "index.html"
         if not page.is_file():
             return await self._runs(request)
-        return _file(page, "no-cache")
+        return _file_response(page, "no-cache")
 
-    async def asset(self, request: web.Request) -> web.StreamResponse:
+    async def serve_asset(self, request: web.Request) -> web.StreamResponse:
         name = request.match_info["file"]
         path = self._folder / "assets" / name
         if not _NAME.fullmatch(name) or not path.is_file():
             raise web.HTTPNotFound(text=f"the page has no file {name[:100]!r}: load it again\n")
-        return _file(path, FOR_EVER)
+        return _file_response(path, CACHE_FOREVER)
 
 
-def _file(path: Path, caching: str) -> web.FileResponse:
+def _file_response(path: Path, caching: str) -> web.FileResponse:
     kind = mimetypes.guess_type(path.name)[0] or "application/octet-stream"
     kind = "text/javascript" if path.suffix == ".js" else kind
     charset = "; charset=utf-8" if kind.startswith("text/") else ""

@@ -13,10 +13,10 @@ import msgspec
 
 from faultlab.contract.observatory import Change, Gone, Mark, Tick
 
-KEPT_MS: Final = 3600 * 1000
+RETENTION_MS: Final = 3600 * 1000
 MAX_BYTES: Final = 64 * 1024**2
 """The size limit of all retained changes."""
-AT_ONCE_BYTES: Final = 256 * 1024
+READ_BATCH_BYTES: Final = 256 * 1024
 """The size of one read. Whatever a connection does not accept waits in memory."""
 _FIELDS: Final = {
     "system": "systems",
@@ -58,11 +58,11 @@ class Journal:
         world: str,
         page: str = "",
         *,
-        kept_ms: int = KEPT_MS,
+        kept_ms: int = RETENTION_MS,
         max_bytes: int = MAX_BYTES,
     ) -> None:
         self._instance_id = instance_id
-        self._place = b'"world":%s,"page":%s' % (msgspec.json.encode(world), msgspec.json.encode(page))
+        self._lab_fields = b'"world":%s,"page":%s' % (msgspec.json.encode(world), msgspec.json.encode(page))
         self._kept_ms = kept_ms
         self._max_bytes = max_bytes
         self._entries: deque[_Entry] = deque()
@@ -73,13 +73,13 @@ class Journal:
         self.end = 1
         """The number of the next entry; the first is 1, since a `Lab` has the id of the entry before it."""
         self.closed = False
-        self._news = asyncio.Event()
-        self._shared: tuple[int, tuple[bytes, int]] | None = None
+        self._changed = asyncio.Event()
+        self._last_read: tuple[int, tuple[bytes, int]] | None = None
         """Caches the last read, which all up-to-date readers share."""
 
     def add(self, change: Change, now_ms: int) -> None:
         data = msgspec.json.encode(change)
-        key = None if isinstance(change, Tick | Mark) else (_type(change), getattr(change, "id", ""))
+        key = None if isinstance(change, Tick | Mark) else (_get_tag(change), getattr(change, "id", ""))
         frame = b"id: %s-%d\ndata: %s\n\n" % (self._instance_id.encode(), self.end, data)
         entry = _Entry(now_ms, key, isinstance(change, Gone), frame)
         _apply(self._state, entry)
@@ -92,13 +92,13 @@ class Journal:
             oldest = self._entries.popleft()
             self._bytes -= len(oldest.frame)
             _apply(self._evicted_state, oldest)
-        self._shared = None
-        self._news.set()
+        self._last_read = None
+        self._changed.set()
 
-    def lab(self, now_ms: int, back_ms: int = 0) -> tuple[bytes, int]:
+    def encode_lab(self, now_ms: int, back_ms: int = 0) -> tuple[bytes, int]:
         """Returns (the state `back_ms` ago as an encoded `Lab`, the number of the next entry)."""
         if not back_ms:
-            return self._lab(self._state, now_ms), self.end
+            return self._encode_state(self._state, now_ms), self.end
         state, first = dict(self._evicted_state), self.end - len(self._entries)
         then_ms = now_ms - back_ms
         for entry in self._entries:
@@ -106,14 +106,14 @@ class Journal:
                 break
             _apply(state, entry)
             first += 1
-        return self._lab(state, then_ms), first
+        return self._encode_state(state, then_ms), first
 
-    def lab_event(self, now_ms: int, back_ms: int = 0) -> tuple[bytes, int]:
+    def encode_lab_event(self, now_ms: int, back_ms: int = 0) -> tuple[bytes, int]:
         """Returns the same as `encode_lab`, but as a server-sent event with the id of the preceding entry."""
-        data, first = self.lab(now_ms, back_ms)
+        data, first = self.encode_lab(now_ms, back_ms)
         return b"id: %s-%d\ndata: %s\n\n" % (self._instance_id.encode(), first - 1, data), first
 
-    def after(self, event_id: str) -> int | None:
+    def find_entry_after(self, event_id: str) -> int | None:
         """Returns the number of the entry after the event with this id, or None if it is not retained."""
         instance_id, _, number = event_id.rpartition("-")
         if instance_id != self._instance_id or not number.isdecimal() or len(number) > 15:
@@ -126,8 +126,8 @@ class Journal:
 
         The events are empty if there are none yet. Returns None if that entry is no longer retained.
         """
-        if self._shared is not None and self._shared[0] == first:
-            return self._shared[1]
+        if self._last_read is not None and self._last_read[0] == first:
+            return self._last_read[1]
         kept_from = self.end - len(self._entries)
         if first < kept_from:
             return None
@@ -136,10 +136,10 @@ class Journal:
         for number in range(first, self.end):
             frames.append(self._entries[number - kept_from].frame)
             size += len(frames[-1])
-            if size > AT_ONCE_BYTES:
+            if size > READ_BATCH_BYTES:
                 break
         result = b"".join(frames), first + len(frames)
-        self._shared = first, result
+        self._last_read = first, result
         return result
 
     def age_ms(self, number: int, now_ms: int) -> int:
@@ -150,16 +150,16 @@ class Journal:
     async def wait(self, number: int) -> None:
         """Waits until the entry with this number exists, or the journal is closed."""
         while self.end <= number and not self.closed:
-            self._news.clear()
-            await self._news.wait()
+            self._changed.clear()
+            await self._changed.wait()
 
     def close(self) -> None:
         """Closes the journal, and wakes all waiters."""
         self.closed = True
-        self._news.set()
+        self._changed.set()
 
-    def _lab(self, state: dict[_Key, bytes], at_ms: int) -> bytes:
-        parts = [b'{"type":"lab","atMs":%d,%s' % (at_ms, self._place)]
+    def _encode_state(self, state: dict[_Key, bytes], at_ms: int) -> bytes:
+        parts = [b'{"type":"lab","atMs":%d,%s' % (at_ms, self._lab_fields)]
         for kind, field in _FIELDS.items():
             documents = [data for (type_, _), data in state.items() if type_ == kind]
             if documents:
@@ -167,7 +167,7 @@ class Journal:
         return b",".join(parts) + b"}"
 
 
-def _type(change: Change) -> str:
+def _get_tag(change: Change) -> str:
     return str(change.__struct_config__.tag)
 
 

@@ -64,8 +64,8 @@ RECENT_MS: Final = 10 * 60 * 1000
 """How long an ended fault or run stays in the lab's snapshot."""
 _NO_SCENARIO: Final = MaskedScenario()
 
-State: TypeAlias = System | Load | Fault | Run | Spread | Holds
-Made = TypeVar("Made")
+LabDocument: TypeAlias = System | Load | Fault | Run | Spread | Holds
+T = TypeVar("T")
 
 
 class LabSnapshots:
@@ -79,22 +79,24 @@ class LabSnapshots:
         self._masked_scenarios = masked_scenarios
         self._services = services
         self._fault_index = FaultIndex(services.cache)
-        self._made: dict[Hashable, tuple[object, Any]] = {}
-        self._used: set[Hashable] = set()
+        self._cache: dict[Hashable, tuple[object, Any]] = {}
+        self._used_cache_keys: set[Hashable] = set()
         self._broken: set[Key] = set()
 
-    def take(self) -> list[State]:
+    def take(self) -> list[LabDocument]:
         """Returns the state of every object. `atMs` is 0, so that snapshots can be compared."""
-        self._used.clear()
-        states = [*self._systems(), *self._loads(), *self._faults(), *self._runs()]
-        self._made = {cache_key: entry for cache_key, entry in self._made.items() if cache_key in self._used}
+        self._used_cache_keys.clear()
+        states = [*self._iter_systems(), *self._iter_loads(), *self._iter_faults(), *self._iter_runs()]
+        self._cache = {
+            cache_key: entry for cache_key, entry in self._cache.items() if cache_key in self._used_cache_keys
+        }
         if self._masked_scenarios is not None:
             uids = {state.id for state in states if isinstance(state, Run)}
             uids |= {state.run for state in states if isinstance(state, Fault) and state.run}
             self._masked_scenarios.keep_only(uids)
         return states
 
-    def load_statuses(self) -> dict[str, LoadStatus]:
+    def get_load_statuses(self) -> dict[str, LoadStatus]:
         """Returns each load's latest status, by id."""
         cache, hub = self._services.cache, self._services.loads
         statuses: dict[str, LoadStatus] = {}
@@ -103,42 +105,42 @@ class LabSnapshots:
             status = hub.status(key.namespace, key.name)
             if status is not None:
                 statuses[id_of(key)] = status
-        for key, pods in self._writers():
+        for key, pods in self._iter_history_writers():
             merged = as_one(seen_by(hub, key.namespace, pods))
             if merged is not None:
-                statuses[_clients(key)] = merged
+                statuses[_make_clients_load_id(key)] = merged
         return statuses
 
-    def systems(self) -> Iterator[Key]:
+    def iter_system_keys(self) -> Iterator[Key]:
         for kind in SYSTEMS:
             for obj in self._services.cache.list(kind):
                 yield key_of(obj)
 
-    def _systems(self) -> Iterator[State]:
+    def _iter_systems(self) -> Iterator[LabDocument]:
         """Yields the systems' documents, skipping a system whose documents cannot be built."""
-        system_keys = list(self.systems())
+        system_keys = list(self.iter_system_keys())
         self._broken.intersection_update(system_keys)
         for key in system_keys:
             try:
-                yield from self._system(key)
+                yield from self._build_system_documents(key)
                 self._broken.discard(key)
             except Exception:
                 if key not in self._broken:
                     log.exception("%s cannot be shown", key)
                 self._broken.add(key)
 
-    def _system(self, key: Key) -> tuple[State, ...]:
+    def _build_system_documents(self, key: Key) -> tuple[LabDocument, ...]:
         obj = self._services.cache.get(*key)
         assert obj is not None  # nothing was awaited since it was listed
-        views = all_members.views(self._services, key, obj)
+        views = all_members.get_member_views(self._services, key, obj)
         version = obj["metadata"].get("generation")
-        roles = self._remembered(("places", key), version, places_of, obj)
-        drawing = self._remembered(("drawing", key), version, drawing_of, obj)
+        roles = self._get_cached(("places", key), version, places_of, obj)
+        drawing = self._get_cached(("drawing", key), version, drawing_of, obj)
         # These depend on the resourceVersion, because the system's status may list the serving members.
         latest = obj["metadata"].get("resourceVersion")
-        has_keys = self._remembered(("keys", key), latest, speaks_of, obj) is not None
-        workloads = self._remembered(("workloads", key), latest, workloads_of, obj)
-        ready = _condition(obj, "Ready")
+        has_keys = self._get_cached(("keys", key), latest, speaks_of, obj) is not None
+        workloads = self._get_cached(("workloads", key), latest, workloads_of, obj)
+        ready = _get_condition(obj, "Ready")
         is_ready, message = ready.get("status") == "True", ready.get("message") or ""
         return (
             system_document(
@@ -155,35 +157,35 @@ class LabSnapshots:
             *SYSTEMS[key.kind].display.live_views(id_of(key), 0, views),
         )
 
-    def _writers(self) -> Iterator[tuple[Key, tuple[str, ...]]]:
+    def _iter_history_writers(self) -> Iterator[tuple[Key, tuple[str, ...]]]:
         """Yields (system, pods) for each system whose own pods write histories."""
         for kind, system in SYSTEMS.items():
             if system.clients.histories is None:
                 continue
             for obj in self._services.cache.list(kind):
                 key, version = key_of(obj), obj["metadata"].get("generation")
-                yield key, self._remembered(("writers", key), version, system.clients.histories, obj)
+                yield key, self._get_cached(("writers", key), version, system.clients.histories, obj)
 
-    def _loads(self) -> Iterator[Load]:
-        statuses = self.load_statuses()
+    def _iter_loads(self) -> Iterator[Load]:
+        statuses = self.get_load_statuses()
         for obj in self._services.cache.list("LoadTest"):
             key = key_of(obj)
             system_ref = obj["spec"]["system"]
             system = id_of(Key(system_ref["kind"], key.namespace, system_ref["name"]))
             pod = load_pod_name(key.name)
             page = page_url(self._services.settings.locust_url, key.namespace, pod)
-            yield _load(id_of(key), system, (pod,), statuses.get(id_of(key)), page)
-        for key, pods in self._writers():
-            status, clients_page = statuses.get(_clients(key)), None
+            yield _build_load(id_of(key), system, (pod,), statuses.get(id_of(key)), page)
+        for key, pods in self._iter_history_writers():
+            status, clients_page = statuses.get(_make_clients_load_id(key)), None
             dashboard = find_dashboard(self._services.cache, key)
             if dashboard and (reported := self._services.loads.status(key.namespace, dashboard.hub_name)):
                 # Outside a run, only the dashboard is followed.
                 status = status or reported
                 clients_page = page_url(self._services.settings.locust_url, key.namespace, dashboard.pod_name)
             if status is not None:
-                yield _load(_clients(key), id_of(key), pods, status, clients_page)
+                yield _build_load(_make_clients_load_id(key), id_of(key), pods, status, clients_page)
 
-    def _faults(self) -> Iterator[Fault]:
+    def _iter_faults(self) -> Iterator[Fault]:
         now = self._services.clock.now()
         recent_ms = now.timestamp() * 1000 - RECENT_MS
         for fault in self._fault_index.all():
@@ -203,53 +205,55 @@ class LabSnapshots:
                 phase = "refused"
             masked = self._get_masked(fault.scenario.uid) if fault.scenario else _NO_SCENARIO
             version = fault.metadata.resource_version, phase, masked
-            yield self._remembered((fault.kind_name, fault.id), version, _fault, fault, phase, masked)
+            yield self._get_cached((fault.kind_name, fault.id), version, _build_fault, fault, phase, masked)
 
-    def _runs(self) -> Iterator[Run]:
+    def _iter_runs(self) -> Iterator[Run]:
         recent_ms = self._services.clock.now().timestamp() * 1000 - RECENT_MS
         for obj in self._services.cache.list("Scenario"):
             version = obj["metadata"].get("resourceVersion")
             ended_ms = unix_ms((obj.get("status") or {}).get("endedAt"))
             if ended_ms is not None and ended_ms <= recent_ms:
                 continue
-            scenario = self._remembered(("scenario", key_of(obj)), version, _parse_scenario, obj)
+            scenario = self._get_cached(("scenario", key_of(obj)), version, _parse_scenario, obj)
             if scenario is None:
                 continue
             if self._masked_scenarios is not None:
                 self._masked_scenarios.start(scenario)
             masked = self._get_masked(scenario.metadata.uid) or _NO_SCENARIO
-            yield self._remembered(("run", key_of(obj)), (scenario, masked), _run, scenario, masked)
+            yield self._get_cached(("run", key_of(obj)), (scenario, masked), _build_run, scenario, masked)
 
     def _get_masked(self, uid: str) -> MaskedScenario | None:
         return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)
 
-    def _remembered(self, what: Hashable, version: object, make: Callable[..., Made], *given: Any) -> Made:
+    def _get_cached(self, cache_key: Hashable, version: object, make: Callable[..., T], *args: Any) -> T:
         """Returns `make(*args)`, cached under `cache_key` until `version` changes or is None."""
-        self._used.add(what)
-        entry = self._made.get(what)
+        self._used_cache_keys.add(cache_key)
+        entry = self._cache.get(cache_key)
         if entry is None or entry[0] != version or version is None:
-            entry = self._made[what] = version, make(*given)
-        value: Made = entry[1]
+            entry = self._cache[cache_key] = version, make(*args)
+        value: T = entry[1]
         return value
 
 
-def _clients(system: Key) -> str:
+def _make_clients_load_id(system: Key) -> str:
     """Returns the load id that represents a system's own clients."""
     return id_of(Key("Clients", system.namespace, system.name))
 
 
-def _condition(obj: Object, kind: str) -> Mapping[str, Any]:
+def _get_condition(obj: Object, kind: str) -> Mapping[str, Any]:
     conditions = (obj.get("status") or {}).get("conditions") or ()
     return next((condition for condition in conditions if condition["type"] == kind), {})
 
 
-def _load(id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | None, page: str | None) -> Load:
+def _build_load(
+    id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | None, page: str | None
+) -> Load:
     if status is None:
         return Load(0, id_, system, pods)
     return Load(0, id_, system, pods, status.phase, status.users, status.offered_per_second, page)
 
 
-def _fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | None) -> Fault:
+def _build_fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | None) -> Fault:
     status, kind = fault.status, fault.kind_name
     description = status.condition("Selected").message if status.is_true("Selected") else ""
     system_ref = fault.spec.selector.system if fault.spec.selector else None
@@ -288,7 +292,7 @@ def _parse_scenario(obj: Object) -> Scenario | None:
         return None
 
 
-def _run(scenario: Scenario, masked: MaskedScenario) -> Run:
+def _build_run(scenario: Scenario, masked: MaskedScenario) -> Run:
     status, metadata = scenario.status, scenario.metadata
     expect = masked.expectations
     return Run(

@@ -33,7 +33,7 @@ from faultlab_operator.course.scenarios import for_lesson, is_run_of, manifest_o
 from faultlab_operator.errors import KubeError, NotFound
 from faultlab_operator.http.artifacts import is_name
 from faultlab_operator.http.observatory.actions import Actions
-from faultlab_operator.http.observatory.child import TIMEOUT_S, ChildFailed, output_of
+from faultlab_operator.http.observatory.child import TIMEOUT_S, ChildFailed, run_module
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import VERDICT_FILE, read_record
 from faultlab_operator.runs.store import RunStore, StoredRun
@@ -41,7 +41,7 @@ from faultlab_operator.services import Services
 
 MAX_SEED: Final = 2**32 - 1
 MAX_PAIR_BYTES: Final = 64 * 1024
-_REMEMBERED: Final = 32
+_MAX_CACHED_RUNS: Final = 32
 """The size of both caches: of started runs, and of runs that a child process has built."""
 MAX_WAITING: Final = 16
 """The limit on requests that wait for a child process or use it. Further ones are refused."""
@@ -84,12 +84,12 @@ class Pair(msgspec.Struct, frozen=True):
     other: Measured
 
 
-class Lessons:
+class CourseHandlers:
     """Serves the course."""
 
     def __init__(self, services: Services, store: RunStore, actions: Actions) -> None:
         self._services, self._store, self._actions = services, store, actions
-        self._turn = asyncio.Lock()
+        self._child_lock = asyncio.Lock()
         """Allows one child process at a time, since anybody who reaches the page may request a simulation."""
         self._waiting = 0
         self._contents = functools.cache(play.contents)
@@ -100,22 +100,22 @@ class Lessons:
 
     def routes(self) -> list[web.RouteDef]:
         return [
-            web.get("/v1/course", _plainly(self.contents)),
-            web.get("/v1/course/{name}", _plainly(self.opening)),
-            web.get("/v1/course/{name}/run", _plainly(self.run)),
-            web.post("/v1/course/{name}/live", _plainly(self.start)),
-            web.get("/v1/course/{name}/live/{uid}", _plainly(self.result)),
-            web.post("/v1/course/{name}/comparison", _plainly(self.comparison)),
+            web.get("/v1/course", _with_plain_errors(self.get_contents)),
+            web.get("/v1/course/{name}", _with_plain_errors(self.get_opening)),
+            web.get("/v1/course/{name}/run", _with_plain_errors(self.get_run)),
+            web.post("/v1/course/{name}/live", _with_plain_errors(self.start_live_run)),
+            web.get("/v1/course/{name}/live/{uid}", _with_plain_errors(self.get_live_result)),
+            web.post("/v1/course/{name}/comparison", _with_plain_errors(self.compare_runs)),
         ]
 
-    async def contents(self, _request: web.Request) -> web.Response:
+    async def get_contents(self, _request: web.Request) -> web.Response:
         return _json_response(await asyncio.to_thread(self._contents))
 
-    async def opening(self, request: web.Request) -> web.Response:
-        return _json_response(play.opening(*await _asked(request)))
+    async def get_opening(self, request: web.Request) -> web.Response:
+        return _json_response(play.opening(*await _parse_lesson_request(request)))
 
-    async def run(self, request: web.Request) -> web.Response:
-        lesson, settings = await _asked(request)
+    async def get_run(self, request: web.Request) -> web.Response:
+        lesson, settings = await _parse_lesson_request(request)
         seed = request.query.get("seed", str(lesson.seed))
         if not re.fullmatch(r"[0-9]{1,10}", seed) or int(seed) > MAX_SEED:
             raise web.HTTPBadRequest(text=f"the seed is a number from 0 to {MAX_SEED}\n")
@@ -123,33 +123,33 @@ class Lessons:
             run = await asyncio.to_thread(recordings.load, lesson, settings)
         else:
             pairs = [f"{name}={format_setting_value(value)}" for name, value in settings.items()]
-            run = await self._from_child("faultlab.course.experiments", lesson.name, seed, *pairs)
+            run = await self._build_in_child("faultlab.course.experiments", lesson.name, seed, *pairs)
         return _json_response(Played(run, play.outcome(lesson, run)))
 
-    async def start(self, request: web.Request) -> web.Response:
+    async def start_live_run(self, request: web.Request) -> web.Response:
         self._actions.require_token(request)
-        lesson, settings = await _asked(request)
-        manifest = await asyncio.to_thread(manifest_of, lesson.build_live_run(settings), self._library())
+        lesson, settings = await _parse_lesson_request(request)
+        manifest = await asyncio.to_thread(manifest_of, lesson.build_live_run(settings), self._get_library())
         uid = await self._actions.start_scenario(manifest)
         self._started[uid] = key_of(manifest)
         _trim(self._started)
         return _json_response(Started(uid), status=201)
 
-    async def result(self, request: web.Request) -> web.Response:
-        lesson, settings = await _asked(request)
+    async def get_live_result(self, request: web.Request) -> web.Response:
+        lesson, settings = await _parse_lesson_request(request)
         uid = request.match_info["uid"]
         stored = await asyncio.to_thread(self._store.by_uid, uid) if is_name(uid) else None
         if stored is None or VERDICT_FILE not in stored.summary.files:
-            return _json_response(await self._progress(uid, stored), status=202)
-        manifest = await asyncio.to_thread(manifest_of, lesson.build_live_run(settings), self._library())
+            return _json_response(await self._get_progress(uid, stored), status=202)
+        manifest = await asyncio.to_thread(manifest_of, lesson.build_live_run(settings), self._get_library())
         if not await asyncio.to_thread(lambda: is_run_of(read_record(stored.path), manifest)):
             raise CourseError(f"that is not a run of {lesson.name} with these settings")
-        run = await self._from_child("faultlab_operator.course.stored", str(stored.path))
+        run = await self._build_in_child("faultlab_operator.course.stored", str(stored.path))
         run = for_lesson(run, lesson, settings)
         return _json_response(Played(run, play.outcome(lesson, run)))
 
-    async def comparison(self, request: web.Request) -> web.Response:
-        lesson, _ = await _asked(request)
+    async def compare_runs(self, request: web.Request) -> web.Response:
+        lesson, _ = await _parse_lesson_request(request)
         body = await request.clone(client_max_size=MAX_PAIR_BYTES).read()
         try:
             pair = msgspec.json.decode(body, type=Pair)
@@ -164,7 +164,7 @@ class Lessons:
         except (TypeError, ArithmeticError) as error:
             raise web.HTTPBadRequest(text="a fact of these runs is not of its declared type\n") from error
 
-    async def _progress(self, uid: str, stored: StoredRun | None) -> Progress:
+    async def _get_progress(self, uid: str, stored: StoredRun | None) -> Progress:
         """Returns the progress of a run without a verdict. Raises CourseError if it will never have one."""
         summary = stored.summary if stored else None
         key = Key("Scenario", summary.namespace, summary.name) if summary else self._started.get(uid)
@@ -188,7 +188,7 @@ class Lessons:
         elapsed_ms = (time.time_ns() - wall_ns(summary.started_at)) // NS_PER_MS
         return Progress(phase, max(elapsed_ms, 0), summary.expected_ms)
 
-    async def _from_child(self, *command: str) -> Run:
+    async def _build_in_child(self, *command: str) -> Run:
         """Returns the run that a child process prints for `command` (module and arguments).
 
         Results are cached.
@@ -199,22 +199,22 @@ class Lessons:
             raise web.HTTPServiceUnavailable(text="the lab is busy with other students' runs; try again\n")
         self._waiting += 1
         try:
-            async with self._turn:
+            async with self._child_lock:
                 if command not in self._built:
-                    self._built[command] = msgspec.json.decode(await output_of(*command), type=Run)
+                    self._built[command] = msgspec.json.decode(await run_module(*command), type=Run)
                     _trim(self._built)
                 return self._built[command]
         finally:
             self._waiting -= 1
 
-    def _library(self) -> Path:
+    def _get_library(self) -> Path:
         folder = self._services.settings.scenarios_dir
         if folder is None:
             raise CourseError("this operator has no library of scenarios: FAULTLAB_SCENARIOS is not set")
         return folder
 
 
-async def _asked(request: web.Request) -> tuple[Lesson, dict[str, Value]]:
+async def _parse_lesson_request(request: web.Request) -> tuple[Lesson, dict[str, Value]]:
     """Returns the (lesson, settings) that a request names. Raises CourseError or HTTPException."""
     name = request.match_info["name"]
     if name not in await asyncio.to_thread(catalogue.list_lesson_names):
@@ -229,7 +229,7 @@ async def _asked(request: web.Request) -> tuple[Lesson, dict[str, Value]]:
     return lesson, lesson.resolve(given)
 
 
-def _plainly(handler: _Handler) -> _Handler:
+def _with_plain_errors(handler: _Handler) -> _Handler:
     """Wraps a handler so that the errors a student can meet become plain-text HTTP errors."""
 
     async def handle(request: web.Request) -> web.Response:
@@ -246,9 +246,9 @@ def _plainly(handler: _Handler) -> _Handler:
     return handle
 
 
-def _trim(remembered: OrderedDict[Any, Any]) -> None:
-    while len(remembered) > _REMEMBERED:
-        remembered.popitem(last=False)
+def _trim(cache: OrderedDict[Any, Any]) -> None:
+    while len(cache) > _MAX_CACHED_RUNS:
+        cache.popitem(last=False)
 
 
 def _json_response(document: msgspec.Struct, status: int = 200) -> web.Response:

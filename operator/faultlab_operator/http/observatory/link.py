@@ -10,7 +10,7 @@ from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection
 
 
-async def page_link(connection: Connection, settings: Settings) -> str:
+async def build_page_link(connection: Connection, settings: Settings) -> str:
     """Returns the web UI's URL with its token. Raises KubeError or SecretUnusable.
 
     Without `pages_url`, the URL is the local one that `kubectl port-forward` provides.

@@ -9,15 +9,15 @@ from aiohttp import web
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.observatory.actions import Actions
 from faultlab_operator.http.observatory.journal import Journal
-from faultlab_operator.http.observatory.lessons import Lessons
-from faultlab_operator.http.observatory.replays import Replays
-from faultlab_operator.http.observatory.stream import Stream
-from faultlab_operator.http.observatory.watcher import Watcher
+from faultlab_operator.http.observatory.lessons import CourseHandlers
+from faultlab_operator.http.observatory.replays import ReplayHandlers
+from faultlab_operator.http.observatory.stream import LabStream
+from faultlab_operator.http.observatory.watcher import LabWatcher
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 
 
-class Observatory:
+class WebUi:
     """The web UI's backend. Register `watch` with `cleanup_ctx`, and `close` with `on_shutdown`."""
 
     def __init__(self, services: Services, store: RunStore, key: Callable[[], str]) -> None:
@@ -25,12 +25,12 @@ class Observatory:
         page = f"{settings.pages_url}/" if settings.pages_url else ""
         self.journal = self._journal = Journal(secrets.token_hex(4), settings.world, page)
         self.masked_scenarios = MaskedScenarios()
-        self._watcher = Watcher(services, self._journal, store, self.masked_scenarios)
+        self._watcher = LabWatcher(services, self._journal, store, self.masked_scenarios)
         self.alarms = self._watcher.alarms
-        self._stream = Stream(self._journal, self._watcher)
-        self._replays = Replays(store)
+        self._stream = LabStream(self._journal, self._watcher)
+        self._replays = ReplayHandlers(store)
         self._actions = Actions(services, key)
-        self._lessons = Lessons(services, store, self._actions)
+        self._lessons = CourseHandlers(services, store, self._actions)
 
     def routes(self) -> list[web.RouteDef]:
         return [
@@ -47,6 +47,6 @@ class Observatory:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
 
-    async def end(self, _app: web.Application) -> None:
+    async def close(self, _app: web.Application) -> None:
         """Closes the journal, which ends the open streams."""
         self._journal.close()

@@ -10,17 +10,17 @@ from faultlab_operator.runs.record import read_verdict
 from faultlab_operator.runs.store import RunStore
 
 
-class Verdicts:
+class VerdictCache:
     """Reads each run's verdict once, in a thread, and calls `on_read` when it has."""
 
-    def __init__(self, store: RunStore, arrived: Callable[[], None]) -> None:
+    def __init__(self, store: RunStore, on_read: Callable[[], None]) -> None:
         self._store = store
-        self._arrived = arrived
+        self._on_read = on_read
         self._reads: dict[str, asyncio.Task[VerdictDocument | None]] = {}
         self._completed: dict[str, tuple[Run, Run]] = {}
         """The (latest run passed in, the same run with its summary), by uid."""
 
-    def completed(self, run: Run) -> Run:
+    def add_summary(self, run: Run) -> Run:
         """Returns the run with its summary; unchanged until that is read, or if it has no verdict file."""
         if run.verdict is None:
             return run
@@ -28,7 +28,7 @@ class Verdicts:
         if read is None:
             directory = self._store.path(run.namespace, run.name, run.id)
             read = self._reads[run.id] = asyncio.create_task(asyncio.to_thread(read_verdict, directory))
-            read.add_done_callback(lambda _: self._arrived())
+            read.add_done_callback(lambda _: self._on_read())
         if not read.done() or (verdict := read.result()) is None:
             return run
         cached = self._completed.get(run.id)

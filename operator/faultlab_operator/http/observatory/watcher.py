@@ -16,9 +16,9 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
-from faultlab_operator.http.observatory.journal import KEPT_MS, Journal
-from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots, State
-from faultlab_operator.http.observatory.verdicts import Verdicts
+from faultlab_operator.http.observatory.journal import RETENTION_MS, Journal
+from faultlab_operator.http.observatory.lab_snapshot import LabDocument, LabSnapshots
+from faultlab_operator.http.observatory.verdicts import VerdictCache
 from faultlab_operator.replay.throughput import Throughput, tick_before
 from faultlab_operator.replay.view_model import id_of, replica_counts, unix_ms
 from faultlab_operator.runs.store import RunStore
@@ -27,20 +27,20 @@ from faultlab_operator.systems import SYSTEMS
 
 log = logging.getLogger(__name__)
 
-TOGETHER_S: Final = 0.02
+BATCH_DELAY_S: Final = 0.02
 """The delay for batching changes, since an election causes many."""
-TIMEOUT_MS: Final = 1500
+TICK_TIMEOUT_MS: Final = 1500
 """How long a tick waits for the loads' counts."""
-_AT_WORK: Final = ("running", "finishing")
+_RUNNING_PHASES: Final = ("running", "finishing")
 _NO_LOG: Final = LogEnds()
-_WATCHED: Final = frozenset((*SYSTEMS, *FAULTS, "LoadTest", "Scenario"))
+_WATCHED_KINDS: Final = frozenset((*SYSTEMS, *FAULTS, "LoadTest", "Scenario"))
 
 
-def _warnings(scenario: Object) -> list[str]:
+def _get_warnings(scenario: Object) -> list[str]:
     return list((scenario.get("status") or {}).get("warnings") or ())
 
 
-class Watcher:
+class LabWatcher:
     """Feeds the journal until `run` is cancelled. There is one per process."""
 
     def __init__(
@@ -49,7 +49,7 @@ class Watcher:
         self._services = services
         self._journal = journal
         self._snapshots = LabSnapshots(services, masked_scenarios)
-        self._shown: dict[tuple[type, str], State] = {}
+        self._journaled: dict[tuple[type, str], LabDocument] = {}
         self._throughputs: dict[str, Throughput] = {}
         self._logs: dict[tuple[str, str], LogEnds] = {}
         self._ticked_ms = tick_before(self._now_ms())
@@ -58,34 +58,34 @@ class Watcher:
         self.alarms: Counter[str] = Counter()
         """The number of invariant violations that members reported, by system id."""
         self._viewers = 0
-        self._hurry = contextlib.ExitStack()
-        self._hurried: frozenset[Key] = frozenset()
-        self._news = asyncio.Event()
-        self._verdicts = Verdicts(store, self._news.set)
+        self._fast_polling = contextlib.ExitStack()
+        self._fast_polled: frozenset[Key] = frozenset()
+        self._changed = asyncio.Event()
+        self._verdicts = VerdictCache(store, self._changed.set)
         self._failed = False
-        services.members.listen(lambda _: self._news.set())
-        masked_scenarios.listen(self._news.set)
-        services.cache.listen(self._notice)
+        services.members.listen(lambda _: self._changed.set())
+        masked_scenarios.listen(self._changed.set)
+        services.cache.listen(self._on_object_changed)
 
     async def run(self) -> None:
         try:
             while True:
-                self._news.clear()
+                self._changed.clear()
                 self._try_refresh()
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout((TICK_MS - self._now_ms() % TICK_MS) / 1000):
-                        await self._news.wait()
-                        await asyncio.sleep(TOGETHER_S)
+                        await self._changed.wait()
+                        await asyncio.sleep(BATCH_DELAY_S)
         finally:
-            self._hurry.close()
+            self._fast_polling.close()
             for unsubscribe in self._listening.values():
                 unsubscribe()
 
     @contextlib.contextmanager
-    def watched(self) -> Iterator[None]:
+    def track_viewer(self) -> Iterator[None]:
         """Registers a viewer for the duration of the block. Viewers make the operator poll more often."""
         self._viewers += 1
-        self._news.set()
+        self._changed.set()
         try:
             yield
         finally:
@@ -94,21 +94,21 @@ class Watcher:
     def refresh(self) -> None:
         """Takes a snapshot and journals what changed."""
         now_ms = self._now_ms()
-        current: dict[tuple[type, str], State] = {}
+        current: dict[tuple[type, str], LabDocument] = {}
         for document in self._snapshots.take():
             key = type(document), document.id
-            current[key] = self._verdicts.completed(document) if isinstance(document, Run) else document
+            current[key] = self._verdicts.add_summary(document) if isinstance(document, Run) else document
         self._verdicts.keep_only({id_ for _, id_ in current})
         for state_key, state in current.items():
-            if self._shown.get(state_key) != state:
+            if self._journaled.get(state_key) != state:
                 self._journal.add(msgspec.structs.replace(state, at_ms=now_ms), now_ms)
-        for gone in sorted({id_ for _, id_ in self._shown} - {id_ for _, id_ in current}):
+        for gone in sorted({id_ for _, id_ in self._journaled} - {id_ for _, id_ in current}):
             self._journal.add(Gone(now_ms, gone), now_ms)
-        self._shown = current
-        systems = frozenset(self._snapshots.systems())
-        self._listen(systems)
+        self._journaled = current
+        systems = frozenset(self._snapshots.iter_system_keys())
+        self._update_subscriptions(systems)
         self._tick(now_ms)
-        self._hurry_on(systems if self._viewers else frozenset())
+        self._set_fast_polling(systems if self._viewers else frozenset())
 
     def _try_refresh(self) -> None:
         """Refreshes and logs any error, so that one failure does not stop the watcher."""
@@ -120,16 +120,16 @@ class Watcher:
                 log.exception("could not take a snapshot of the lab")
             self._failed = True
 
-    def _notice(self, key: Key, before: Object | None, after: Object | None) -> None:
-        if key.kind in _WATCHED:
-            self._news.set()
+    def _on_object_changed(self, key: Key, before: Object | None, after: Object | None) -> None:
+        if key.kind in _WATCHED_KINDS:
+            self._changed.set()
         if key.kind == "Scenario" and before is not None and after is not None:
-            now_ms, old_warnings = self._now_ms(), _warnings(before)
-            for warning in _warnings(after):
+            now_ms, old_warnings = self._now_ms(), _get_warnings(before)
+            for warning in _get_warnings(after):
                 if warning not in old_warnings:
                     self._journal.add(Mark(now_ms, "Warning", warning, of=after["metadata"]["uid"]), now_ms)
 
-    def _listen(self, systems: frozenset[Key]) -> None:
+    def _update_subscriptions(self, systems: frozenset[Key]) -> None:
         """Subscribes to the member events of exactly these systems."""
         for key in systems - self._listening.keys():
             handler = functools.partial(self._on_member_event, id_of(key))
@@ -140,7 +140,7 @@ class Watcher:
 
     def _on_member_event(self, system: str, event: MemberEvent) -> None:
         now_ms, at_ms = self._now_ms(), unix_ms(event.wall_time) or 0
-        if event.weight == "checkpoint" or at_ms < now_ms - KEPT_MS:
+        if event.weight == "checkpoint" or at_ms < now_ms - RETENTION_MS:
             return
         self.alarms[system] += event.weight == "alarm"
         declared = SYSTEMS.get(system.partition("/")[0])
@@ -161,19 +161,21 @@ class Watcher:
 
     def _tick(self, now_ms: int) -> None:
         """Journals the completed ticks in order, once all running loads have reported them or timed out."""
-        statuses = self._snapshots.load_statuses()
+        statuses = self._snapshots.get_load_statuses()
         for load in self._throughputs.keys() - statuses.keys():
             del self._throughputs[load]
         for load, status in statuses.items():
             self._throughputs.setdefault(load, Throughput()).add_status(status, now_ms)
         running = {
-            load: self._throughputs[load] for load, status in statuses.items() if status.phase in _AT_WORK
+            load: self._throughputs[load]
+            for load, status in statuses.items()
+            if status.phase in _RUNNING_PHASES
         }
         last_tick_ms = tick_before(now_ms)
-        self._ticked_ms = max(self._ticked_ms, last_tick_ms - 2 * TIMEOUT_MS)
+        self._ticked_ms = max(self._ticked_ms, last_tick_ms - 2 * TICK_TIMEOUT_MS)
         while self._ticked_ms < last_tick_ms:
             end_ms = self._ticked_ms + TICK_MS
-            if end_ms > now_ms - TIMEOUT_MS and not all(
+            if end_ms > now_ms - TICK_TIMEOUT_MS and not all(
                 throughput.knows(end_ms) for throughput in running.values()
             ):
                 break
@@ -183,17 +185,17 @@ class Watcher:
                 self._journal.add(Tick(end_ms, loads=loads), now_ms)
         if last_tick_ms > self._logs_checked_ms:
             self._logs_checked_ms = last_tick_ms
-            logs = self._moved()
+            logs = self._find_changed_logs()
             if logs:
                 self._journal.add(Tick(last_tick_ms, logs=logs), now_ms)
 
-    def _moved(self) -> dict[str, dict[str, LogEnds]]:
+    def _find_changed_logs(self) -> dict[str, dict[str, LogEnds]]:
         """Returns, by system, the members whose logs changed since the last tick."""
         moved: dict[str, dict[str, LogEnds]] = {}
         current: dict[tuple[str, str], LogEnds] = {}
-        for key in self._snapshots.systems():
+        for key in self._snapshots.iter_system_keys():
             for name, view in self._services.members.statuses(key).items():
-                ends = log_ends(view.status)
+                ends = get_log_ends(view.status)
                 if ends != _NO_LOG:
                     current[id_of(key), name] = ends
                     if self._logs.get((id_of(key), name)) != ends:
@@ -201,18 +203,18 @@ class Watcher:
         self._logs = current
         return moved
 
-    def _hurry_on(self, systems: frozenset[Key]) -> None:
+    def _set_fast_polling(self, systems: frozenset[Key]) -> None:
         """Polls exactly these systems and their loads more often."""
         loads = [Key(*id_.split("/")) for id_ in self._throughputs] if systems else []
         targets = systems | {key for key in loads if key.kind == "LoadTest"}
-        if targets == self._hurried:
+        if targets == self._fast_polled:
             return
-        self._hurried = targets
-        with self._hurry:
-            self._hurry = contextlib.ExitStack()
+        self._fast_polled = targets
+        with self._fast_polling:
+            self._fast_polling = contextlib.ExitStack()
             for key in targets:
                 hub = self._services
-                self._hurry.enter_context(
+                self._fast_polling.enter_context(
                     hub.loads.hurried(key.namespace, key.name)
                     if key.kind == "LoadTest"
                     else hub.members.hurried(key)
@@ -222,7 +224,7 @@ class Watcher:
         return int(self._services.clock.now().timestamp() * 1000)
 
 
-def log_ends(status: MemberStatus | None) -> LogEnds:
+def get_log_ends(status: MemberStatus | None) -> LogEnds:
     """Extracts the log indexes that the member's status has."""
     return LogEnds(
         last=getattr(status, "last_index", None),

@@ -31,7 +31,7 @@ class Writers:
     def __init__(self, services: Services, namespace: str) -> None:
         self._services = services
         self._namespace = namespace
-        self._hurry: dict[str, contextlib.ExitStack] = {}
+        self._fast_polling: dict[str, contextlib.ExitStack] = {}
         self._ended: set[str] = set()
 
     def refresh(self, pods: tuple[str, ...]) -> LoadSeen:
@@ -43,9 +43,9 @@ class Writers:
                 self._ended.add(pod)
             elif status.get("podIP"):
                 hub.follow(self._namespace, hub_name_of(pod), status["podIP"], notify=False)
-                if pod not in self._hurry:
-                    self._hurry[pod] = contextlib.ExitStack()
-                    self._hurry[pod].enter_context(hub.hurried(self._namespace, hub_name_of(pod)))
+                if pod not in self._fast_polling:
+                    self._fast_polling[pod] = contextlib.ExitStack()
+                    self._fast_polling[pod].enter_context(hub.hurried(self._namespace, hub_name_of(pod)))
         merged_status = as_one(seen_by(hub, self._namespace, pods))
         failed = f"{', '.join(sorted(self._ended))} ended, and the history with it" if self._ended else ""
         return LoadSeen(exists=True, status=merged_status, failed=failed)
@@ -57,7 +57,7 @@ class Writers:
 
     @property
     def _there(self) -> list[str]:
-        return [pod for pod in self._hurry if pod not in self._ended]
+        return [pod for pod in self._fast_polling if pod not in self._ended]
 
     async def fetch(self, path: Path, *, longest: int, timeout_s: float) -> tuple[int, int]:
         """Merges all histories into `path`, and saves Locust's files beside it.
@@ -101,6 +101,6 @@ class Writers:
                 return
 
     def close(self) -> None:
-        for pod, polling in self._hurry.items():
+        for pod, polling in self._fast_polling.items():
             polling.close()
             self._services.loads.forget(self._namespace, hub_name_of(pod))

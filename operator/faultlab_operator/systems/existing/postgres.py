@@ -90,7 +90,7 @@ class Postgres:
         self._database = database
         self._login = login or Login("postgres", "")
         self._trust = trust
-        self._turns: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._idle: dict[str, tuple[_Session, asyncio.TimerHandle]] = {}
         """The unused sessions by address, each with the timer that closes it."""
         self._followed: dict[str, int] = {}
@@ -99,7 +99,7 @@ class Postgres:
     async def fetch_status(self, name: str, address: str) -> ServerStatus:
         """Queries the member's status. Raises Unsuitable or OSError."""
         try:
-            async with self._turns[name]:
+            async with self._locks[name]:
                 return self.read(await self._ask(address))
         except psycopg.Error as error:
             raise self._problem(f"{name} at {format_host_port(address, self._port)}", error) from error

@@ -42,7 +42,7 @@ def refused(system: ExistingSystem, problem: Unsuitable, now: datetime) -> Exist
         accepted = None
     values = {ACCEPTED: (accepted, *cause), "Ready": (False, *cause)}
     return ExistingSystemStatus(
-        observed_generation=system.metadata.generation, conditions=_conditions(system, values, now)
+        observed_generation=system.metadata.generation, conditions=_update_conditions(system, values, now)
     )
 
 
@@ -82,7 +82,7 @@ def observed(
     accepted = _accepted(system, pods, problems, now)
     return ExistingSystemStatus(
         observed_generation=system.metadata.generation,
-        conditions=_conditions(
+        conditions=_update_conditions(
             system,
             {
                 ACCEPTED: accepted,
@@ -134,7 +134,7 @@ def behind_service(
         ready = (False, "MembersNotReady", message.removesuffix("; "))
     return ExistingSystemStatus(
         observed_generation=system.metadata.generation,
-        conditions=_conditions(system, {ACCEPTED: accepted, "Ready": ready}, now),
+        conditions=_update_conditions(system, {ACCEPTED: accepted, "Ready": ready}, now),
         ready_members=f"{len(members) - len(not_ready)}/{len(members)}",
         members=members,
     )
@@ -251,7 +251,7 @@ def _some(items: Sequence[str]) -> str:
     return ", ".join(items[:MOST_NAMED]) + more
 
 
-def _conditions(
+def _update_conditions(
     system: ExistingSystem, values: Mapping[str, tuple[bool | None, str, str]], now: datetime
 ) -> list[Condition]:
     conditions = system.status.conditions

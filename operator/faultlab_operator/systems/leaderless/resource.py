@@ -9,13 +9,13 @@ from faultlab_operator.resources.duration import Duration, cel_pattern
 from faultlab_operator.resources.group import GroupSpec, LeaderlessGroup
 
 
-def _between(field: str, least: str, most: str, *, or_zero: bool = False) -> Rule:
+def _between(field: str, minimum: str, maximum: str, *, or_zero: bool = False) -> Rule:
     value = f"duration(self.{field})"
     zero = f" || {value} == duration('0s')" if or_zero else ""
     return Rule(
         f"!self.{field}.matches('{cel_pattern()}') || "
-        f"({value} >= duration('{least}') && {value} <= duration('{most}')){zero}",
-        f"{field} is out of range: write {least} to {most}{', or 0s to turn it off' if or_zero else ''}",
+        f"({value} >= duration('{minimum}') && {value} <= duration('{maximum}')){zero}",
+        f"{field} is out of range: write {minimum} to {maximum}{', or 0s to turn it off' if or_zero else ''}",
     )
 
 

@@ -147,10 +147,10 @@ class SettingsKeeper:
         return True
 
 
-def _reason(leader: ShardsStatus, wanted: int) -> str:
-    if any(node.leaving for node in leader.nodes) or len(leader.nodes) > wanted:
+def _reason(leader: ShardsStatus, desired: int) -> str:
+    if any(node.leaving for node in leader.nodes) or len(leader.nodes) > desired:
         return SCALING_DOWN
-    if any(not node.holds for node in leader.nodes) or len(leader.nodes) < wanted:
+    if any(not node.holds for node in leader.nodes) or len(leader.nodes) < desired:
         return SCALING_UP
     return CHANGING
 

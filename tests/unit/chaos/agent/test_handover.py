@@ -89,7 +89,7 @@ async def test_an_api_server_that_is_slow_is_not_waited_for(
     fake, api = served
     fake.silent = {silent}
     began = asyncio.get_running_loop().time()
-    assert await check_handover(api, within_s=0.2) is Handover.UNKNOWN
+    assert await check_handover(api, timeout_s=0.2) is Handover.UNKNOWN
     assert asyncio.get_running_loop().time() - began < 1.0
 
 

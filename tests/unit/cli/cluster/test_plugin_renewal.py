@@ -39,7 +39,7 @@ class Cluster:
         """Who sent each request."""
         certificates = make_certificates([])
         certificates.write(folder)
-        self.tls = certificates.server_context(folder)
+        self.tls = certificates.make_server_context(folder)
         self.tls.verify_mode = ssl.CERT_OPTIONAL
 
     async def answer(self, request: web.Request) -> web.StreamResponse:

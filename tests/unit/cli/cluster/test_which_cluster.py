@@ -199,7 +199,7 @@ def test_an_exec_plugin_may_give_a_certificate_instead(tmp_path: Path) -> None:
     credential = authorization(plugin, dict, context)
     assert (credential().header, credential().header) == (None, None)
     assert (tmp_path / "log").read_text().split() == ["asked"]
-    server = made.server_context(tmp_path)
+    server = made.make_server_context(tmp_path)
     server.verify_mode = ssl.CERT_REQUIRED
     server.load_verify_locations(cadata=own.public_bytes(pem).decode())
     there, back = ssl.MemoryBIO(), ssl.MemoryBIO()

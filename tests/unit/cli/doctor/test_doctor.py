@@ -86,7 +86,7 @@ class FakeMachine(Machine):
     def read(self, path: str) -> str | None:
         return self.files.get(path)
 
-    def program(self, name: str) -> str | None:
+    def find_program(self, name: str) -> str | None:
         return None if name in self.lacks else f"/usr/bin/{name}"
 
     def image(self, name: str) -> str | None:

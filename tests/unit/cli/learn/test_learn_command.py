@@ -21,7 +21,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.learn import listing, pictures, progress, runs, sitting, stepper
 from faultlab_cli.learn.dialogue import Dialogue, Left
 from faultlab_cli.main import app
-from faultlab_embedded.world.home import Home
+from faultlab_embedded.world.home import WorldHome
 
 from tests.unit.workloads.course.course_example import run_with, written
 
@@ -91,7 +91,7 @@ def test_programs_get_the_list_and_what_is_done() -> None:
 
 def test_progress_outlasts_the_temporary_world_of_a_run() -> None:
     learn("example", answers="a\na\n")
-    Home(lab.home()).purge()
+    WorldHome(lab.home()).purge()
     assert progress.done("lessons") == {"example"}
 
 

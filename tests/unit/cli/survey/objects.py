@@ -9,7 +9,7 @@ from faultlab.contract.labels import SYSTEM_KIND
 from faultlab_cli.survey.inventory import Inventory, inventory_of
 from faultlab_cli.survey.output import describe
 from faultlab_cli.survey.proposals import Plan, plan_for
-from faultlab_embedded.schema.cel import Rules
+from faultlab_embedded.schema.cel import CelRules
 from faultlab_embedded.schema.structural import prune, set_defaults
 from faultlab_embedded.schema.validation import validate
 from faultlab_operator.api import KINDS
@@ -143,4 +143,4 @@ def _admit(kind: str, spec: str, name: str, with_rules: bool) -> None:
     assert not prune(obj, schema, root=True)
     set_defaults(obj, schema)
     assert not validate(obj, schema)
-    assert not (with_rules and Rules(schema).check(obj))
+    assert not (with_rules and CelRules(schema).check(obj))

@@ -19,7 +19,7 @@ from yarl import URL
 from faultlab_embedded.apiserver import credentials
 from faultlab_embedded.apiserver.app import SHUTDOWN_TIMEOUT_S, build_app
 from faultlab_embedded.apiserver.credentials import Certificates
-from faultlab_embedded.apiserver.settings import Settings
+from faultlab_embedded.apiserver.settings import ApiServerSettings
 from faultlab_embedded.store.errors import BadRequest, InternalError, ServiceUnavailable
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry
@@ -105,7 +105,7 @@ class LoopbackPod:
     async def connect(self, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         return await asyncio.open_connection("127.0.0.1", port)
 
-    async def ended(self) -> None:
+    async def wait_until_gone(self) -> None:
         await self.gone.wait()
 
 
@@ -214,7 +214,7 @@ class Watch:
         events = [await self.next() for _ in range(count)]
         return [(event["type"], event["object"]["metadata"]["name"]) for event in events]
 
-    async def ended(self) -> bool:
+    async def wait_until_gone(self) -> bool:
         return await asyncio.wait_for(self.answer.content.readline(), DEADLINE_S) == b""
 
 
@@ -235,16 +235,18 @@ async def serve(tmp_path: Path, certificates: Certificates) -> AsyncIterator[Ser
         certificates.write(tmp_path)
         registry = registry or open_registry(None)
         node = FakeNode()
-        app = build_app(registry, node, Settings(tokens={TOKEN: "admin"}, **settings))
+        app = build_app(registry, node, ApiServerSettings(tokens={TOKEN: "admin"}, **settings))
         runner = web.AppRunner(app, shutdown_timeout=SHUTDOWN_TIMEOUT_S)
         await runner.setup()
         undo.append(runner.cleanup)
-        site = web.TCPSite(runner, "127.0.0.1", 0, ssl_context=certificates.server_context(tmp_path))
+        site = web.TCPSite(runner, "127.0.0.1", 0, ssl_context=certificates.make_server_context(tmp_path))
         await site.start()
         port = runner.addresses[0][1]
         url = f"https://127.0.0.1:{port}"
         kubeconfig = tmp_path / f"kubeconfig-{port}"
-        credentials.write_private(kubeconfig, credentials.kubeconfig(url, certificates.ca, TOKEN).encode())
+        credentials.write_private(
+            kubeconfig, credentials.render_kubeconfig(url, certificates.ca, TOKEN).encode()
+        )
         trust = ssl.create_default_context(cadata=certificates.ca.decode())
         http = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(ssl=trust), headers={"Authorization": f"Bearer {TOKEN}"}

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from faultlab_embedded.store.open import open_registry
-from faultlab_embedded.store.registry import Registry, Write
+from faultlab_embedded.store.registry import Registry, WriteOptions
 
 APPLY = "application/apply-patch+yaml"
 SETS = "statefulsets.apps"
@@ -39,8 +39,8 @@ def stateful_set(*containers: dict[str, Any], replicas: int | None = None) -> di
 
 
 def apply(registry: Registry, obj: dict[str, Any], manager: str, *, force: bool = False) -> dict[str, Any]:
-    kind = registry.catalog.of_kind(obj["apiVersion"], obj["kind"])
-    return registry.apply_fields(kind.key, obj, Write(manager=manager), force=force)
+    kind = registry.catalog.get_by_kind(obj["apiVersion"], obj["kind"])
+    return registry.apply_fields(kind.key, obj, WriteOptions(manager=manager), force=force)
 
 
 def owners(obj: dict[str, Any]) -> dict[str, Any]:
@@ -67,13 +67,13 @@ def test_status_is_applied_on_its_own(registry: Registry) -> None:
     apply(registry, stateful_set({"name": "m", "image": "i"}), "one")
     status = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "s"}}
     status["status"] = {"replicas": 2, "readyReplicas": 1}
-    registry.apply_fields(SETS, status, Write(manager="node"), "status")
+    registry.apply_fields(SETS, status, WriteOptions(manager="node"), "status")
     del status["status"]["readyReplicas"]
-    found = registry.apply_fields(SETS, status, Write(manager="node"), "status")
+    found = registry.apply_fields(SETS, status, WriteOptions(manager="node"), "status")
     assert found["status"] == {"replicas": 2, "availableReplicas": 0}
     assert found["spec"]["template"]["spec"]["containers"][0]["image"] == "i"
     # Writing status otherwise leaves the spec's owners alone.
-    registry.patch(SETS, "default", "s", {"status": {"replicas": 3}}, "status", Write(manager="other"))
+    registry.patch(SETS, "default", "s", {"status": {"replicas": 3}}, "status", WriteOptions(manager="other"))
     found = registry.get(SETS, "default", "s")
     assert "f:spec" in owners(found)["one"]
     assert owners(found)["other"] == {"f:status": {"f:replicas": {}}}

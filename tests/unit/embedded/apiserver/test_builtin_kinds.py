@@ -11,7 +11,7 @@ from faultlab_embedded.schema import quantity
 from faultlab_embedded.store.errors import BadRequest, Invalid
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.patches.merge import merge
-from faultlab_embedded.store.registry import Registry, Write
+from faultlab_embedded.store.registry import Registry, WriteOptions
 
 CONTAINER = {"name": "c", "image": "example/i:1"}
 POD = {"metadata": {"name": "p"}, "spec": {"containers": [CONTAINER]}}
@@ -160,11 +160,11 @@ def test_wrong_types_are_400_and_unknown_fields_are_reported(registry: Registry)
     with pytest.raises(BadRequest, match=r"spec.replicas"):
         registry.create("statefulsets.apps", workload(serviceName="w", replicas="three"))
     warnings: list[str] = []
-    made = registry.create("pods", merge(POD, {"spec": {"conatiners": []}}), Write(warnings=warnings))
+    made = registry.create("pods", merge(POD, {"spec": {"conatiners": []}}), WriteOptions(warnings=warnings))
     assert warnings == ['unknown field "spec.conatiners"']
     assert "conatiners" not in made["spec"]
     with pytest.raises(BadRequest, match=r'strict decoding error: unknown field "spec.conatiners"'):
-        registry.create("pods", merge(POD, {"spec": {"conatiners": []}}), Write(strict=True))
+        registry.create("pods", merge(POD, {"spec": {"conatiners": []}}), WriteOptions(strict=True))
 
 
 def test_a_stateful_sets_claims_are_volumes_for_its_pods(registry: Registry) -> None:
@@ -270,7 +270,7 @@ def test_roles_and_bindings_are_kept_as_they_are(registry: Registry) -> None:
     ],
 )
 def test_quantities_have_one_spelling(given: Any, stored: str) -> None:
-    assert quantity.canonical(given) == stored
+    assert quantity.canonicalize(given) == stored
 
 
 @pytest.mark.parametrize("text", ["", "lots", "1KB", "--1", "1 Gi", "Mi"])

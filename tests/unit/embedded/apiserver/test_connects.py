@@ -179,7 +179,7 @@ async def test_a_local_port_leads_to_the_pods(server: ApiServer, echo: int) -> N
 
 async def test_a_port_on_which_nobody_listens_says_so(server: ApiServer) -> None:
     failures: list[str] = []
-    async with listen(server, POD, 1, failed=failures.append) as port:
+    async with listen(server, POD, 1, on_failure=failures.append) as port:
         reader, _ = await asyncio.open_connection("127.0.0.1", port)
         assert await asyncio.wait_for(reader.read(), DEADLINE_S) == b""
     assert failures == ["error forwarding port 1 to pod p: localhost:1 in the pod: Connection refused"]

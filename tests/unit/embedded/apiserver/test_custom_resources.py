@@ -8,10 +8,10 @@ import pytest
 
 from faultlab_embedded.schema import cel
 from faultlab_embedded.schema.celexpressions import evaluate
-from faultlab_embedded.schema.celreads import part_read_by
+from faultlab_embedded.schema.celreads import select_fields_read_by
 from faultlab_embedded.store.errors import ApiError, Forbidden, Invalid, NotFound
 from faultlab_embedded.store.open import open_registry
-from faultlab_embedded.store.registry import Registry, Write
+from faultlab_embedded.store.registry import Registry, WriteOptions
 
 THINGS = "things.example.dev"
 CRDS = "customresourcedefinitions.apiextensions.k8s.io"
@@ -57,7 +57,7 @@ def with_spec(spec: dict[str, Any]) -> Registry:
 
 def make(registry: Registry, spec: Any, name: str = "t", **write: Any) -> dict[str, Any]:
     obj = {"apiVersion": "example.dev/v1", "kind": "Thing", "metadata": {"name": name}, "spec": spec}
-    return registry.create(THINGS, obj, Write(**write))
+    return registry.create(THINGS, obj, WriteOptions(**write))
 
 
 def refusal(registry: Registry, spec: Any) -> str:
@@ -229,9 +229,9 @@ def test_a_rule_that_has_passed_is_evaluated_again_for_any_other_input(
         return evaluate(text, activation)
 
     monkeypatch.setattr(cel, "evaluate", counted)
-    monkeypatch.setattr(cel, "MAX_REMEMBERED", 2)
+    monkeypatch.setattr(cel, "MAX_CACHED_INPUTS", 2)
     checks = [rule("type(self) == int"), rule("self >= oldSelf")]
-    rules = cel.Rules({"properties": {"n": {"x-kubernetes-validations": checks}}})
+    rules = cel.CelRules({"properties": {"n": {"x-kubernetes-validations": checks}}})
 
     assert rules.check({"n": 1}) == rules.check({"n": 1}) == []
     assert len(evaluated) == 1
@@ -260,12 +260,12 @@ def test_a_rule_that_has_passed_is_evaluated_again_for_any_other_input(
     ],
 )
 def test_a_rule_is_given_what_it_reads(text: str, part: dict[str, Any]) -> None:
-    assert part_read_by(text, {"a": {"b": {"x": 1}, "c": 2}, "d-e": 3, "f__g": 4}) == part
+    assert select_fields_read_by(text, {"a": {"b": {"x": 1}, "c": 2}, "d-e": 3, "f__g": 4}) == part
 
 
 def test_a_message_can_name_a_field_that_its_rule_does_not_read() -> None:
     check = {"rule": "self.n > 0", "messageExpression": "self.name + ' is empty'"}
-    (error,) = cel.Rules({"x-kubernetes-validations": [check]}).check({"n": 0, "name": "the box"})
+    (error,) = cel.CelRules({"x-kubernetes-validations": [check]}).check({"n": 0, "name": "the box"})
     assert "the box is empty" in error.text
 
 

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from faultlab_embedded.apiserver.duplicate_fields import fields_given_twice
+from faultlab_embedded.apiserver.duplicate_fields import find_duplicate_fields
 from faultlab_embedded.store.deletion import DeleteOptions
 from faultlab_embedded.store.errors import BadRequest, Invalid
 from faultlab_embedded.store.open import open_registry
-from faultlab_embedded.store.registry import Registry, Write
+from faultlab_embedded.store.registry import Registry, WriteOptions
 
 OWNER = {"apiVersion": "v1", "kind": "ConfigMap", "name": "o", "uid": "u"}
 KEPT = "example.dev/kept"
@@ -54,7 +54,9 @@ def test_metadata_that_makes_no_sense_is_refused(registry: Registry, meta: Any, 
 
 def test_duplicate_owners_are_kept_once_with_a_warning(registry: Registry) -> None:
     warnings: list[str] = []
-    made = registry.create("configmaps", config(ownerReferences=[OWNER, OWNER]), Write(warnings=warnings))
+    made = registry.create(
+        "configmaps", config(ownerReferences=[OWNER, OWNER]), WriteOptions(warnings=warnings)
+    )
     assert made["metadata"]["ownerReferences"] == [OWNER]
     assert "duplicate UID(s) observed: u" in warnings[0]
 
@@ -90,12 +92,12 @@ def test_metadata_that_is_no_object_is_reported_as_gos_decoder_does(registry: Re
     ],
 )
 def test_fields_given_twice_are_found(body: bytes, found: tuple[str, ...]) -> None:
-    assert fields_given_twice(body) == found
+    assert find_duplicate_fields(body) == found
 
 
 def test_fields_given_twice_are_reported_or_refused(registry: Registry) -> None:
     warnings: list[str] = []
-    registry.create("configmaps", config(), Write(twice=("data.a",), warnings=warnings))
+    registry.create("configmaps", config(), WriteOptions(duplicate_fields=("data.a",), warnings=warnings))
     assert warnings == ['duplicate field "data.a"']
     with pytest.raises(BadRequest, match=r'strict decoding error: duplicate field "data\.a"'):
-        registry.create("configmaps", config("d"), Write(twice=("data.a",), strict=True))
+        registry.create("configmaps", config("d"), WriteOptions(duplicate_fields=("data.a",), strict=True))

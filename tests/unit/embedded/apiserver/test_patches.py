@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from faultlab_embedded.schema.builtin import schema_of
+from faultlab_embedded.schema.builtin import get_schema
 from faultlab_embedded.store.patches.strategic import strategic_merge
 
 CONFIG = "/api/v1/namespaces/default/configmaps/c"
-POD_SPEC = schema_of("", "v1", "Pod")
+POD_SPEC = get_schema("", "v1", "Pod")
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from faultlab_embedded.store.errors import (
     NotFound,
 )
 from faultlab_embedded.store.open import open_registry
-from faultlab_embedded.store.registry import Registry, Write
+from faultlab_embedded.store.registry import Registry, WriteOptions
 
 POD = {
     "metadata": {"name": "p"},
@@ -124,11 +124,11 @@ def test_metadata_of_the_server_cannot_be_written(registry: Registry) -> None:
 
 
 def test_a_dry_run_checks_and_stores_nothing(registry: Registry) -> None:
-    registry.create("configmaps", config("c"), Write(dry_run=True))
+    registry.create("configmaps", config("c"), WriteOptions(dry_run=True))
     with pytest.raises(NotFound):
         registry.get("configmaps", "default", "c")
     with pytest.raises(Invalid):
-        registry.create("configmaps", config("C!"), Write(dry_run=True))
+        registry.create("configmaps", config("C!"), WriteOptions(dry_run=True))
 
 
 @pytest.mark.parametrize("name", ["UPPER", "-a", "a_b", "a" * 254, ""])
@@ -361,10 +361,10 @@ def test_the_oldest_event_makes_room_for_the_newest(
 
 
 def test_the_log_forgets_by_number_and_by_age() -> None:
-    from faultlab_embedded.store.log import Log, Record
+    from faultlab_embedded.store.log import ChangeLog, Record
 
     now = 0.0
-    log = Log(0, max_events=3, max_age_s=10, clock=lambda: now)
+    log = ChangeLog(0, max_events=3, max_age_s=10, clock=lambda: now)
 
     def write(version: int) -> None:
         log.append("ADDED", Record("r", "", "n", "u", version, {}, b"{}"), None)

@@ -8,7 +8,7 @@ import zlib
 import pytest
 
 from faultlab_embedded.remote import spdy
-from faultlab_embedded.remote.spdy import Codec, Data, GoAway, Opened, Ping, Reset, SpdyError
+from faultlab_embedded.remote.spdy import Codec, Data, GoAway, Ping, Reset, SpdyError, StreamOpened
 
 
 def test_header_compression_begins_with_the_dictionary_of_the_draft() -> None:
@@ -20,15 +20,15 @@ def test_frames_are_read_wherever_the_stream_was_cut() -> None:
     sent = [
         client.open(1, {"streamtype": "error", "port": "80"}),
         client.open(3, {"streamtype": "data", "port": "80"}),
-        spdy.data(3, b"hello"),
-        spdy.data(1, b"", last=True),
-        spdy.ping(7),
-        spdy.reset(3),
-        spdy.go_away(),
+        spdy.encode_data(3, b"hello"),
+        spdy.encode_data(1, b"", last=True),
+        spdy.encode_ping(7),
+        spdy.encode_reset(3),
+        spdy.encode_go_away(),
     ]
     frames = [
-        Opened(1, {"streamtype": "error", "port": "80"}, last=False),
-        Opened(3, {"streamtype": "data", "port": "80"}, last=False),
+        StreamOpened(1, {"streamtype": "error", "port": "80"}, last=False),
+        StreamOpened(3, {"streamtype": "data", "port": "80"}, last=False),
         Data(3, b"hello", last=False),
         Data(1, b"", last=True),
         Ping(7),
@@ -44,7 +44,7 @@ def test_frames_are_read_wherever_the_stream_was_cut() -> None:
 
 def test_what_is_unknown_is_passed_over() -> None:
     settings = struct.pack(">III", 1 << 31 | 3 << 16 | 4, 4, 0)
-    assert list(Codec().feed(settings + spdy.ping(1))) == [Ping(1)]
+    assert list(Codec().feed(settings + spdy.encode_ping(1))) == [Ping(1)]
 
 
 @pytest.mark.parametrize(

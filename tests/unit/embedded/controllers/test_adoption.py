@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_embedded.controllers.runtime import controller_of
+from faultlab_embedded.controllers.runtime import get_controller_of
 
 SETS, DEPLOYMENTS = "replicasets.apps", "deployments.apps"
 
@@ -56,7 +56,7 @@ async def test_a_successor_takes_over_what_an_orphaning_deletion_left(
     children = SETS if kind == "Deployment" else "pods"
     await cluster.until(
         lambda: all(
-            (controller_of(child) or {}).get("uid") == made["metadata"]["uid"]
+            (get_controller_of(child) or {}).get("uid") == made["metadata"]["uid"]
             for child in cluster.registry.list(children, "default")
         )
     )
@@ -78,7 +78,7 @@ async def test_a_pod_that_loses_its_label_is_released_and_replaced(cluster: Any,
     first = cluster.names()[0]
     cluster.registry.patch("pods", "default", first, {"metadata": {"labels": {"app": "looked-at"}}})
     await cluster.until(lambda: len(cluster.pods("app=web")) == 1)
-    assert controller_of(cluster.get("pods", first)) is None
+    assert get_controller_of(cluster.get("pods", first)) is None
 
 
 async def test_a_free_pod_counts_for_the_set_whose_selector_it_matches(cluster: Any, template: Any) -> None:
@@ -103,5 +103,5 @@ async def test_a_set_takes_no_pod_whose_name_it_could_not_have_made(
     pod["metadata"] |= {"name": "web-x", "namespace": "default"}
     cluster.registry.create("pods", pod)
     await cluster.settle()
-    assert controller_of(cluster.get("pods", "web-x")) is None
+    assert get_controller_of(cluster.get("pods", "web-x")) is None
     assert cluster.names() == ["web-0", "web-x"]

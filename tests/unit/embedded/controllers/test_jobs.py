@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_embedded.controllers.job_pods import judge_failure
+from faultlab_embedded.controllers.job_pods import match_failure_policy
 from faultlab_embedded.store.errors import Invalid
 
 JOBS = "jobs.batch"
@@ -107,7 +107,7 @@ def test_rules_match_exit_codes_of_any_container_and_conditions(rule: Any, match
         "conditions": [{"type": "DisruptionTarget", "status": "True"}],
     }
     pod = {"metadata": {"namespace": "default", "name": "p"}, "status": status}
-    assert judge_failure({"rules": [rule]}, pod)[0] == ("Ignore" if matches else "Count")
+    assert match_failure_policy({"rules": [rule]}, pod)[0] == ("Ignore" if matches else "Count")
 
 
 @pytest.mark.parametrize(

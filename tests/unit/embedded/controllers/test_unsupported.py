@@ -9,12 +9,12 @@ import pytest
 import yaml
 
 from faultlab_cli import lab_manifests
-from faultlab_embedded.kinds.catalog import builtin_catalog
-from faultlab_embedded.schema.builtin import Schema, schema_of
-from faultlab_embedded.support.classes import Fields
-from faultlab_embedded.support.events import WATCHED
-from faultlab_embedded.support.findings import findings, type_name
-from faultlab_embedded.support.kinds import RECORDS, TYPES
+from faultlab_embedded.kinds.catalog import build_builtin_catalog
+from faultlab_embedded.schema.builtin import Schema, get_schema
+from faultlab_embedded.support.classes import FieldSupport
+from faultlab_embedded.support.events import RESOURCES_WITH_UNSUPPORTED_FIELDS
+from faultlab_embedded.support.findings import find_unsupported_fields, get_type_name
+from faultlab_embedded.support.kinds import STORAGE_ONLY_KINDS, TYPES
 from faultlab_operator.api import Scenario
 from faultlab_operator.scenario.manifests import system_manifest
 
@@ -23,26 +23,28 @@ from tests.support import ROOT
 GENERIC = {"ObjectMeta", "LabelSelector", "JSONSchemaProps"}
 """The API server handles these alike in every kind, which tests/parity compares."""
 ENVELOPE = {"apiVersion", "kind", "metadata", "status"}
-RESOURCES = [each for each in builtin_catalog() if each.kind not in " ".join(RECORDS).split()]
+RESOURCES = [
+    each for each in build_builtin_catalog() if each.kind not in " ".join(STORAGE_ONLY_KINDS).split()
+]
 
 
-def named(fields: Fields) -> list[str]:
+def named(fields: FieldSupport) -> list[str]:
     return " ".join((fields.implemented, *fields.no_effect, *fields.unsupported)).split()
 
 
 def types_within(schema: Schema) -> Iterator[Schema]:
     """A type, and those that its implemented fields lead to."""
     schema = schema.get("items", schema)
-    if "properties" in schema and type_name(schema) not in GENERIC:
+    if "properties" in schema and get_type_name(schema) not in GENERIC:
         yield schema
-        for name in TYPES.get(type_name(schema), Fields()).implemented.split():
+        for name in TYPES.get(get_type_name(schema), FieldSupport()).implemented.split():
             yield from types_within(schema["properties"].get(name, {}))
 
 
 def types_of(resource: Any) -> dict[str, Schema]:
-    schema = schema_of(resource.group, resource.storage_version, resource.kind)
+    schema = get_schema(resource.group, resource.storage_version, resource.kind)
     assert schema is not None
-    return {type_name(each): each for each in types_within(schema)}
+    return {get_type_name(each): each for each in types_within(schema)}
 
 
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda resource: resource.kind)
@@ -50,13 +52,15 @@ def test_every_field_is_in_exactly_one_class(resource: Any) -> None:
     kinds = {each.kind for each in RESOURCES}
     for name, schema in types_of(resource).items():
         in_schema = set(schema["properties"]) - (ENVELOPE if name in kinds else set())
-        assert sorted(named(TYPES.get(name, Fields()))) == sorted(in_schema), name
+        assert sorted(named(TYPES.get(name, FieldSupport()))) == sorted(in_schema), name
 
 
 def test_every_entry_is_reached_and_every_kind_with_an_unsupported_field_is_watched() -> None:
     assert {name for resource in RESOURCES for name in types_of(resource)} == set(TYPES)
     limited = [each for each in RESOURCES if any(TYPES[name].unsupported for name in types_of(each))]
-    assert sorted(f"{each.plural}.{each.group}".rstrip(".") for each in limited) == sorted(WATCHED)
+    assert sorted(f"{each.plural}.{each.group}".rstrip(".") for each in limited) == sorted(
+        RESOURCES_WITH_UNSUPPORTED_FIELDS
+    )
 
 
 def stored(registry: Any, resource: str, text: str) -> Any:
@@ -128,7 +132,9 @@ FIRST = "spec.containers[0]"
     ],
 )
 def test_only_what_is_asked_for_in_vain_is_found(registry: Any, resource: str, text: str, path: Any) -> None:
-    assert [each.path for each in findings(stored(registry, resource, text))] == ([path] if path else [])
+    assert [each.path for each in find_unsupported_fields(stored(registry, resource, text))] == (
+        [path] if path else []
+    )
 
 
 def own_objects() -> Iterator[Any]:
@@ -148,7 +154,9 @@ def own_objects() -> Iterator[Any]:
 def test_the_labs_own_objects_ask_for_nothing_in_vain() -> None:
     objects = list(own_objects())
     assert {"Pod", "StatefulSet", "Deployment", "Service"} <= {each["kind"] for each in objects}
-    assert [(each["metadata"]["name"], found) for each in objects if (found := findings(each))] == []
+    assert [
+        (each["metadata"]["name"], found) for each in objects if (found := find_unsupported_fields(each))
+    ] == []
 
 
 async def test_a_workload_and_its_pods_get_the_event_once(cluster: Any) -> None:

@@ -9,11 +9,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from faultlab_embedded.controllers.deployment import DeploymentReconciler, absolute
+from faultlab_embedded.controllers.deployment import DeploymentReconciler, resolve_int_or_percent
 from faultlab_embedded.controllers.disruption import DisruptionReconciler
 from faultlab_embedded.controllers.events import MAX_EVENTS, sweep_once
 from faultlab_embedded.controllers.pods import from_template
-from faultlab_embedded.node.recorder import Recorder
+from faultlab_embedded.node.recorder import EventRecorder
 
 DEPLOYMENTS, SETS, JOBS, DAEMONS = "deployments.apps", "replicasets.apps", "jobs.batch", "daemonsets.apps"
 
@@ -85,7 +85,7 @@ async def test_stuck_new_pods_do_not_take_the_old_ones_away(cluster: Any, templa
 def begin_restart(registry: Any, template: Any, available: tuple[int, int]) -> Any:
     """Restarts three replicas with no controller running. Returns a function that reconciles the Deployment
     and returns the sizes of its old and its new set, whose statuses go on saying `available`."""
-    reconciler = DeploymentReconciler(registry, Mock(Recorder))
+    reconciler = DeploymentReconciler(registry, Mock(EventRecorder))
     deploy(Mock(registry=registry), template, replicas=3)
     reconciler.reconcile("default", "web")
     (old,) = (each["metadata"]["name"] for each in registry.list(SETS))
@@ -142,7 +142,7 @@ async def test_recreate_waits_until_all_old_pods_are_gone(cluster: Any, template
     ("value", "up", "expected"), [(3, True, 3), ("25%", True, 2), ("25%", False, 1), (None, False, 1)]
 )
 def test_shares_round_up_for_surge_and_down_for_absence(value: Any, up: bool, expected: int) -> None:
-    assert absolute(value, 5, "25%", up=up) == expected
+    assert resolve_int_or_percent(value, 5, "25%", up=up) == expected
 
 
 async def test_a_rollout_without_progress_fails_at_its_deadline_and_recovers(

@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
-from faultlab_embedded.node.storage.claims import Claims
+from faultlab_embedded.node.storage.claims import ClaimStorage
 from faultlab_embedded.store.open import open_registry
 
 
@@ -21,24 +21,24 @@ def claim(name: str) -> dict[str, Any]:
 
 async def test_pods_that_end_together_give_up_their_deleted_claims(tmp_path: Path) -> None:
     registry = open_registry(None)
-    claims = Claims(registry, tmp_path)
+    claims = ClaimStorage(registry, tmp_path)
     made = [registry.create("persistentvolumeclaims", claim(f"data-{number}")) for number in range(5)]
-    directories = [claims.path("default", f"data-{number}", f"pod-{number}") for number in range(5)]
+    directories = [claims.acquire("default", f"data-{number}", f"pod-{number}") for number in range(5)]
     for each in made:
-        await claims.changed("DELETED", each)
+        await claims.on_claim_event("DELETED", each)
     assert all(directory.is_dir() for directory in directories), "pods still use them"
-    await asyncio.gather(*(claims.released(f"pod-{number}") for number in range(5)))
+    await asyncio.gather(*(claims.release(f"pod-{number}") for number in range(5)))
     assert not any(directory.exists() for directory in directories)
 
 
 async def test_a_deleted_claims_data_stays_until_the_last_pod_that_uses_it_is_gone(tmp_path: Path) -> None:
     registry = open_registry(None)
-    claims = Claims(registry, tmp_path)
+    claims = ClaimStorage(registry, tmp_path)
     made = registry.create("persistentvolumeclaims", claim("data"))
-    directory = claims.path("default", "data", "one")
-    claims.path("default", "data", "two")
-    await claims.changed("DELETED", made)
-    await claims.released("one")
+    directory = claims.acquire("default", "data", "one")
+    claims.acquire("default", "data", "two")
+    await claims.on_claim_event("DELETED", made)
+    await claims.release("one")
     assert directory.is_dir()
-    await claims.released("two")
+    await claims.release("two")
     assert not directory.exists()

@@ -17,7 +17,7 @@ class Container:
         self.answers = answers
         self.pauses: list[float] = []
         self.failures: list[str] = []
-        monkeypatch.setattr(probes, "ask", self._ask)
+        monkeypatch.setattr(probes, "probe_once", self._ask)
         monkeypatch.setattr(probes.asyncio, "sleep", self._sleep)
 
     async def _ask(self, *_: object) -> tuple[bool, str]:
@@ -28,7 +28,7 @@ class Container:
 
     async def verdicts(self, count: int, probe: dict[str, Any], turns: asyncio.Lock | None) -> list[bool]:
         target: Any = None
-        stream = probes.verdicts(probe, target, self.failures.append, turns)
+        stream = probes.run_probe_loop(probe, target, self.failures.append, turns)
         return [await anext(stream) for _ in range(count)]
 
 

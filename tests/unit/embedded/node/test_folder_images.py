@@ -95,7 +95,7 @@ def images(*arguments: object) -> str:
     return CliRunner().invoke(app, list(map(str, arguments)), catch_exceptions=False).stdout
 
 
-def build(folder: Path) -> builder.Built:
+def build(folder: Path) -> builder.BuiltImage:
     return builder.build(Resolver().settings, "shop:1", Folder(str(folder)))
 
 
@@ -225,7 +225,7 @@ def test_a_failed_install_leaves_nothing(folder: Path) -> None:
     (folder / "Dockerfile").write_text(DOCKERFILE)
     with pytest.raises(CliError, match=r"cannot build shop:1 from .*no such package.*RUN apt-get install"):
         images("add", "shop:1", folder)
-    assert (Resolver().folders.read(), Resolver().cache.folder_entries()) == ({}, [])
+    assert (Resolver().folders.read(), Resolver().cache.list_folder_entries()) == ({}, [])
 
 
 @pytest.mark.slow
@@ -235,9 +235,9 @@ def test_prune_keeps_only_what_the_folder_needs_now(folder: Path) -> None:
     (folder / "requirements.txt").write_text("other")
     current = build(folder)
     images("prune")
-    assert Resolver().cache.folder_entries() == [current.code, current.packages]
+    assert Resolver().cache.list_folder_entries() == [current.code, current.packages]
     images("prune", "--all")
-    assert Resolver().cache.folder_entries() == []
+    assert Resolver().cache.list_folder_entries() == []
 
 
 def test_a_python_without_ensurepip_is_explained(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,7 +18,7 @@ from faultlab_cli.commands.images import app
 from faultlab_cli.images import images_of, library_images
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.resolver import Resolver
-from faultlab_embedded.images.versions import nearest, parse, tag_of
+from faultlab_embedded.images.versions import find_nearest, get_tag, parse
 from faultlab_embedded.world import down
 
 from tests.support.polling import wait_until
@@ -65,7 +65,7 @@ def images(*arguments: str) -> str:
 )
 def test_the_nearest_version_stays_in_the_closest_series(tag: str, expected: str) -> None:
     versions = map(parse, ("6.2.6", "7.0.4", "7.0.12", "7.4.1", "8.0.0"))
-    assert nearest(versions, parse(tag)) == parse(expected)
+    assert find_nearest(versions, parse(tag)) == parse(expected)
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,10 @@ def test_only_the_first_use_needs_the_network(
 ) -> None:
     steps: list[tuple[str, int, int]] = []
     found = Resolver().resolve(f"{SHOP}:{tag}", lambda *step: steps.append(step))
-    assert subprocess.check_output([found.executable()], text=True) == f"{version} {found.build.directory}\n"
+    assert (
+        subprocess.check_output([found.find_executable()], text=True)
+        == f"{version} {found.build.directory}\n"
+    )
     assert bool(found.substitution) == substituted
     assert steps[-1][1] == steps[-1][2] > 0
     mirror.requests.clear()
@@ -113,7 +116,7 @@ def test_a_package_with_a_wrong_checksum_is_rejected(mirror: Mirror) -> None:
     mirror.files["shop-2.0.0-0.tar.bz2"] = mirror.files["shop-1.2.3-0.tar.bz2"]
     with pytest.raises(ImageError, match="cannot fetch shop"):
         Resolver().resolve(f"{SHOP}:2")
-    assert not Resolver().cache.builds()
+    assert not Resolver().cache.list_builds()
 
 
 @pytest.mark.slow
@@ -126,9 +129,9 @@ def test_an_interrupted_pull_leaves_a_usable_cache(mirror: Mirror, tmp_path: Pat
         pull.send_signal(number)
         assert "Traceback" not in pull.communicate(timeout=30)[1]
     assert pull.returncode in (-signal.SIGKILL, 130)
-    assert not Resolver().cache.builds()
+    assert not Resolver().cache.list_builds()
     mirror.may_finish.set()
-    assert Resolver().resolve(f"{SHOP}:2").executable()
+    assert Resolver().resolve(f"{SHOP}:2").find_executable()
     assert not list(tmp_path.glob("cache/shop/.*"))
 
 
@@ -154,7 +157,7 @@ def test_only_an_explicit_pull_builds_with_go(tmp_path: Path) -> None:
     assert "server/v3@v3.6.17: no compiler" in Resolver().pull(ETCD).substitution
     script(tmp_path / "bin" / "go", GO)
     assert "etcd 3.4.16 from" in images("pull", "--no-build", ETCD)
-    assert Resolver().pull(ETCD).executable("etcdctl")
+    assert Resolver().pull(ETCD).find_executable("etcdctl")
     assert Resolver().resolve(ETCD).description == "etcd 3.6.17 from its Go module"
 
 
@@ -165,10 +168,10 @@ def test_a_program_that_only_go_can_supply_is_built_on_first_use(tmp_path: Path)
     script(tmp_path / "bin" / "nats-server", "echo nats-server: v2.9.10")
     assert "runs nats 2.9.10, not 2.12.1" in Resolver().resolve(NATS).substitution
     script(tmp_path / "bin" / "go", GO)
-    assert Resolver().present(NATS) is None
+    assert Resolver().resolve_offline(NATS) is None
     found = Resolver().resolve(NATS)
     assert (found.description, found.substitution) == ("nats 2.12.1 from its Go module", "")
-    assert Resolver().present(NATS) == found
+    assert Resolver().resolve_offline(NATS) == found
     assert "Kept nats 2.12.1" in images("prune")
 
 
@@ -191,7 +194,7 @@ def test_an_installed_database_is_known_by_its_own_answer(
     tmp_path: Path, image: str, server: str, answer: str, version: tuple[int, ...] | None
 ) -> None:
     script(tmp_path / "bin" / server, f"echo '{answer}'")
-    builds = Resolver().builds(Resolver().program(image))
+    builds = Resolver().list_builds(Resolver().find_program(image))
     assert [build.version for build in builds] == ([version] if version else [])
 
 
@@ -260,7 +263,7 @@ def test_the_library_pins_exact_versions() -> None:
     names = library_images(with_findings=True)
     assert {REDIS, ETCD} <= set(names)
     for name in names:
-        assert len(parse(tag_of(name))) == (2 if name.startswith("postgres:") else 3), name
+        assert len(parse(get_tag(name))) == (2 if name.startswith("postgres:") else 3), name
     assert images_of({"spec": {"systems": [{"kind": "LockComparison"}, {"kind": "Service"}]}}) == [
         ETCD,
         REDIS,

@@ -18,11 +18,11 @@ from faultlab_cli.commands.images import app
 from faultlab_cli.doctor.programs import KAFKA
 from faultlab_cli.images import library_images
 from faultlab_embedded.images import maven
-from faultlab_embedded.images.cache import in_use
+from faultlab_embedded.images.cache import lock_in_use
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.jars import read_jars
 from faultlab_embedded.images.resolver import Resolver
-from faultlab_embedded.images.versions import parse, tag_of
+from faultlab_embedded.images.versions import get_tag, parse
 from faultlab_embedded.world import down
 
 from tests.support.polling import wait_until
@@ -104,7 +104,7 @@ def images(*arguments: str) -> str:
 
 
 def installed(name: str = LEDGER) -> dict[str, bytes]:
-    libs = Path(Resolver().resolve(name).image().mounts["/opt/ledger/libs"])
+    libs = Path(Resolver().resolve(name).to_image().mounts["/opt/ledger/libs"])
     return {jar.name: jar.read_bytes() for jar in libs.iterdir()}
 
 
@@ -117,13 +117,13 @@ def refusal(tmp_path: Path) -> str:
 
 @pytest.mark.parametrize("name", [LEDGER, "ledger:1", "ledger"])
 def test_only_the_first_use_needs_the_repository(repository: Repository, tmp_path: Path, name: str) -> None:
-    assert Resolver().present(name) is None
+    assert Resolver().resolve_offline(name) is None
     assert not repository.logins
     assert installed(name) == {"core-1.2.0.jar": b"core\n", "log-3.jar": b"log\n"}
     repository.logins.clear()
     found = Resolver().resolve(name)
     assert found.description == f"ledger 1.2.0 from Maven Central, on openjdk 21.0.2 from {tmp_path}/jdk/bin"
-    assert (found.substitution, Resolver().present(name), repository.logins) == ("", found, {})
+    assert (found.substitution, Resolver().resolve_offline(name), repository.logins) == ("", found, {})
 
 
 def test_a_tag_that_is_not_pinned_gets_the_nearest_version_and_says_so() -> None:
@@ -205,14 +205,14 @@ def settings(folder: Path, mirrors: dict[str, str], servers: str = "") -> Path:
     ],
 )
 def test_mavens_settings_choose_the_mirror(tmp_path: Path, mirrors: dict[str, str], expected: str) -> None:
-    assert maven.configured_url(settings(tmp_path, mirrors)) == expected
+    assert maven.read_configured_url(settings(tmp_path, mirrors)) == expected
 
 
 def test_settings_may_be_absent_but_not_broken(tmp_path: Path) -> None:
-    assert maven.configured_url(tmp_path / "settings.xml") == maven.CENTRAL
+    assert maven.read_configured_url(tmp_path / "settings.xml") == maven.CENTRAL
     (tmp_path / "settings.xml").write_text("<settings>")
     with pytest.raises(ImageError, match=r"cannot read .*settings\.xml"):
-        maven.configured_url(tmp_path / "settings.xml")
+        maven.read_configured_url(tmp_path / "settings.xml")
 
 
 def test_the_mirrors_login_does_not_follow_a_redirect(
@@ -221,7 +221,7 @@ def test_the_mirrors_login_does_not_follow_a_redirect(
     server = "<server><id>own</id><username>me</username><password>${env.TOKEN}</password></server>"
     file = settings(tmp_path / ".m2", {"*": repository.url}, server)
     monkeypatch.setenv("TOKEN", "p@ss/word")
-    assert str(repository.server_port) in maven.configured_url(file)
+    assert str(repository.server_port) in maven.read_configured_url(file)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("FAULTLAB_MAVEN_MIRROR")
     repository.redirects = True
@@ -234,7 +234,7 @@ def test_a_changed_list_is_fetched_again_once_no_pod_uses_it(repository: Reposit
     prefix = Resolver().resolve(LEDGER).build.directory
     repository.jars[LOG] = b"repaired"
     repository.pin(tmp_path / "ledger.sha256")
-    with in_use(prefix), pytest.raises(ImageError, match="a running pod still uses"):
+    with lock_in_use(prefix), pytest.raises(ImageError, match="a running pod still uses"):
         Resolver().resolve(LEDGER)
     assert installed()["log-3.jar"] == b"repaired"
 
@@ -260,13 +260,13 @@ def test_a_java_that_is_too_old_is_replaced_by_conda_forges(
     script(tmp_path / "jdk" / "bin" / "java", "echo openjdk 11.0.2")
     with pytest.raises(ImageError, match=r"needs Java 17 or later \(cannot look up.*default-jre-headless"):
         Resolver().resolve(LEDGER)
-    assert Resolver().present(LEDGER) is None
+    assert Resolver().resolve_offline(LEDGER) is None
     with serving() as mirror:
         mirror.publish("java", "11.0.2", "17.0.9")
         monkeypatch.setenv("FAULTLAB_CONDA_MIRROR", mirror.url)
         found = Resolver().resolve(LEDGER)
-    assert subprocess.check_output([found.executable("java")], text=True).startswith("17.0.9")
-    assert found.image().more_cache_entries == (str(tmp_path / "cache/openjdk/17.0.9-conda-forge"),)
+    assert subprocess.check_output([found.find_executable("java")], text=True).startswith("17.0.9")
+    assert found.to_image().more_cache_entries == (str(tmp_path / "cache/openjdk/17.0.9-conda-forge"),)
 
 
 @pytest.mark.slow
@@ -282,10 +282,10 @@ def test_the_librarys_kafka_is_pinned_and_waits_for_its_first_use() -> None:
     (name,) = (each for each in library_images(with_findings=True) if "kafka" in each)
     assert name == KAFKA
     assert name not in library_images()
-    pins = Resolver().program(name).maven
+    pins = Resolver().find_program(name).maven
     assert pins is not None
-    jars = [jar.name for jar in read_jars(pins.listings[parse(tag_of(name))])]
-    assert f"kafka_2.13-{tag_of(name)}.jar" in jars
+    jars = [jar.name for jar in read_jars(pins.listings[parse(get_tag(name))])]
+    assert f"kafka_2.13-{get_tag(name)}.jar" in jars
 
 
 @pytest.mark.slow

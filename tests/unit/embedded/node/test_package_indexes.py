@@ -347,7 +347,7 @@ def test_the_users_own_settings_do_not_win_over_the_dockerfiles(tmp_path: Path, 
     built = builder.build(Resolver().settings, "shop:1", folder)
     assert {file.read_text() for file in built.packages.rglob("origin.txt")} == {"private"}
     other = Folder(folder.path, build_args={"INDEX": f"{server}/default"})
-    assert builder.present(Resolver().settings, "shop:1", other) is None
+    assert builder.find_built(Resolver().settings, "shop:1", other) is None
 
 
 @pytest.mark.slow

@@ -7,14 +7,20 @@ import pytest
 
 from faultlab_embedded.node import priority
 from faultlab_embedded.node.runtime.launch import Process
-from faultlab_embedded.node.static import MIRROR
+from faultlab_embedded.node.static import MIRROR_ANNOTATION
 
 
 def test_only_static_pods_and_system_classes_keep_their_priority() -> None:
-    assert priority.niceness_of({"metadata": {"annotations": {MIRROR: "x"}}, "spec": {}}) == 0
-    assert priority.niceness_of({"metadata": {}, "spec": {"priorityClassName": "system-node-critical"}}) == 0
-    assert priority.niceness_of({"metadata": {}, "spec": {"priorityClassName": "high"}}) > 0
-    assert priority.niceness_of({"metadata": {}, "spec": {}}) > 0
+    assert (
+        priority.get_crowded_niceness({"metadata": {"annotations": {MIRROR_ANNOTATION: "x"}}, "spec": {}})
+        == 0
+    )
+    assert (
+        priority.get_crowded_niceness({"metadata": {}, "spec": {"priorityClassName": "system-node-critical"}})
+        == 0
+    )
+    assert priority.get_crowded_niceness({"metadata": {}, "spec": {"priorityClassName": "high"}}) > 0
+    assert priority.get_crowded_niceness({"metadata": {}, "spec": {}}) > 0
 
 
 async def test_a_session_is_reniced_despite_the_kernels_rate_limit(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -48,7 +54,7 @@ async def test_ordinary_containers_yield_only_while_the_node_is_crowded(
     few = priority.MAX_UNCROWDED_CONTAINERS
     for _ in range(few):
         await priorities.start(ordinary, launch)
-    await priorities.start({"metadata": {"annotations": {MIRROR: "x"}}, "spec": {}}, launch)
+    await priorities.start({"metadata": {"annotations": {MIRROR_ANNOTATION: "x"}}, "spec": {}}, launch)
     assert (set(nicenesses), groups) == ({0}, set())
 
     await priorities.start(ordinary, launch)
@@ -57,4 +63,4 @@ async def test_ordinary_containers_yield_only_while_the_node_is_crowded(
 
     processes[0].exited.set_result(0)
     await asyncio.sleep(0)
-    assert priorities.niceness(ordinary) == 0
+    assert priorities.choose_niceness(ordinary) == 0

@@ -14,13 +14,18 @@ import pytest
 from faultlab_embedded.images.errors import UnknownImage
 from faultlab_embedded.images.versions import normalize
 from faultlab_embedded.kinds.columns import BUILTIN_COLUMNS
-from faultlab_embedded.network.names import hosts_file, service_lines
+from faultlab_embedded.network.names import build_service_lines, render_hosts_file
 from faultlab_embedded.network.pool import AddressPool, PoolExhausted
 from faultlab_embedded.node import logs
 from faultlab_embedded.node.backoff import BackOff
-from faultlab_embedded.node.environment import ConfigError, container_environment, expand, quantity_milli
-from faultlab_embedded.node.runtime.probes import Streak, Timing
-from faultlab_embedded.node.status import ContainerState, phase, pod_status, waiting
+from faultlab_embedded.node.environment import (
+    ConfigError,
+    build_container_environment,
+    expand,
+    parse_quantity_milli,
+)
+from faultlab_embedded.node.runtime.probes import ProbeStreak, ProbeTiming
+from faultlab_embedded.node.status import ContainerState, build_pod_status, build_waiting_state, compute_phase
 from faultlab_embedded.node.storage.payload import write_payload
 from faultlab_embedded.world import Image, ImageTable
 from faultlab_embedded.world.pages import is_loopback
@@ -66,8 +71,8 @@ def resolve(text: str, name: str) -> list[str]:
 
 
 def test_service_name_stands_for_all_its_pods_and_each_pod_has_its_own() -> None:
-    lines = service_lines([endpoints("ns", "web", ("10.0.0.1", "web-0"), ("10.0.0.2", "web-1"))], "ns")
-    text = hosts_file(lines, hostname="web-0", address="10.0.0.1")
+    lines = build_service_lines([endpoints("ns", "web", ("10.0.0.1", "web-0"), ("10.0.0.2", "web-1"))], "ns")
+    text = render_hosts_file(lines, hostname="web-0", address="10.0.0.1")
     for name in ("web", "web.ns", "web.ns.svc", "web.ns.svc.cluster.local"):
         assert resolve(text, name) == ["10.0.0.1", "10.0.0.2"]
     for name in ("web-1.web", "web-1.web.ns", "web-1.web.ns.svc", "web-1.web.ns.svc.cluster.local"):
@@ -75,13 +80,16 @@ def test_service_name_stands_for_all_its_pods_and_each_pod_has_its_own() -> None
 
 
 def test_localhost_has_the_pods_own_family_beside_ipv4() -> None:
-    assert resolve(hosts_file([], hostname="x", address="10.0.0.5"), "localhost") == ["127.0.0.1"]
-    assert resolve(hosts_file([], hostname="x", address="fd10::5"), "localhost") == ["127.0.0.1", "::1"]
+    assert resolve(render_hosts_file([], hostname="x", address="10.0.0.5"), "localhost") == ["127.0.0.1"]
+    assert resolve(render_hosts_file([], hostname="x", address="fd10::5"), "localhost") == [
+        "127.0.0.1",
+        "::1",
+    ]
 
 
 def test_short_names_belong_to_the_own_namespace() -> None:
     both = [endpoints("other", "web", ("10.0.0.9", "")), endpoints("ns", "web", ("10.0.0.1", ""))]
-    text = hosts_file(service_lines(both, "ns"), hostname="x", address="10.0.0.5")
+    text = render_hosts_file(build_service_lines(both, "ns"), hostname="x", address="10.0.0.5")
     assert resolve(text, "web") == ["10.0.0.1"]
     assert resolve(text, "web.other") == ["10.0.0.9"]
 
@@ -109,7 +117,7 @@ def test_environment_comes_from_all_sources_in_order() -> None:
             {"name": "GONE", "valueFrom": {"secretKeyRef": {"name": "s", "key": "no", "optional": True}}},
         ],
     }
-    env = container_environment(POD, container, {"PATH": "/bin"}, lambda *key: objects.get(key))
+    env = build_container_environment(POD, container, {"PATH": "/bin"}, lambda *key: objects.get(key))
     assert env == {
         "PATH": "/bin", "X": "", "Y": "secret", "IP": "10.0.0.9", "LABEL": "2", "URL": "http://10.0.0.9:1/secret",
     }  # fmt: skip
@@ -118,14 +126,14 @@ def test_environment_comes_from_all_sources_in_order() -> None:
 def test_missing_secret_is_named() -> None:
     container = {"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "nope", "key": "k"}}}]}
     with pytest.raises(ConfigError, match='secret "nope" not found'):
-        container_environment(POD, container, {}, lambda *_: None)
+        build_container_environment(POD, container, {}, lambda *_: None)
 
 
 @pytest.mark.parametrize(
     ("text", "milli"), [("100m", 100), ("2", 2000), ("64Mi", 64 * 2**20 * 1000), ("1k", 10**6)]
 )
 def test_quantities(text: str, milli: int) -> None:
-    assert quantity_milli(text) == milli
+    assert parse_quantity_milli(text) == milli
 
 
 # Images
@@ -142,21 +150,25 @@ def test_images_match_with_and_without_registry_and_tag() -> None:
 
 def test_image_command_serves_only_where_the_container_has_none() -> None:
     image = Image("redis:*", (), command=("redis-server",))
-    assert image.argv([], []) == ["redis-server"]
-    assert image.argv([], ["--port", "1"]) == ["redis-server", "--port", "1"]
-    assert image.argv([], ["redis-cli", "ping"]) == ["redis-cli", "ping"]
-    assert image.argv(["sh"], ["-c"]) == ["sh", "-c"]
+    assert image.build_argv([], []) == ["redis-server"]
+    assert image.build_argv([], ["--port", "1"]) == ["redis-server", "--port", "1"]
+    assert image.build_argv([], ["redis-cli", "ping"]) == ["redis-cli", "ping"]
+    assert image.build_argv(["sh"], ["-c"]) == ["sh", "-c"]
     with pytest.raises(ValueError, match="no default command"):
-        Image("x", ()).argv([], ["--flag"])
+        Image("x", ()).build_argv([], ["--flag"])
 
 
 def test_what_the_real_image_builds_in_is_appended_unless_the_container_says_otherwise() -> None:
     image = Image("redis:*", (), command=("redis-server",), appended=("--protected-mode", "no"))
-    assert image.argv([], []) == ["redis-server", "--protected-mode", "no"]
-    assert image.argv(["redis-server", "/c/my.conf"], [])[1:] == ["/c/my.conf", "--protected-mode", "no"]
-    assert image.argv([], ["/c/my.conf"])[:2] == ["redis-server", "/c/my.conf"]
+    assert image.build_argv([], []) == ["redis-server", "--protected-mode", "no"]
+    assert image.build_argv(["redis-server", "/c/my.conf"], [])[1:] == [
+        "/c/my.conf",
+        "--protected-mode",
+        "no",
+    ]
+    assert image.build_argv([], ["/c/my.conf"])[:2] == ["redis-server", "/c/my.conf"]
     for asked in (["redis-server", "--protected-mode", "yes"], ["redis-server", "--version"], ["redis-cli"]):
-        assert image.argv(asked, []) == asked
+        assert image.build_argv(asked, []) == asked
     assert ImageTable.from_json(ImageTable((image,)).to_json()).images == (image,)
 
 
@@ -181,13 +193,13 @@ def test_changed_payload_is_seen_through_links_and_removed_keys_go(tmp_path: Pat
 
 def test_backoff_begins_at_once_then_doubles_to_five_minutes_and_forgets() -> None:
     backoff = BackOff()
-    delays = [backoff.after_run(1) for _ in range(8)]
+    delays = [backoff.next_delay_s(1) for _ in range(8)]
     assert delays == [0, 10, 20, 40, 80, 160, 300, 300]
-    assert backoff.after_run(600) == 0
+    assert backoff.next_delay_s(600) == 0
 
 
 def test_probe_verdict_needs_its_threshold_in_a_row() -> None:
-    streak = Streak(Timing(0, 1, 1, success=2, failure=3))
+    streak = ProbeStreak(ProbeTiming(0, 1, 1, success=2, failure=3))
     answers = [False, False, True, False, False, False, True, True]
     assert [streak.add(a) for a in answers] == [None, None, None, None, None, False, None, True]
 
@@ -201,9 +213,9 @@ def test_a_pod_whose_init_containers_still_work_is_shown_at_the_one_that_does() 
     pod = {"metadata": {}, "spec": spec}
     working = ContainerState("i1", "i", state={"running": {}}, started=True, ready=True)
     main = ContainerState("c", "i")
-    status = pod_status(pod, [ended(0), working], [main], pod_ip="", host_ip="1.2.3.1", start_time="")
+    status = build_pod_status(pod, [ended(0), working], [main], pod_ip="", host_ip="1.2.3.1", start_time="")
     assert [init["ready"] for init in status["initContainerStatuses"]] == [True, False]
-    assert status["containerStatuses"][0]["state"] == waiting("PodInitializing")
+    assert status["containerStatuses"][0]["state"] == build_waiting_state("PodInitializing")
     shown = next(column for column in BUILTIN_COLUMNS["pods"] if column.name == "Status")
     assert shown.value({**pod, "status": status}) == "Init:1/2"
 
@@ -212,7 +224,7 @@ def test_sidecars_count_in_the_columns_of_a_pod() -> None:
     def shown(proxy: ContainerState, main: ContainerState) -> list[str]:
         init = [{"name": "proxy", "restartPolicy": "Always"}]
         pod = {"metadata": {}, "spec": {"containers": [{"name": "c"}], "initContainers": init}}
-        status = pod_status(pod, [proxy], [main], pod_ip="1.2.3.4", host_ip="1.2.3.1", start_time="")
+        status = build_pod_status(pod, [proxy], [main], pod_ip="1.2.3.4", host_ip="1.2.3.1", start_time="")
         return [column.value({**pod, "status": status}) for column in BUILTIN_COLUMNS["pods"][1:4]]
 
     running: dict[str, Any] = {"state": {"running": {}}, "container_id": "id"}
@@ -229,7 +241,7 @@ def test_a_pod_is_ready_only_with_its_readiness_gates(gate: str | None, ready: s
     held = [{"type": "example.org/in", "status": gate}] if gate else []
     pod = {**POD, "spec": spec, "status": {"conditions": held}}
     state = ContainerState("c", "i", state={"running": {}}, ready=True)
-    status = pod_status(pod, [], [state], pod_ip="1.2.3.4", host_ip="1.2.3.1", start_time="")
+    status = build_pod_status(pod, [], [state], pod_ip="1.2.3.4", host_ip="1.2.3.1", start_time="")
     conditions = {each["type"]: each["status"] for each in status["conditions"]}
     assert (conditions["ContainersReady"], conditions["Ready"]) == ("True", ready)
 
@@ -237,23 +249,23 @@ def test_a_pod_is_ready_only_with_its_readiness_gates(gate: str | None, ready: s
 def test_phase_follows_the_containers() -> None:
     running = ContainerState("c", "i", state={"running": {}})
     crashed = ContainerState(
-        "c", "i", state=waiting("CrashLoopBackOff"), last={"terminated": {"exitCode": 1}}
+        "c", "i", state=build_waiting_state("CrashLoopBackOff"), last={"terminated": {"exitCode": 1}}
     )
     new = ContainerState("c", "i")
-    assert phase([], [new]) == "Pending"
-    assert phase([], [running, new]) == "Pending"
-    assert phase([], [running, crashed]) == "Running"
-    assert phase([], [ended(0), ended(1)]) == "Failed"
-    assert phase([], [ended(0)]) == "Succeeded"
-    assert phase([new], [new]) == "Pending"
-    assert phase([ended(1)], [new]) == "Failed"
+    assert compute_phase([], [new]) == "Pending"
+    assert compute_phase([], [running, new]) == "Pending"
+    assert compute_phase([], [running, crashed]) == "Running"
+    assert compute_phase([], [ended(0), ended(1)]) == "Failed"
+    assert compute_phase([], [ended(0)]) == "Succeeded"
+    assert compute_phase([new], [new]) == "Pending"
+    assert compute_phase([ended(1)], [new]) == "Failed"
 
 
 def test_transition_time_stays_where_a_condition_did_not_change() -> None:
     state = ContainerState("c", "i", state={"running": {}}, ready=True)
     old = {"type": "Ready", "status": "True", "lastTransitionTime": "2001-01-01T00:00:00Z"}
     pod = {**POD, "status": {"conditions": [old, {"type": "example.com/mine", "status": "True"}]}}
-    status = pod_status(pod, [], [state], pod_ip="1.2.3.4", host_ip="1.2.3.1", start_time="")
+    status = build_pod_status(pod, [], [state], pod_ip="1.2.3.4", host_ip="1.2.3.1", start_time="")
     conditions = {c["type"]: c for c in status["conditions"]}
     assert conditions["Ready"]["lastTransitionTime"] == "2001-01-01T00:00:00Z"
     assert conditions["ContainersReady"]["lastTransitionTime"] != "2001-01-01T00:00:00Z"

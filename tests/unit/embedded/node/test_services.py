@@ -11,7 +11,13 @@ import pytest
 from faultlab_embedded.network import nat
 from faultlab_embedded.network.bridge import Bridge, Sandbox
 from faultlab_embedded.network.proxy import ServiceProxy
-from faultlab_embedded.network.services import Backend, addresses_of, forwards_of, free_address, is_draining
+from faultlab_embedded.network.services import (
+    Backend,
+    assign_addresses,
+    build_forwards,
+    is_draining,
+    pick_free_address,
+)
 from faultlab_embedded.node.runtime import syscalls
 
 SUBNET = "198.18.0.0/15"
@@ -35,15 +41,15 @@ def service(address: str, **spec: Any) -> dict[str, Any]:
 
 
 def test_an_address_is_given_out_once() -> None:
-    first = free_address("fd10:88::/64", ("ns", "web"), ())
+    first = pick_free_address("fd10:88::/64", ("ns", "web"), ())
     assert first is not None
     assert first.startswith("fd10:88::8")
-    assert free_address("fd10:88::/64", ("ns", "web"), {first}) not in (first, None)
+    assert pick_free_address("fd10:88::/64", ("ns", "web"), {first}) not in (first, None)
 
 
 def test_a_stored_address_outside_the_subnet_is_replaced_by_one_inside() -> None:
     stored = {"own": "198.18.128.7", "twin": "198.18.128.7", "far": "10.96.0.5", "headless": "None"}
-    found = addresses_of({("ns", name): service(address) for name, address in stored.items()}, SUBNET)
+    found = assign_addresses({("ns", name): service(address) for name, address in stored.items()}, SUBNET)
     assert {name for _, name in found} == {"own", "twin", "far"}
     assert len(set(found.values())) == 3
     assert "198.18.128.7" in found.values()
@@ -51,11 +57,11 @@ def test_a_stored_address_outside_the_subnet_is_replaced_by_one_inside() -> None
 
 
 def test_a_port_leads_to_the_ready_pods_or_with_affinity_to_one_of_them() -> None:
-    (forward,) = forwards_of(service(""), "198.18.128.7", ENDPOINTS, "198.18.1.9")
+    (forward,) = build_forwards(service(""), "198.18.128.7", ENDPOINTS, "198.18.1.9")
     assert forward.backends == (Backend("198.18.1.1", 8080), Backend("198.18.1.2", 8080))
     sticky = service("", sessionAffinity="ClientIP")
     chosen = {
-        next(forwards_of(sticky, "198.18.128.7", ENDPOINTS, f"198.18.2.{n}")).backends for n in range(20)
+        next(build_forwards(sticky, "198.18.128.7", ENDPOINTS, f"198.18.2.{n}")).backends for n in range(20)
     }
     assert chosen == {(backend,) for backend in forward.backends}
 
@@ -68,9 +74,9 @@ def test_a_port_without_ready_pods_falls_back_on_those_that_drain() -> None:
 
     pods = [pod("198.18.1.5", "web"), pod("198.18.1.6", "web", "False"), pod("198.18.1.7", "other")]
     web, draining = service("", selector={"app": "web"}), list(filter(is_draining, pods))
-    (alone,) = forwards_of(web, "198.18.128.7", {}, "198.18.1.9", draining)
+    (alone,) = build_forwards(web, "198.18.128.7", {}, "198.18.1.9", draining)
     assert alone.backends == (Backend("198.18.1.5", 80),)
-    (beside_ready,) = forwards_of(web, "198.18.128.7", ENDPOINTS, "198.18.1.9", draining)
+    (beside_ready,) = build_forwards(web, "198.18.128.7", ENDPOINTS, "198.18.1.9", draining)
     assert beside_ready.backends == (Backend("198.18.1.1", 8080), Backend("198.18.1.2", 8080))
 
 
@@ -84,7 +90,7 @@ async def test_without_nat_names_stay_with_the_pods_and_the_service_says_so(
     published: list[object] = []
     warned: asyncio.Queue[str] = asyncio.Queue()
     proxy = ServiceProxy(Bridge(["IPv4"], SUBNET), published.append, lambda *said: warned.put_nowait(said[2]))
-    proxy.changed("services", "ADDED", service("198.18.128.7"))
+    proxy.on_service_event("services", "ADDED", service("198.18.128.7"))
     running = asyncio.create_task(proxy.run())
     assert "modprobe" in await asyncio.wait_for(warned.get(), 20)
     running.cancel()
@@ -106,13 +112,13 @@ async def test_all_pods_get_new_rules_before_any_slow_close_and_a_failure_spares
     monkeypatch.setattr(nat, "commit", commit)
     monkeypatch.setattr(syscalls, "setns", lambda *_: None)
     proxy = ServiceProxy(Bridge(["IPv4"], SUBNET), lambda _: None, lambda *_: None)
-    proxy.changed("services", "ADDED", service("198.18.128.7"))
+    proxy.on_service_event("services", "ADDED", service("198.18.128.7"))
     pods = [Sandbox((f"198.18.1.{n}",), "", {"net": os.open(os.devnull, os.O_RDONLY)}) for n in range(5)]
     for pod in pods[:3]:
         await proxy.add(pod)
     steps.clear()
     failing.append(2)
-    proxy.changed("endpoints", "ADDED", {**service(""), **ENDPOINTS})
+    proxy.on_service_event("endpoints", "ADDED", {**service(""), **ENDPOINTS})
     await proxy.add(pods[3])
     assert steps == ["commit"] * 5 + ["close"] * 5
     steps.clear()

@@ -26,13 +26,13 @@ from faultlab_embedded.world import (
     NotRunning,
     StartFailed,
     WorldInfo,
-    default_table,
     down,
     hold,
+    make_default_table,
     status,
     up,
 )
-from faultlab_embedded.world.home import Home
+from faultlab_embedded.world.home import WorldHome
 
 from tests.support import ROOT
 from tests.support.platforms import require_namespaces
@@ -227,7 +227,7 @@ def test_down_ends_stubborn_pods_before_their_grace_and_keeps_the_state(
     pids, spaces = inhabitants(api.info), namespaces(api.info)
     assert len(pids) >= 4
     with monkeypatch.context() as patch:
-        patch.setattr("faultlab_embedded.world.lifecycle._TERM_S", MAX_WAIT_S)
+        patch.setattr("faultlab_embedded.world.lifecycle._SIGTERM_TIMEOUT_S", MAX_WAIT_S)
         kill = Mock(wraps=os.kill)
         patch.setattr(os, "kill", kill)
         assert down(home)
@@ -246,7 +246,7 @@ def test_down_ends_stubborn_pods_before_their_grace_and_keeps_the_state(
 def test_a_pod_that_had_ended_when_its_deletion_was_cut_short_goes_with_the_next_world(
     home: Path, start_world: Start
 ) -> None:
-    database = Home(home).database
+    database = WorldHome(home).database
     database.parent.mkdir(parents=True)
     registry = open_registry(database)
     spec = {**SLEEPER["spec"], "nodeName": NODE_NAME, "terminationGracePeriodSeconds": 30}
@@ -268,7 +268,7 @@ def test_world_whose_launcher_was_killed_ends_by_itself(home: Path, start_world:
         "import sys\nfrom pathlib import Path\nfrom faultlab_embedded.world import up\nup(Path(sys.argv[1]))"
     )
     launcher = subprocess.Popen([sys.executable, "-c", script, str(home)])
-    place = Home(home)
+    place = WorldHome(home)
     wait_until(lambda: place.is_alive(), "the supervisor has begun")
     assert status(home) is None
     launcher.kill()
@@ -370,7 +370,7 @@ def test_two_ups_at_once_are_one_world(home: Path, start_world: Start) -> None:
     start_world(home.with_name("probe"))  # skips where namespaces are forbidden
     down(home.with_name("probe"), purge=True)
     infos: list[WorldInfo] = []
-    table = default_table("faultlab/faultlab:*")
+    table = make_default_table("faultlab/faultlab:*")
     threads = [threading.Thread(target=lambda: infos.append(up(home, images=table))) for _ in range(2)]
     for thread in threads:
         thread.start()
@@ -426,11 +426,11 @@ def test_a_start_that_is_interrupted_at_once_makes_no_world(
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("faultlab_embedded.world.launcher._read_answer", interrupt)
-    monkeypatch.setattr("faultlab_embedded.world.launcher.end", lambda _: None)
+    monkeypatch.setattr("faultlab_embedded.world.launcher._read_startup_report", interrupt)
+    monkeypatch.setattr("faultlab_embedded.world.launcher.terminate_world", lambda _: None)
     with pytest.raises(KeyboardInterrupt):
         up(tmp_path, persist=False)
-    wait_until(lambda: Home(tmp_path).supervisor_pid(), "the supervisor has claimed the home")
-    assert Home(tmp_path).wait_dead(30)
-    assert Home(tmp_path).log.read_text() == ""
-    assert not Home(tmp_path).temporary.exists()
+    wait_until(lambda: WorldHome(tmp_path).read_supervisor_pid(), "the supervisor has claimed the home")
+    assert WorldHome(tmp_path).wait_dead(30)
+    assert WorldHome(tmp_path).log.read_text() == ""
+    assert not WorldHome(tmp_path).temporary.exists()

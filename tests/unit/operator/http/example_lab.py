@@ -36,11 +36,11 @@ class ExampleLab:
     def routes(self) -> list[web.RouteDef]:
         return [
             web.get(f"{PREFIX}/", self.file), web.get(f"{PREFIX}/assets/{{name}}", self.file),
-            web.get(f"{PREFIX}/v1/lab", self.replay), web.get(f"{PREFIX}/v1/lab/stream", self.stream),
-            web.get(f"{PREFIX}/v1/lab/deeds", self.deeds), web.post(f"{PREFIX}/v1/lab/deeds", self.do),
-            web.get(f"{PREFIX}/v1/runs/{{uid}}/replay", self.replay),
-            web.get(f"{PREFIX}/v1/runs/{{uid}}/proofs", self.proofs),
-            web.get(f"{PREFIX}/v1/runs/{{uid}}/differences", self.differences),
+            web.get(f"{PREFIX}/v1/lab", self.get_replay), web.get(f"{PREFIX}/v1/lab/stream", self.stream),
+            web.get(f"{PREFIX}/v1/lab/deeds", self.deeds), web.post(f"{PREFIX}/v1/lab/deeds", self.perform_action),
+            web.get(f"{PREFIX}/v1/runs/{{uid}}/replay", self.get_replay),
+            web.get(f"{PREFIX}/v1/runs/{{uid}}/proofs", self.get_proofs),
+            web.get(f"{PREFIX}/v1/runs/{{uid}}/differences", self.get_differences),
             web.get(f"{PREFIX}/v1/runs", self.runs), web.get(f"{PREFIX}/v1/runs/{{uid}}", self.run),
         ]  # fmt: skip
 
@@ -67,7 +67,7 @@ class ExampleLab:
                 sent += 1
             await asyncio.sleep(0.02)
 
-    async def replay(self, request: web.Request) -> web.Response:
+    async def get_replay(self, request: web.Request) -> web.Response:
         """The run `two` was a day later, and failed."""
         if request.match_info.get("uid") != "two":
             return web.json_response({"changes": self.changes})
@@ -77,7 +77,7 @@ class ExampleLab:
         failed = {**ended, "verdict": "Fail", "checks": checks}
         return web.json_response({"changes": [*changes, failed]})
 
-    async def proofs(self, _: web.Request) -> web.Response:
+    async def get_proofs(self, _: web.Request) -> web.Response:
         at = self.fault["beganMs"] + 86_400_000
         rows = [("wrote 1", True, 0, 4), ("wrote 2", True, 5, 9), ("read 1", False, 10, 12)]
         operations = [
@@ -92,7 +92,7 @@ class ExampleLab:
         proof = {"check": "linearizable", "why": "The key could only be 2.", "key": "k", "misfit": 2}
         return web.json_response({"proofs": [{**proof, "operations": operations, "held": held}]})
 
-    async def differences(self, _: web.Request) -> web.Response:
+    async def get_differences(self, _: web.Request) -> web.Response:
         return web.json_response({"settings": [{"name": "demo.preVote", "before": "true", "after": "false"}]})
 
     async def runs(self, _: web.Request) -> web.Response:
@@ -119,7 +119,7 @@ class ExampleLab:
         ]
         return web.json_response({"deeds": deeds})
 
-    async def do(self, request: web.Request) -> web.Response:
+    async def perform_action(self, request: web.Request) -> web.Response:
         if request.headers.get("X-Faultlab-Token") != "secret":
             return web.Response(status=403, text="no token")
         self.orders.append(await request.json())

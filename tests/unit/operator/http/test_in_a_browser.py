@@ -16,7 +16,7 @@ from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.observatory import Lab as LabDocument
 from faultlab.contract.observatory import Mark, Member, System
 from faultlab.contract.ports import LOCUST_PORT
-from faultlab_operator.http.server import Pages, start
+from faultlab_operator.http.server import HttpServers, start
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import replay
@@ -36,7 +36,7 @@ POD_ADDRESS = "127.77.4.1"
 
 
 @pytest_asyncio.fixture
-async def pages(lab: Lab) -> AsyncIterator[Pages]:
+async def pages(lab: Lab) -> AsyncIterator[HttpServers]:
     made = await start(lab.services, lab.store, lambda: None)
     yield made
     await made.close()
@@ -62,7 +62,7 @@ def locust(tmp_path: Path) -> Iterator[None]:
 
 
 async def test_the_index_follows_what_happens_and_runs_no_strangers_markup(
-    lab: Lab, pages: Pages, chromium: Browser
+    lab: Lab, pages: HttpServers, chromium: Browser
 ) -> None:
     await chromium.open(f"http://127.0.0.1:{pages.port}/runs")
     assert "kubectl apply -f" in await chromium.run("document.body.innerText")
@@ -75,7 +75,7 @@ async def test_the_index_follows_what_happens_and_runs_no_strangers_markup(
     assert chromium.complaints == []
 
 
-async def test_the_index_says_when_the_lab_is_away(pages: Pages, chromium: Browser) -> None:
+async def test_the_index_says_when_the_lab_is_away(pages: HttpServers, chromium: Browser) -> None:
     await chromium.open(f"http://127.0.0.1:{pages.port}/runs")
     assert await chromium.run("document.getElementById('away').hidden")
     await pages.close()
@@ -83,7 +83,7 @@ async def test_the_index_says_when_the_lab_is_away(pages: Pages, chromium: Brows
 
 
 async def test_a_report_works_under_its_policy_and_reaches_nothing(
-    lab: Lab, pages: Pages, chromium: Browser
+    lab: Lab, pages: HttpServers, chromium: Browser
 ) -> None:
     path = lab.keep("run", "one")
     sample().write(path)
@@ -120,7 +120,9 @@ async def test_two_runs_are_played_by_one_hand_from_a_file(tmp_path: Path, chrom
 
 
 @pytest.mark.usefixtures("locust")
-async def test_locusts_own_page_works_under_its_prefix(lab: Lab, pages: Pages, chromium: Browser) -> None:
+async def test_locusts_own_page_works_under_its_prefix(
+    lab: Lab, pages: HttpServers, chromium: Browser
+) -> None:
     put_load(lab, "demo", POD_ADDRESS)
     base = f"http://127.0.0.1:{pages.locust_port}"
     await _answers(f"{base}/lab/demo-load/faultlab/status")

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from faultlab.contract.observatory import Change, Fault, Gone, Lab, Load, Mark, Run, System
-from faultlab_operator.http.load_news import AGAIN_S, LoadNews, concerning
+from faultlab_operator.http.load_news import RETRY_DELAY_S, LoadEventPublisher, filter_for_system
 from faultlab_operator.http.observatory.journal import Journal
 
 from tests.support.fake_clocks import ManualClock
@@ -46,12 +46,12 @@ def _load_test(uid: str = "1") -> dict[str, Any]:
     ],
 )
 def test_a_load_hears_of_its_own_system(change: Change, is_news: bool) -> None:
-    assert (concerning(OURS, change) is not None) == is_news
+    assert (filter_for_system(OURS, change) is not None) == is_news
 
 
 async def test_each_load_gets_the_full_state_once_and_then_updates(lab: FakeLab) -> None:
     journal = Journal("a", "embedded", "http://lab/")
-    news = LoadNews(lab.services, journal)
+    news = LoadEventPublisher(lab.services, journal)
     journal.add(_system(OURS), 0)
     journal.add(_system(THEIRS), 0)
     lab.cache.put(_load_test())
@@ -77,7 +77,7 @@ async def test_each_load_gets_the_full_state_once_and_then_updates(lab: FakeLab)
 
 async def test_a_load_that_takes_no_news_is_left_alone_for_a_while(lab: FakeLab) -> None:
     clock = ManualClock()
-    news = LoadNews(replace(lab.services, clock=clock), Journal("a", "embedded"))
+    news = LoadEventPublisher(replace(lab.services, clock=clock), Journal("a", "embedded"))
     lab.cache.put(_load_test())
     lab.hub.load(ok=1)
     lab.hub.takes_news = False
@@ -85,6 +85,6 @@ async def test_a_load_that_takes_no_news_is_left_alone_for_a_while(lab: FakeLab)
     lab.hub.takes_news = True
     await news.publish()
     assert lab.hub.sent == []
-    clock.elapsed_s += AGAIN_S
+    clock.elapsed_s += RETRY_DELAY_S
     await news.publish()
     assert len(lab.hub.sent) == 1

@@ -9,7 +9,7 @@ import pytest
 from faultlab.contract.observatory import Lab as LabState
 from faultlab.contract.observatory import Load, System
 from faultlab_operator.core import Key
-from faultlab_operator.http.load_news import LoadNews
+from faultlab_operator.http.load_news import LoadEventPublisher
 from faultlab_operator.http.observatory.journal import Journal
 from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots
 from faultlab_operator.loads.dashboards import find_dashboard
@@ -56,7 +56,7 @@ async def test_a_dashboard_gets_the_full_state_again_after_a_restart(
 ) -> None:
     journal = Journal("a", "embedded")
     journal.add(System(0, "LockComparison/lab/locks", *SYSTEM), 0)
-    news = LoadNews(lab.services, journal)
+    news = LoadEventPublisher(lab.services, journal)
     put_comparison(lab)
     lab.hub.load(ok=1)
     await news.publish()

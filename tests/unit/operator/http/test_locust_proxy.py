@@ -186,7 +186,7 @@ async def test_a_pod_that_breaks_off_is_not_taken_for_a_whole_answer(
 async def test_a_body_that_is_too_long_is_refused(
     lab: Lab, loads: aiohttp.ClientSession, pod: FakeLocust, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(locust, "MAX_BODY", 1000)
+    monkeypatch.setattr(locust, "MAX_BODY_BYTES", 1000)
     put_load(lab, "demo", POD_ADDRESS)
 
     async def chunks() -> AsyncIterator[bytes]:

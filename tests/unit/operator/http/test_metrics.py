@@ -6,7 +6,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.observatory import Fault, Hold, Holds, NodeLoad, Spread, System
 from faultlab_operator.common.times import format_time
-from faultlab_operator.http.metrics import FAMILIES, samples_of
+from faultlab_operator.http.metrics import FAMILIES, iter_samples
 
 from tests.support.polling import until
 from tests.unit.operator.http.pages_lab import Lab
@@ -70,7 +70,7 @@ def test_two_who_hold_one_lock_and_faults_that_are_active_are_shown() -> None:
     )
     cut = Fault(0, "NetworkPartition/lab/cut", "NetworkPartition", "standing", system="RaftCluster/lab/demo")
 
-    samples = {(name, *labels): value for name, labels, value in samples_of([holds, cut], {}, {})}
+    samples = {(name, *labels): value for name, labels, value in iter_samples([holds, cut], {}, {})}
 
     assert samples == {
         ("lock_holders", "lab", "locks", "redis"): 2,
@@ -82,7 +82,7 @@ def test_two_who_hold_one_lock_and_faults_that_are_active_are_shown() -> None:
 def test_every_sample_has_the_labels_that_its_description_names() -> None:
     system = System(0, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", term=1)
     states = [system, Spread(0, "ShardedStore/lab/store", (NodeLoad("store-0", 12.5, 3.0),), max_to_mean=1.5)]
-    samples = [*samples_of(states, {}, {})]
+    samples = [*iter_samples(states, {}, {})]
     assert len(samples) == 9
     assert ("shard_node_refusals_per_second", ("lab", "store", "store-0"), 3.0) in samples
     assert all(len(labels) == len(FAMILIES[name].labels) for name, labels, _ in samples)

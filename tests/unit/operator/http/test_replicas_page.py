@@ -4,7 +4,7 @@ import pytest
 
 from faultlab.contract.group import GroupStatus
 from faultlab.contract.observatory import LogEnds
-from faultlab_operator.http.observatory.watcher import log_ends
+from faultlab_operator.http.observatory.watcher import get_log_ends
 from faultlab_operator.resources.group import LeaderlessGroup
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser
@@ -13,7 +13,7 @@ from tests.unit.operator.http.example_lab import PREFIX, serving_example
 
 def test_the_counts_come_from_the_protocols_status() -> None:
     status = GroupStatus(system="s", member="m", cluster="c", shows={"keys": 5, "hints": "many", "other": 1})
-    assert log_ends(status) == LogEnds(keys=5)
+    assert get_log_ends(status) == LogEnds(keys=5)
 
 
 def test_there_is_no_column_for_the_leader() -> None:

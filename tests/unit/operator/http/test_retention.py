@@ -26,7 +26,7 @@ ROOMY = {"keep_runs": 100, "keep_bytes": 10**9, "keep_age_s": 1e9}
 
 
 def kept(lab: Lab) -> list[str]:
-    return [run.summary.uid for run in lab.store.runs()]
+    return [run.summary.uid for run in lab.store.list_runs()]
 
 
 @asynccontextmanager
@@ -53,7 +53,7 @@ def test_each_bound_takes_the_oldest(lab: Lab, bounds: Bounds, left: list[str]) 
     for minutes, uid in enumerate("abcd"):
         lab.keep("run", uid, minutes=minutes, size=100)
     # The summary's own bytes are not what is counted here.
-    runs = [replace(run, size=100) for run in lab.store.runs()]
+    runs = [replace(run, size=100) for run in lab.store.list_runs()]
     gone = [run.summary.uid for run in beyond(runs, bounds, NOW + timedelta(hours=1))]
     assert gone == [uid for uid in "abcd" if uid not in left]
 
@@ -61,7 +61,7 @@ def test_each_bound_takes_the_oldest(lab: Lab, bounds: Bounds, left: list[str]) 
 def test_a_run_that_ended_late_is_younger_than_one_that_began_after_it(lab: Lab) -> None:
     lab.keep("run", "long", minutes=0, ended_at=format_time(NOW + timedelta(hours=2)))
     lab.keep("run", "short", minutes=1)
-    gone = beyond(lab.store.runs(), Bounds(1, 10**9, 1e9), NOW + timedelta(hours=3))
+    gone = beyond(lab.store.list_runs(), Bounds(1, 10**9, 1e9), NOW + timedelta(hours=3))
     assert [run.summary.uid for run in gone] == ["short"]
 
 
@@ -113,14 +113,14 @@ async def test_the_end_of_a_run_makes_room_at_once(tmp_path: Path) -> None:
             endedAt=format_time(NOW + timedelta(minutes=9)),
         )
         await until(lambda: _is(kept(lab) == ["two"]))
-    summary = lab.store.runs()[0].summary
+    summary = lab.store.list_runs()[0].summary
     assert (summary.phase, summary.verdict, summary.reasons) == ("Done", "Fail", ("lost",))
 
 
 async def test_a_run_whose_scenario_was_deleted_before_its_end_is_kept_as_abandoned(lab: Lab) -> None:
     lab.keep("run", "one", ended_at=None, verdict=None, phase="Pending")
     await RunRetention(lab.services, lab.store).tidy()
-    summary = lab.store.runs()[0].summary
+    summary = lab.store.list_runs()[0].summary
     assert (summary.phase, summary.verdict) == ("Abandoned", None)
     assert summary.ended_at is not None
 
@@ -135,7 +135,7 @@ async def test_a_run_that_ended_while_the_operator_was_down_has_its_verdict(lab:
     replace_file(path / "verdict.json", msgspec.json.encode(document))
     restarted = make_lab(lab.services.settings.data_dir, **ROOMY)
     await RunRetention(restarted.services, restarted.store).tidy()
-    summary = restarted.store.runs()[0].summary
+    summary = restarted.store.list_runs()[0].summary
     assert (summary.phase, summary.verdict) == ("Done", "Pass")
     assert summary.ended_at == document.ended_at
     assert summary.headline is not None

@@ -368,4 +368,4 @@ async def test_the_stored_title_does_not_repeat_a_secret_of_the_manifest(lab: La
     reconciler = ScenarioReconciler(lab.services, lab.store)
     await reconciler.reconcile(key)
     await reconciler.close()
-    assert [stored.summary.title for stored in lab.store.runs()] == ["With __MASKED__"]
+    assert [stored.summary.title for stored in lab.store.list_runs()] == ["With __MASKED__"]

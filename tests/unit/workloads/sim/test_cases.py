@@ -15,7 +15,7 @@ import pytest
 from rich.console import Console
 from typer.testing import CliRunner, Result
 
-from faultlab.sim.campaign import Tally, run_campaign
+from faultlab.sim.campaign import CampaignTally, run_campaign
 from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, read_case, shrink_case, write_case
 from faultlab.systems.raft.simulation import run_seed, simulate
 from faultlab.systems.raft.simulation.case import RaftCase, draw_case
@@ -25,7 +25,7 @@ from faultlab_cli.main import app
 
 from tests.support.platforms import needs_linux
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.slow_links
 
 RULE = "commitWithoutMajority"
 
@@ -99,7 +99,7 @@ def test_an_exception_in_a_run_is_a_failure_with_its_seed() -> None:
     def broken(seed: int, rule: str | None) -> None:
         raise ZeroDivisionError(f"seed {seed} with {rule}")
 
-    tally = Tally()
+    tally = CampaignTally()
     for outcome in run_campaign(broken, [5], 1):
         tally.add(outcome)
 

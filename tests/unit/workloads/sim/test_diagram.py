@@ -3,10 +3,10 @@
 import itertools
 import json
 
-from faultlab.sim.diagram import Headline, diagram_data, render
+from faultlab.sim.diagram import Headline, build_diagram_data, render
 from faultlab.sim.loop import MS
 from faultlab.sim.trace import TraceEvent
-from faultlab.sim.words import lines
+from faultlab.sim.words import format_lines
 from faultlab.systems.raft.core.messages import Append, Entry, Heartbeat, encode
 from faultlab.systems.raft.simulation.words import FORMATTER
 
@@ -43,7 +43,7 @@ EVENTS = [
 
 
 def test_a_message_is_an_arrow_for_each_arrival_and_says_what_became_of_the_others() -> None:
-    messages = diagram_data(EVENTS, FORMATTER)["messages"]
+    messages = build_diagram_data(EVENTS, FORMATTER)["messages"]
 
     assert [message[2:4] + message[5:] for message in messages] == [
         [20 * MS, 25 * MS, 0, 0],
@@ -55,7 +55,7 @@ def test_a_message_is_an_arrow_for_each_arrival_and_says_what_became_of_the_othe
 
 
 def test_lanes_are_covered_from_the_start_to_the_end_without_a_gap() -> None:
-    data = diagram_data(EVENTS, FORMATTER)
+    data = build_diagram_data(EVENTS, FORMATTER)
 
     for lane, states in ((0, ["follower", "leader", "down"]), (1, ["follower", "paused", "follower"])):
         spans = [span for span in data["spans"] if span[0] == lane]
@@ -65,7 +65,7 @@ def test_lanes_are_covered_from_the_start_to_the_end_without_a_gap() -> None:
 
 
 def test_an_operation_without_an_answer_reaches_to_the_end() -> None:
-    assert diagram_data(EVENTS, FORMATTER)["operations"] == [
+    assert build_diagram_data(EVENTS, FORMATTER)["operations"] == [
         [7, 41 * MS, 60 * MS, "m1: SET k </script>", "no answer"]
     ]
 
@@ -85,7 +85,8 @@ def test_faults_that_overlap_appear_in_rows_of_their_own_and_words_end_where_the
     ]
 
     drawn = [
-        (fault[0] // MS, fault[1] // MS, *fault[3:]) for fault in diagram_data(events, FORMATTER)["faults"]
+        (fault[0] // MS, fault[1] // MS, *fault[3:])
+        for fault in build_diagram_data(events, FORMATTER)["faults"]
     ]
 
     assert drawn == [(0, 20, 0, 30 * MS), (10, 25, 1, None), (30, 30, 0, 60 * MS), (60, 120, 0, None)]
@@ -102,7 +103,7 @@ def test_the_page_holds_the_whole_run_and_no_value_of_a_client_ends_its_script()
 
 
 def test_the_text_leaves_heartbeats_out_unless_they_are_wanted() -> None:
-    short, long = list(lines(EVENTS, FORMATTER)), list(lines(EVENTS, FORMATTER, routine=True))
+    short, long = list(format_lines(EVENTS, FORMATTER)), list(format_lines(EVENTS, FORMATTER, routine=True))
 
     assert len(long) - len(short) == 2
     assert "    0.020000  m0 --> m1  #1 append 5, term 3, commit 4" in short

@@ -103,7 +103,7 @@ def test_a_failed_sync_leaves_nothing_for_the_next_one_to_save() -> None:
 def test_the_power_goes_at_the_first_sync_of_a_job_under_way() -> None:
     files = _disk()
     _synced(files, b"")
-    files.dying = True
+    files.is_losing_power = True
 
     with pytest.raises(PowerCut):
         files.open(FILE).sync()

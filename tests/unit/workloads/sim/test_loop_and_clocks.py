@@ -4,7 +4,7 @@ import random
 
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.loop import MS, Loop
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 
 
 def test_things_happen_in_the_order_of_time_and_then_of_asking() -> None:
@@ -56,12 +56,12 @@ def test_a_fast_clock_gains_what_its_rate_says_and_only_the_wall_clock_jumps() -
     clock.jump(-60_000 * MS)
 
     assert clock.monotonic_ns() == 1250 * MS
-    assert clock.world_ns(1250 * MS) == 1000 * MS
+    assert clock.to_simulation_ns(1250 * MS) == 1000 * MS
     assert clock.wall_ms() == before_ms - 60_000
 
 
 def test_a_draw_more_in_one_stream_changes_no_other() -> None:
-    one, other = Streams(5), Streams(5)
+    one, other = RandomStreams(5), RandomStreams(5)
     one.network.random()
 
     assert one.disk.random() == other.disk.random()

@@ -4,7 +4,7 @@ from collections import defaultdict
 
 import pytest
 
-from faultlab.sim.diagram import diagram_data
+from faultlab.sim.diagram import build_diagram_data
 from faultlab.sim.trace import TraceEvent
 from faultlab.systems.simulations import simulation_of
 
@@ -54,7 +54,7 @@ def test_a_leaders_election_precedes_its_first_messages() -> None:
 
 def test_the_diagram_has_both_ends_of_each_arrow_with_their_clocks() -> None:
     case = simulation_of("paxos").case_of(3, None)
-    data = diagram_data(_trace("paxos", 3), case.formatter)
+    data = build_diagram_data(_trace("paxos", 3), case.formatter)
     ends = [step for step in data["steps"] if step[4] in ("sent", "received")]
     assert {step[4] for step in ends} == {"sent", "received"}
     for lane, at_ns, _, vector, kind, index in ends:

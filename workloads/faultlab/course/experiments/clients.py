@@ -10,7 +10,7 @@ from faultlab.history.events import Event, EventType
 from faultlab.runtime.resp.encoder import Result, Versioned
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.trace import EventKind
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 
 from .experiment import ALL, ANY, Client, ms_to_ns
 
@@ -54,7 +54,7 @@ class Call:
 class Service(Protocol):
     """The interface of a system that clients use. `Stage` explains each method."""
 
-    simulation: World[Any]
+    simulation: Simulation[Any]
 
     def resolve(self, name: str) -> str: ...
     def get_serving_members(self, words: list[str]) -> Sequence[str]: ...
@@ -156,15 +156,15 @@ class _Client:
         network = self._simulation.network
 
         def arrive() -> None:
-            if network.hears(target, source):
+            if network.can_hear(target, source):
                 action(*args)
 
-        for at_ns in network.arrivals(network.channel(source, target), repeatable=False):
+        for at_ns in network.draw_arrivals(network.get_channel(source, target), repeatable=False):
             self._simulation.loop.at(at_ns, arrive)
 
     def _arrive(self, call: Call, member: str) -> None:
         def answer(result: Result) -> None:
-            if self._simulation.network.hears(self._name, member):
+            if self._simulation.network.can_hear(self._name, member):
                 self._transmit(member, self._name, self._on_answer, call, member, result)
             else:
                 self._service.on_lost_answer(call, member)

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from faultlab.sim.hardware.network import Channel
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 
 from .experiment import ExperimentError, Fault, ms_to_ns
 from .storyboard import format_list
@@ -23,7 +23,7 @@ class ActiveFault(NamedTuple):
 class FaultTarget(NamedTuple):
     """A fault, and the members that its names refer to when it begins."""
 
-    simulation: World[Any]
+    simulation: Simulation[Any]
     fault: Fault
     members: Sequence[str]
     others: Sequence[str]
@@ -34,9 +34,9 @@ class FaultTarget(NamedTuple):
         for member in self.members:
             for other in self.others:
                 if self.fault.direction != "receive":
-                    affected.append(self.simulation.network.channel(member, other))
+                    affected.append(self.simulation.network.get_channel(member, other))
                 if self.fault.direction != "send":
-                    affected.append(self.simulation.network.channel(other, member))
+                    affected.append(self.simulation.network.get_channel(other, member))
         return affected
 
     def describe_links(self) -> str:
@@ -114,7 +114,7 @@ def _bandwidth(target: FaultTarget) -> ActiveFault:
 def _stop(target: FaultTarget) -> ActiveFault:
     power = target.fault.kind == "power"
     for member in target.members:
-        target.simulation.end(member, power=power, reason=target.fault.kind)
+        target.simulation.end_process(member, power=power, reason=target.fault.kind)
 
     def restart() -> None:
         for member in target.members:

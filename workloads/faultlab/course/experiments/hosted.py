@@ -12,8 +12,8 @@ from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.hosted.options import Options
 from faultlab.sim.hosted.run import Simulated
-from faultlab.sim.hosted.world import HostedWorld
-from faultlab.sim.streams import Streams
+from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 
 from .experiment import ExperimentError, ms_to_ns
@@ -27,7 +27,7 @@ class HostedStage(Stage):
     """
 
     simulated: ClassVar[Simulated]
-    simulation: HostedWorld
+    simulation: HostedSimulation
 
     @property
     def protocols(self) -> dict[str, Any]:
@@ -42,7 +42,7 @@ class HostedStage(Stage):
         """Builds a member's protocol."""
         return self.simulated.system.roles[role](context, durable)
 
-    def build(self, streams: Streams, network: NetworkOptions, trace: Trace) -> HostedWorld:
+    def build(self, streams: RandomStreams, network: NetworkOptions, trace: Trace) -> HostedSimulation:
         experiment, simulated = self.experiment, self.simulated
         system = simulated.system
         known = (*system.roles, *system.drivers)
@@ -60,7 +60,9 @@ class HostedStage(Stage):
         )
         watched = system._replace(roles={role: partial(self.create, role) for role in system.roles})
         marks, rule = simulated.marks, experiment.rule or None
-        return HostedWorld(watched, simulated.observer, marks, streams, options, rule, trace, simulated.fakes)
+        return HostedSimulation(
+            watched, simulated.observer, marks, streams, options, rule, trace, simulated.fakes
+        )
 
     def get_serving_members(self, words: list[str]) -> Sequence[str]:
         commands = self.simulated.system.commands

@@ -16,9 +16,9 @@ from faultlab.history.operations import Operation, pair_events
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.hardware.network import NetworkOptions
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 
 from .clients import Call, Clients, HistoryOperation
 from .experiment import ALL, ANY, LEADER, Experiment, ExperimentError, Fault, decode, ms_to_ns
@@ -54,7 +54,7 @@ class Stage:
         self._in_flight: dict[int, TraceEvent] = {}
         network = NetworkOptions(delay_ns=ms_to_ns(experiment.network.delay_ms), asymmetry=1.0)
         try:
-            self.simulation = self.build(Streams(seed), network, self._on_trace_event)
+            self.simulation = self.build(RandomStreams(seed), network, self._on_trace_event)
         except ValueError as error:
             raise ExperimentError(str(error)) from error
         self.names = tuple(self.simulation.machines)
@@ -71,7 +71,7 @@ class Stage:
 
     # What a system must provide.
 
-    def build(self, streams: Streams, network: NetworkOptions, trace: Trace) -> World[Any]:
+    def build(self, streams: RandomStreams, network: NetworkOptions, trace: Trace) -> Simulation[Any]:
         """Returns the simulation, with no member started. Raises ValueError for bad members or settings."""
         raise NotImplementedError
 
@@ -174,7 +174,7 @@ class Stage:
         """Returns the member that `name` means now. Without a leader, `leader` is the first member."""
         if name != LEADER:
             return name
-        leader = self.simulation.leader()
+        leader = self.simulation.find_leader()
         return self.names[0] if leader is None else leader.machine.name
 
     def show_answer(self, call: Call) -> None:
@@ -297,7 +297,7 @@ class Stage:
             caption, tone = (_shorten(format_result(call)), _TONES[call.outcome]) if call else ("", "plain")
             members.append(Member(name=name, role="client", caption=caption, tone=tone))
         names = [member.name for member in members]
-        hears = self.simulation.network.hears
+        hears = self.simulation.network.can_hear
         cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
         return Snapshot(tuple(members), cut, self.build_panels())
 

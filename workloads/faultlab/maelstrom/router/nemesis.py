@@ -12,7 +12,7 @@ from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.router.host import Host
 from faultlab.maelstrom.router.network import Injection, Network
 from faultlab.maelstrom.words import SECOND, format_list
-from faultlab.sim.topologies import Cut, named_cut
+from faultlab.sim.topologies import Cut, build_cut
 
 NODE_FAULTS: Final = ("pause", "kill")
 """The kinds of fault that act on nodes. The other kinds act on links."""
@@ -113,10 +113,10 @@ def _choose_cut(fault: Fault, order: list[str], rng: Random) -> tuple[Cut, str]:
     first = order[0]
     if fault.kind == "one-way":
         if fault.nth_last % 2:
-            return named_cut(rng, "isolate", order, "in"), f"{first} hears no other node"
-        return named_cut(rng, "isolate", order, "out"), f"no other node hears {first}"
+            return build_cut(rng, "isolate", order, "in"), f"{first} hears no other node"
+        return build_cut(rng, "isolate", order, "out"), f"no other node hears {first}"
     shape = _SHAPES[fault.nth_last % len(_SHAPES)] if len(order) > 3 else "isolate"
-    cut = named_cut(rng, shape, order, "both")
+    cut = build_cut(rng, shape, order, "both")
     if shape == "ring":
         return cut, "each node reaches a different majority"
     if shape == "bridge":

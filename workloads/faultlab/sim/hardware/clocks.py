@@ -51,6 +51,6 @@ class MachineClock:
         """Moves the wall clock by `by_ns`. The monotonic clock is unaffected."""
         self._offset_ns += by_ns
 
-    def world_ns(self, local_ns: float) -> int:
+    def to_simulation_ns(self, local_ns: float) -> int:
         """Converts a duration on this clock to simulation time."""
         return int(local_ns / self.rate)

@@ -57,13 +57,13 @@ class SimDiskQueue:
         """
         self._ended = True
         if power and self._jobs and self._rng.random() < 0.7:
-            self._files.dying = True
+            self._files.is_losing_power = True
             try:
                 self._jobs[0][0]()
             except (PowerCut, OSError):
                 pass
             finally:
-                self._files.dying = False
+                self._files.is_losing_power = False
         self._jobs.clear()
 
     def _start(self) -> None:

@@ -60,7 +60,7 @@ class Inode:
 
     def lose_power(self, rng: Random) -> None:
         """Keeps a random part of the unsynced writes."""
-        keep = _survival(rng)
+        keep = _draw_survival_policy(rng)
         durable = self.durable
         for offset, data in self.pending:
             if data is None:
@@ -77,7 +77,7 @@ class Inode:
         self.data = bytearray(durable)
 
 
-def _survival(rng: Random) -> Callable[[], bool]:
+def _draw_survival_policy(rng: Random) -> Callable[[], bool]:
     """Returns a function that decides, sector by sector, whether an unsynced write survives.
 
     The policy is drawn once: all sectors, none, the first few, or each by chance.
@@ -189,7 +189,7 @@ class SimFiles:
         """The number of upcoming writes that fail with EIO."""
         self.sync_fails = 0
         """The number of upcoming syncs that fail with EIO and lose their data."""
-        self.dying = False
+        self.is_losing_power = False
         """Whether the next sync raises PowerCut."""
         self.failure = ""
         """The coverage mark for the most recent injected failure."""
@@ -201,17 +201,17 @@ class SimFiles:
         name = str(path)
         while name not in self._directories and name not in ("/", ".", ""):
             self._directories[name] = None
-            name = _parent(name)
+            name = _dirname(name)
 
     def listdir(self, path: Path) -> list[str]:
         """Returns the names in a directory, sorted."""
         name = str(path)
         if name not in self._directories:
-            raise _missing(name)
+            raise _make_not_found(name)
         children = dict.fromkeys(
-            other for other in [*self._names, *self._directories] if _parent(other) == name
+            other for other in [*self._names, *self._directories] if _dirname(other) == name
         )
-        return sorted(_base(other) for other in children)
+        return sorted(_basename(other) for other in children)
 
     def exists(self, path: Path) -> bool:
         """Returns whether a file or directory exists at the path."""
@@ -220,7 +220,7 @@ class SimFiles:
 
     def read(self, path: Path) -> bytes:
         """Reads a whole file."""
-        return bytes(self._inode(str(path)).data)
+        return bytes(self._get_inode(str(path)).data)
 
     def open(self, path: Path, create: bool = False) -> File:
         """Opens a file for reading and writing.
@@ -230,23 +230,23 @@ class SimFiles:
         name = str(path)
         if create and name not in self._names:
             self.check_write(name)
-            if _parent(name) not in self._directories:
-                raise _missing(name)
+            if _dirname(name) not in self._directories:
+                raise _make_not_found(name)
             inode = self._names[name] = Inode()
             self._pending_names.append({name: inode})
-        return SimFile(self, name, self._inode(name))
+        return SimFile(self, name, self._get_inode(name))
 
     def rename(self, old: Path, new: Path) -> None:
         """Renames a file, replacing any file that has the new name."""
         source, target = str(old), str(new)
-        inode = self._names[target] = self._inode(source)
+        inode = self._names[target] = self._get_inode(source)
         del self._names[source]
         self._pending_names.append({target: inode, source: None})
 
     def remove(self, path: Path) -> None:
         """Removes a file. Raises FileNotFoundError if there is none."""
         name = str(path)
-        self._inode(name)
+        self._get_inode(name)
         del self._names[name]
         self._pending_names.append({name: None})
 
@@ -272,12 +272,12 @@ class SimFiles:
     def sync_directory(self, path: Path) -> None:
         """Makes the name changes in a directory durable."""
         directory = str(path)
-        if self.dying:
+        if self.is_losing_power:
             raise PowerCut
         still_pending: list[dict[str, Inode | None]] = []
         for change in self._pending_names:
-            if any(_parent(name) == directory for name in change):
-                self._keep(change)
+            if any(_dirname(name) == directory for name in change):
+                self._make_durable(change)
             else:
                 still_pending.append(change)
         self._pending_names = still_pending
@@ -297,7 +297,7 @@ class SimFiles:
     def check_sync(self, name: str, inode: Inode) -> None:
         """Raises the injected sync error, if any. A failed sync marks the pages clean and loses their
         data."""
-        if self.dying:
+        if self.is_losing_power:
             raise PowerCut
         if self.sync_fails:
             self.sync_fails -= 1
@@ -308,9 +308,9 @@ class SimFiles:
     def lose_power(self) -> None:
         """Loses a random part of the unsynced data, and closes all files."""
         rng = self._rng
-        self.dying = False
+        self.is_losing_power = False
         for change in self._pending_names[: rng.randint(0, len(self._pending_names))]:
-            self._keep(change)
+            self._make_durable(change)
         self._pending_names.clear()
         inodes = dict.fromkeys([*self._names.values(), *self._durable_names.values()])
         self._names = dict(self._durable_names)
@@ -325,7 +325,7 @@ class SimFiles:
         self._directories.clear()
         self._locks.clear()
 
-    def damageable(self, under: Path) -> list[tuple[str, Inode]]:
+    def list_damageable(self, under: Path) -> list[tuple[str, Inode]]:
         """Returns the (name, inode) of the files below a directory that have synced data, sorted by name."""
         prefix = f"{under}/"
         return [
@@ -334,27 +334,27 @@ class SimFiles:
             if name.startswith(prefix) and self._names[name].synced_writes
         ]
 
-    def _keep(self, change: dict[str, Inode | None]) -> None:
+    def _make_durable(self, change: dict[str, Inode | None]) -> None:
         for name, inode in change.items():
             if inode is None:
                 self._durable_names.pop(name, None)
             else:
                 self._durable_names[name] = inode
 
-    def _inode(self, name: str) -> Inode:
+    def _get_inode(self, name: str) -> Inode:
         inode = self._names.get(name)
         if inode is None:
-            raise _missing(name)
+            raise _make_not_found(name)
         return inode
 
 
-def _missing(name: str) -> FileNotFoundError:
+def _make_not_found(name: str) -> FileNotFoundError:
     return FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
 
 
-def _parent(name: str) -> str:
+def _dirname(name: str) -> str:
     return name.rpartition("/")[0]
 
 
-def _base(name: str) -> str:
+def _basename(name: str) -> str:
     return name.rpartition("/")[2]

@@ -72,7 +72,7 @@ class Connector(Protocol):
         ...
 
 
-class World(Protocol):
+class MachineOwner(Protocol):
     """The part of the simulation that a machine uses."""
 
     loop: Loop
@@ -82,11 +82,11 @@ class World(Protocol):
         """The transport that carries frames between processes."""
         ...
 
-    def broke(self, process: "Process[Any]", error: BaseException) -> None:
+    def on_process_error(self, process: "Process[Any]", error: BaseException) -> None:
         """Handles an exception that escaped from a process's code, which ends the process."""
         ...
 
-    def disk_failed(self, process: "Process[Any]", error: OSError) -> None:
+    def on_disk_failure(self, process: "Process[Any]", error: OSError) -> None:
         """Handles a failed disk job, which ends the process."""
         ...
 
@@ -95,7 +95,7 @@ class Machine(Generic[NodeT]):
     """A simulated machine, on which at most one process runs at a time."""
 
     def __init__(
-        self, simulation: World, name: str, clock: MachineClock, rng: Random, latency_ns: int
+        self, simulation: MachineOwner, name: str, clock: MachineClock, rng: Random, latency_ns: int
     ) -> None:
         self.simulation = simulation
         self.name = name
@@ -112,11 +112,11 @@ class Machine(Generic[NodeT]):
         """The number of processes that have been started on this machine."""
         self.paused = False
         self.backlog: list[tuple[Process[NodeT], Callable[..., object], tuple[Any, ...]]] = []
-        self.held: dict[str, None] = {}
+        self.down_reasons: dict[str, None] = {}
         """The names of the reasons that currently keep this machine's process down."""
         self._rng = rng
 
-    def job_ns(self) -> int:
+    def draw_job_ns(self) -> int:
         """Draws the duration of the next disk job."""
         return 1 + int(self.latency_ns * self.slowed * self._rng.uniform(0.4, 1.6))
 
@@ -164,25 +164,25 @@ class Process(Generic[NodeT]):
         self.log_version = 1
         """The version of the system's commands that this process's program knows."""
         self.uuid = ""
-        self.known: dict[str, str] = {}
+        self.peer_uuids: dict[str, str] = {}
         """The uuid with which each other member's data was first seen, by member id."""
-        self.met: dict[Process[Any], None] = {}
+        self.accepted_peers: dict[Process[Any], None] = {}
         """Processes whose handshake was accepted."""
         self.peers = machine.simulation.transport.peers_of(self)
         self.disk = SimDiskQueue(
             machine.simulation.loop,
             machine._rng,
             machine.files,
-            machine.job_ns,
+            machine.draw_job_ns,
             self.enter,
-            lambda error: machine.simulation.disk_failed(self, error),
-            lambda error: machine.simulation.broke(self, error),
+            lambda error: machine.simulation.on_disk_failure(self, error),
+            lambda error: machine.simulation.on_process_error(self, error),
         )
         self.node: NodeT
         self.watch: EventSource
         self._turn_ns = turn_ns
         self._soon: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
-        self._turn_planned = False
+        self._soon_scheduled = False
 
     def time(self) -> float:
         """Returns the machine's monotonic time in seconds."""
@@ -191,13 +191,13 @@ class Process(Generic[NodeT]):
     def call_soon(self, callback: Callable[..., object], *args: object) -> None:
         """Schedules a callback after the current action, or `turn_ns` later if that is not 0."""
         self._soon.append((callback, args))
-        if self._turn_ns and not self._turn_planned:
-            self._turn_planned = True
-            self.machine.simulation.loop.after(self._turn_ns, self.enter, self._take_turn)
+        if self._turn_ns and not self._soon_scheduled:
+            self._soon_scheduled = True
+            self.machine.simulation.loop.after(self._turn_ns, self.enter, self._run_soon_callbacks)
 
     def call_later(self, delay: float, callback: Callable[..., object], *args: object) -> None:
         """Schedules a callback after `delay` seconds of the machine's clock."""
-        delay_ns = self.machine.clock.world_ns(delay * 1e9)
+        delay_ns = self.machine.clock.to_simulation_ns(delay * 1e9)
         self.machine.simulation.loop.after(max(1, delay_ns), self.enter, callback, *args)
 
     def enter(self, action: Callable[..., object], *args: Any) -> None:
@@ -216,15 +216,15 @@ class Process(Generic[NodeT]):
                     callback, callback_args = soon.popleft()
                     callback(*callback_args)
         except Exception as error:
-            machine.simulation.broke(self, error)
+            machine.simulation.on_process_error(self, error)
 
     def connection_lost(self, member_id: str) -> None:
         """Tells the node that another member's process has ended, as that machine's kernel reports."""
         self.node.disconnected(member_id)
         self.node.process_ended(member_id)
 
-    def _take_turn(self) -> None:
-        self._turn_planned = False
+    def _run_soon_callbacks(self) -> None:
+        self._soon_scheduled = False
         for _ in range(len(self._soon)):
             callback, args = self._soon.popleft()
             callback(*args)

@@ -68,7 +68,7 @@ class Network:
         """The share of frames that are currently lost."""
         self._orderly = not options.reorder and not options.duplicate
 
-    def channel(self, source: str, target: str) -> Channel:
+    def get_channel(self, source: str, target: str) -> Channel:
         """Returns the link from one machine to another. Its mean delay is drawn on first use."""
         channel = self._channels.get((source, target))
         if channel is None:
@@ -77,7 +77,7 @@ class Network:
             channel = self._channels[(source, target)] = Channel(delay_ns)
         return channel
 
-    def arrivals(self, channel: Channel, repeatable: bool) -> tuple[int, ...]:
+    def draw_arrivals(self, channel: Channel, repeatable: bool) -> tuple[int, ...]:
         """Draws the arrival times of a frame sent now: none, one, or two if it is `repeatable`."""
         random = self._rng.random
         delay = channel.delay_ns * channel.slowed
@@ -91,9 +91,11 @@ class Network:
             channel.last_arrival = arrival
             loss = channel.loss or self.loss
             return () if loss and random() < loss else (arrival,)
-        return self._unorderly(channel, arrival, delay, repeatable)
+        return self._draw_unordered_arrivals(channel, arrival, delay, repeatable)
 
-    def _unorderly(self, channel: Channel, arrival: int, delay: float, repeatable: bool) -> tuple[int, ...]:
+    def _draw_unordered_arrivals(
+        self, channel: Channel, arrival: int, delay: float, repeatable: bool
+    ) -> tuple[int, ...]:
         options, random = self._options, self._rng.random
         if random() < (channel.loss or self.loss):
             return ()
@@ -108,7 +110,7 @@ class Network:
             return (arrival, arrival + int(options.delay_ns * 8 * random()))
         return (arrival,)
 
-    def hears(self, target: str, source: str) -> bool:
+    def can_hear(self, target: str, source: str) -> bool:
         """Returns whether frames from `source` currently get through to `target`."""
         channel = self._channels.get((source, target))
         return channel is None or not channel.cuts
@@ -117,29 +119,29 @@ class Network:
         """Applies a grudge until `repair` is called with the same one."""
         for target in sorted(grudge):
             for source in sorted(grudge[target]):
-                self.channel(source, target).cuts += 1
+                self.get_channel(source, target).cuts += 1
 
     def repair(self, grudge: Mapping[str, Iterable[str]]) -> None:
         """Undoes a `cut` with the same grudge."""
         for target in sorted(grudge):
             for source in sorted(grudge[target]):
-                self.channel(source, target).cuts -= 1
+                self.get_channel(source, target).cuts -= 1
 
-    def channels_of(self, machine: str) -> list[Channel]:
+    def list_channels_of(self, machine: str) -> list[Channel]:
         """Returns the links to and from a machine that have been used so far."""
         return [channel for ends, channel in self._channels.items() if machine in ends]
 
-    def delay_ns(self, source: str, target: str) -> int:
+    def draw_delay_ns(self, source: str, target: str) -> int:
         """Draws the delay of one packet from `source` to `target`, ignoring faults."""
-        return int(self.channel(source, target).delay_ns * self._rng.uniform(0.5, 1.5))
+        return int(self.get_channel(source, target).delay_ns * self._rng.uniform(0.5, 1.5))
 
-    def lose_as_usual(self) -> None:
+    def reset_loss(self) -> None:
         """Restores the baseline loss rate."""
         self.loss = self._options.loss
 
     def heal(self) -> None:
         """Restores all links to their baseline. New frames may overtake those that a clog delayed."""
-        self.lose_as_usual()
+        self.reset_loss()
         for channel in self._channels.values():
             channel.cuts = 0
             channel.clogged_until = channel.last_arrival = 0

@@ -12,23 +12,23 @@ from faultlab.runtime.peers.frames import FIRST_CHANNEL
 from faultlab.sim.hardware.machine import Machine, Process
 from faultlab.sim.hardware.network import Channel, Network
 from faultlab.sim.loop import Loop
-from faultlab.sim.trace import Recorder
+from faultlab.sim.trace import TraceRecorder
 
 _NO_CLOCKS: CarriedClocks = (0, {})
 
 
-class Connected(Protocol):
+class TransportOwner(Protocol):
     """The part of the simulation that the transport uses."""
 
     loop: Loop
     network: Network
-    recorder: Recorder
+    recorder: TraceRecorder
 
-    def machine_of(self, member_id: str) -> Machine[Any]:
+    def get_machine(self, member_id: str) -> Machine[Any]:
         """Returns the machine that a member runs on."""
         ...
 
-    def request_sent(self, channel: int) -> None:
+    def on_request_sent(self, channel: int) -> None:
         """Called when a member sends a request that must not arrive twice."""
         ...
 
@@ -47,9 +47,9 @@ class SimLink:
         self.process = process
         self.target = target
         """The target member's id."""
-        self.machine: Machine[Any] = transport.simulation.machine_of(target)
+        self.machine: Machine[Any] = transport.simulation.get_machine(target)
         """The machine of the target member."""
-        self.channel: Channel = transport.channel_between(process.machine, self.machine)
+        self.channel: Channel = transport.get_channel_between(process.machine, self.machine)
 
     @property
     def connected(self) -> bool:
@@ -65,7 +65,7 @@ class SimLink:
     def send_request(self, channel: int, payload: bytes) -> bool:
         """Sends a request and returns whether it left. It may still be lost on the way."""
         self._transport.send(self, channel, payload)
-        self._transport.simulation.request_sent(channel)
+        self._transport.simulation.on_request_sent(channel)
         return not self.process.ended
 
 
@@ -93,7 +93,7 @@ class SimPeers:
 class Transport:
     """Carries the frames between all processes of one simulation."""
 
-    def __init__(self, simulation: Connected) -> None:
+    def __init__(self, simulation: TransportOwner) -> None:
         self.simulation = simulation
         self._loop = simulation.loop
         self._network = simulation.network
@@ -101,16 +101,16 @@ class Transport:
         self.steps_clocks = True
         """Whether frames advance the logical clocks, on which no member's behaviour depends."""
         self._frames = 0
-        self._lost = 0
+        self._last_lost_frame = 0
         """Frames up to this number are dropped on arrival; see `lose_all`."""
 
     def peers_of(self, process: Process[Any]) -> SimPeers:
         """Creates the empty set of links that a new process starts with."""
         return SimPeers(self, process)
 
-    def channel_between(self, source: Machine[Any], target: Machine[Any]) -> Channel:
+    def get_channel_between(self, source: Machine[Any], target: Machine[Any]) -> Channel:
         """Returns the network's link from one machine to another."""
-        return self._network.channel(source.name, target.name)
+        return self._network.get_channel(source.name, target.name)
 
     def send(self, link: SimLink, channel: int, payload: bytes) -> None:
         """Sends a frame over the simulated network."""
@@ -122,9 +122,9 @@ class Transport:
         machine = process.machine
         clocks = machine.logical_clocks
         carried = clocks.tick() if self.steps_clocks else _NO_CLOCKS
-        self._recorder.frame("sent", machine.name, link.machine.name, number, channel, payload, clocks)
+        self._recorder.record_frame("sent", machine.name, link.machine.name, number, channel, payload, clocks)
         repeatable = channel == FIRST_CHANNEL
-        arrivals = self._network.arrivals(link.channel, repeatable)
+        arrivals = self._network.draw_arrivals(link.channel, repeatable)
         for fault in link.channel.faults:
             disturbed: list[int] = []
             for when in arrivals:
@@ -139,11 +139,11 @@ class Transport:
 
     def lose_all(self) -> None:
         """Drops all frames in flight."""
-        self._lost = self._frames
+        self._last_lost_frame = self._frames
 
     def _drop(self, link: SimLink, number: int, channel: int) -> None:
         source, target = link.process.machine.name, link.machine.name
-        self._recorder.frame("dropped", source, target, number, channel, b"")
+        self._recorder.record_frame("dropped", source, target, number, channel, b"")
 
     def _arrive(
         self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: CarriedClocks
@@ -154,10 +154,10 @@ class Transport:
             receiver is None
             or receiver.id != link.target
             or link.channel.cuts
-            or number <= self._lost
+            or number <= self._last_lost_frame
             # Only the protocol's own messages survive the connection that they were sent on.
             or (channel != FIRST_CHANNEL and (receiver.life != life or sender.ended))
-            or not (sender in receiver.met or self._introduced(sender, receiver))
+            or not (sender in receiver.accepted_peers or self._handshake(sender, receiver))
         ):
             self._drop(link, number, channel)
             return
@@ -166,23 +166,25 @@ class Transport:
         machine = link.machine
         clocks = machine.logical_clocks
         if machine.paused:  # It learns nothing until it resumes, and never if it crashes first.
-            self._recorder.frame("received", sender.machine.name, machine.name, number, channel, b"")
+            self._recorder.record_frame("received", sender.machine.name, machine.name, number, channel, b"")
             receiver.enter(clocks.receive, carried)
         else:
             if self.steps_clocks:
                 clocks.receive(carried)
-            self._recorder.frame("received", sender.machine.name, machine.name, number, channel, b"", clocks)
+            self._recorder.record_frame(
+                "received", sender.machine.name, machine.name, number, channel, b"", clocks
+            )
         receiver.enter(receiver.node.received, sender.id, channel, payload)
 
-    def _introduced(self, sender: Process[Any], receiver: Process[Any]) -> bool:
+    def _handshake(self, sender: Process[Any], receiver: Process[Any]) -> bool:
         """Performs the handshake, and returns whether it is accepted.
 
         A sender whose data has a different uuid than before is refused, unless the simulation admits it.
         """
-        known_uuid = receiver.known.setdefault(sender.id, sender.uuid)
+        known_uuid = receiver.peer_uuids.setdefault(sender.id, sender.uuid)
         if known_uuid != sender.uuid and not self.simulation.admits(sender):
             return False
-        receiver.met[sender] = None
+        receiver.accepted_peers[sender] = None
         receiver.peers.ensure_link(sender.id)
         receiver.node.learned(sender.id, sender.uuid)
         return True

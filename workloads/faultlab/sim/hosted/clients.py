@@ -10,7 +10,7 @@ from faultlab.runtime.resp.encoder import Result, Versioned
 from faultlab.runtime.resp.handler import Kind
 
 from .observer import Reply
-from .world import HostedWorld
+from .world import HostedSimulation
 
 Draw = Callable[[Random, int], list[bytes]]
 """Returns the next request, the command's name first. The number is unique to the request."""
@@ -62,7 +62,7 @@ class _Operation:
     open: bool = True
 
 
-class _Slot(NamedTuple):
+class _ReplySlot(NamedTuple):
     """The destination of one member's reply to one operation."""
 
     pool: "ClientPool"
@@ -74,21 +74,21 @@ class _Slot(NamedTuple):
         del member, term
         simulation = self.pool.simulation
         simulation.loop.after(
-            simulation.network.delay_ns(self.member, "clients"), self.pool.on_reply, self, result
+            simulation.network.draw_delay_ns(self.member, "clients"), self.pool.on_reply, self, result
         )
 
 
 class ClientPool:
     """All clients of one run."""
 
-    def __init__(self, simulation: HostedWorld, clients: Sequence[Client]) -> None:
+    def __init__(self, simulation: HostedSimulation, clients: Sequence[Client]) -> None:
         self.simulation = simulation
         self._clients = clients
         self._idle = list(range(len(clients)))
         self._last: dict[int, Reply | None] = {}
         self._rng = simulation.streams.clients
         self.operations = 0
-        self.answers = 0
+        self.successes = 0
         """The number of operations that succeeded."""
         self.limit: float = simulation.options.clients.operations
         """Clients become idle once they have sent this many requests."""
@@ -97,9 +97,11 @@ class ClientPool:
         """Starts the idle clients at nearly the same time, so that they compete."""
         idle, self._idle = self._idle, []
         for client in idle:
-            self.simulation.loop.after(int(self._pause_ns() * self._rng.random()), self._ask, client)
+            self.simulation.loop.after(
+                int(self._draw_pause_ns() * self._rng.random()), self._send_next, client
+            )
 
-    def on_reply(self, slot: _Slot, result: Result) -> None:
+    def on_reply(self, slot: _ReplySlot, result: Result) -> None:
         """Handles one member's reply. The observer also sees one that arrives after the client gave up."""
         operation, observer = slot.operation, self.simulation.observer
         operation.unanswered -= 1
@@ -110,7 +112,7 @@ class ClientPool:
             operation.results[slot.member] = result
             if self._clients[operation.client].accepts(result, operation.results):
                 operation.accepted = True
-                self.answers += 1
+                self.successes += 1
                 reply = Reply(
                     operation.client,
                     slot.member,
@@ -121,11 +123,11 @@ class ClientPool:
                     version,
                 )
                 observer.replied(reply)
-                self._complete(operation, _shown(result), reply)
+                self._complete(operation, _format_result(result), reply)
         if not operation.unanswered:
-            self._complete(operation, "no convincing answer" if operation.results else _shown(result))
+            self._complete(operation, "no convincing answer" if operation.results else _format_result(result))
 
-    def _ask(self, client: int) -> None:
+    def _send_next(self, client: int) -> None:
         """Sends a client's next request, or makes the client idle once the limit is reached."""
         if self.operations >= self.limit:
             self._idle.append(client)
@@ -140,15 +142,17 @@ class ClientPool:
         targets = behaviour.targets(self._rng, candidates)
         operation = _Operation(client, args, simulation.observer.requested(client, args), len(targets))
         for name in targets:
-            simulation.recorder.record("invoke", name, number=client, text=_shown(b" ".join(args)))
+            simulation.recorder.record("invoke", name, number=client, text=_format_result(b" ".join(args)))
             simulation.loop.after(
-                simulation.network.delay_ns("clients", name), self._arrive, _Slot(self, operation, name)
+                simulation.network.draw_delay_ns("clients", name),
+                self._arrive,
+                _ReplySlot(self, operation, name),
             )
         simulation.loop.after(
             simulation.options.clients.timeout_ns, self._complete, operation, "no answer in time"
         )
 
-    def _arrive(self, slot: _Slot) -> None:
+    def _arrive(self, slot: _ReplySlot) -> None:
         process = self.simulation.machines[slot.member].process
         if process is not None:
             process.enter(process.node.submit, Kind.WRITE, encode_request(slot.operation.args), slot)
@@ -158,11 +162,11 @@ class ClientPool:
             operation.open = False
             self._last[operation.client] = reply
             self.simulation.recorder.record("complete", number=operation.client, text=text)
-            self.simulation.loop.after(self._pause_ns(), self._ask, operation.client)
+            self.simulation.loop.after(self._draw_pause_ns(), self._send_next, operation.client)
 
-    def _pause_ns(self) -> int:
+    def _draw_pause_ns(self) -> int:
         return int(self.simulation.options.clients.pause_ns * self._rng.uniform(0.1, 1.9))
 
 
-def _shown(result: Result) -> str:
+def _format_result(result: Result) -> str:
     return result.decode(errors="replace") if isinstance(result, bytes) else str(result)

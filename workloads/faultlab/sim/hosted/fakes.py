@@ -6,7 +6,7 @@ from typing import Any
 from faultlab.runtime.hosted.protocol import Call, CallResult
 
 from ..hardware.machine import Process
-from ..world import World
+from ..world import Simulation
 
 
 class Fake:
@@ -26,7 +26,7 @@ class Fake:
 class FakeCalls:
     """Carries one process's calls over the simulated network, which may lose the call or its result."""
 
-    def __init__(self, simulation: World[Any], fakes: Mapping[str, Fake], caller: Process[Any]) -> None:
+    def __init__(self, simulation: Simulation[Any], fakes: Mapping[str, Fake], caller: Process[Any]) -> None:
         self._simulation, self._fakes, self._caller = simulation, fakes, caller
 
     def start(self, call: Call, done: Callable[[CallResult], None]) -> None:
@@ -46,11 +46,11 @@ class FakeCalls:
             self._carry(call.sender, server, execute)
 
     def _carry(self, source: str, target: Process[Any], action: Callable[[], None]) -> None:
-        channel = self._simulation.network.channel(source, target.machine.name)
+        channel = self._simulation.network.get_channel(source, target.machine.name)
 
         def arrive() -> None:
             if not channel.cuts:
                 target.enter(action)
 
-        for when in self._simulation.network.arrivals(channel, repeatable=False):
+        for when in self._simulation.network.draw_arrivals(channel, repeatable=False):
             self._simulation.loop.at(when, arrive)

@@ -114,14 +114,14 @@ class Watched:
         return ready
 
 
-def in_words(message: Any) -> str:
+def format_message(message: Any) -> str:
     """Formats a message by its kind and fields: `Promise ballot 3 proposer-1, accepted none, value 'x'`."""
     fields = list(msgspec.structs.asdict(message).items())[2:]  # skips sender and receiver
-    details = ", ".join(f"{name} {_plain(value)}" for name, value in fields)
+    details = ", ".join(f"{name} {_format_field(value)}" for name, value in fields)
     return f"{type(message).__name__} {details}".strip()
 
 
-def _plain(value: Any) -> str:
+def _format_field(value: Any) -> str:
     if isinstance(value, bytes):
         return repr(value)[1:]
     if isinstance(value, tuple):

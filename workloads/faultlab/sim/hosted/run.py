@@ -17,15 +17,15 @@ from ..case import Case
 from ..faults import Faults, Undo
 from ..outcome import SimulationOutcome
 from ..runner import collect_garbage_afterwards, run_phases
-from ..simulation import Simulation
-from ..streams import Streams
+from ..simulation import SimulationSpec
+from ..streams import RandomStreams
 from ..trace import Trace, TraceEvent
 from ..words import TraceFormatter
 from .clients import Client, ClientPool, Draw, StatelessClient
 from .fakes import Fake
-from .observer import Observer, in_words
+from .observer import Observer, format_message
 from .options import CRASH_AT, Options, draw_options, draw_plan
-from .world import HostedWorld, rules_by_member
+from .world import HostedSimulation, expand_rule
 
 _HOST_MARKS = {"power lost by all": "No member had power, at the same moment."}
 _MAX_DRAWS = 1000
@@ -53,10 +53,10 @@ class Simulated(NamedTuple):
     """Changes a seed's options, for example to add clock jumps or a member that lies."""
 
 
-class _Faults(Faults):
+class _HostedFaults(Faults):
     """Adds crashes that wait for a failpoint of the protocol."""
 
-    _simulation: HostedWorld
+    _simulation: HostedSimulation
 
     def stop(self, action: Action, name: str, power: bool) -> Undo | None:
         if action.kind != "crash" or not action.detail:
@@ -96,15 +96,22 @@ def _run(
     trace: Trace | None,
 ) -> SimulationOutcome:
     marks = {**simulated.marks, **_HOST_MARKS}
-    simulation = HostedWorld(
-        simulated.system, simulated.observer, marks, Streams(seed), options, rule, trace, simulated.fakes
+    simulation = HostedSimulation(
+        simulated.system,
+        simulated.observer,
+        marks,
+        RandomStreams(seed),
+        options,
+        rule,
+        trace,
+        simulated.fakes,
     )
     clients = [
         StatelessClient(simulated.draw) if simulated.draw else simulated.client(simulation.settings)
         for _ in range(options.clients.count)
     ]
     pool = ClientPool(simulation, clients)
-    faults = _Faults(simulation, plan)
+    faults = _HostedFaults(simulation, plan)
 
     def start() -> None:
         for name in options.names:
@@ -124,7 +131,7 @@ def _run(
     )
 
 
-def _recover(simulation: HostedWorld, faults: Faults, pool: ClientPool) -> None:
+def _recover(simulation: HostedSimulation, faults: Faults, pool: ClientPool) -> None:
     """Heals all faults, and reports a liveness violation unless a client then gets a reply."""
     faults.end_all()
     simulation.network.heal()
@@ -134,17 +141,17 @@ def _recover(simulation: HostedWorld, faults: Faults, pool: ClientPool) -> None:
     simulation.recorder.record("phase", text="recovery")
     pool.limit = math.inf
     pool.start()
-    before, end = pool.answers, simulation.loop.now + simulation.options.recovery_ns
+    before, end = pool.successes, simulation.loop.now + simulation.options.recovery_ns
     step_ns = simulation.options.recovery_ns // 20
-    while simulation.loop.now < end and pool.answers < before + 3 and simulation.violation is None:
+    while simulation.loop.now < end and pool.successes < before + 3 and simulation.violation is None:
         simulation.loop.run(simulation.loop.now + step_ns)
-    if pool.answers == before and simulation.violation is None:
+    if pool.successes == before and simulation.violation is None:
         simulation.report_violation(
             "", f"liveness: nobody was answered within {simulation.options.recovery_ns / 1e9:.1f} s"
         )
 
 
-def _settle(simulation: HostedWorld, pool: ClientPool) -> None:
+def _settle(simulation: HostedSimulation, pool: ClientPool) -> None:
     """Stops the clients, waits until no member writes, and shows the final state to the observer."""
     simulation.recorder.record("phase", text="calm")
     pool.limit = 0
@@ -152,13 +159,13 @@ def _settle(simulation: HostedWorld, pool: ClientPool) -> None:
     simulation.last_write_ns = simulation.loop.now
     limit_ns = _MAX_QUIET_PERIODS * simulation.options.quiet_ns
     deadline = simulation.loop.now + limit_ns
-    server_writes = simulation.server_writes()
+    server_writes = simulation.count_server_writes()
     while simulation.violation is None:
-        if (latest := simulation.server_writes()) != server_writes:
+        if (latest := simulation.count_server_writes()) != server_writes:
             server_writes, simulation.last_write_ns = latest, simulation.loop.now
         quiet_at = simulation.last_write_ns + simulation.options.quiet_ns
         if simulation.loop.now >= quiet_at:
-            simulation.observer.calm(simulation.final_states())
+            simulation.observer.calm(simulation.get_final_states())
             return
         if simulation.loop.now >= deadline:
             simulation.report_violation(
@@ -177,7 +184,7 @@ def _draw_options(simulated: Simulated, rng: Random, rule: str | None, fixed: Ma
         settings = {name: rng.choice(values) for name, values in simulated.settings.items()} | dict(fixed)
         try:
             simulated.system.parse_settings(settings, options.group)
-            rules_by_member(rule, options.names)
+            expand_rule(rule, options.names)
         except ValueError as error:
             problems[str(error)] += 1
         else:
@@ -219,15 +226,15 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
     @classmethod
     def of(cls, seed: int, rule: str | None, settings: Mapping[str, Any] | None = None) -> "HostedCase":
         """Returns the run of a seed, with `settings` fixed. Raises ValueError for bad settings or members."""
-        streams = Streams(seed)
+        streams = RandomStreams(seed)
         options = _draw_options(cls.simulated, streams.options, rule, settings or {})
         return cls(seed=seed, options=options, plan=draw_plan(streams.stream("plan"), options), rule=rule)
 
     @classmethod
-    def simulation(cls, settings: Mapping[str, Any] | None = None) -> Simulation:
+    def simulation(cls, settings: Mapping[str, Any] | None = None) -> SimulationSpec:
         """Returns the system's SIMULATION, with `settings` fixed in every seed."""
         system, case_of = cls.simulated.system, partial(cls.of, settings=settings)
-        return Simulation(
+        return SimulationSpec(
             system.name, partial(_run_seed, case_of), case_of, cls, cls.simulated.marks, system.rules
         )
 
@@ -243,7 +250,7 @@ def formatter_of(system: HostedSystem, states: Mapping[str, str], routine: type[
     decode = msgspec.msgpack.Decoder(list[system.messages]).decode  # type: ignore[name-defined]
 
     def frame(event: TraceEvent) -> str:
-        return "; ".join(in_words(message) for message in decode(event.data))
+        return "; ".join(format_message(message) for message in decode(event.data))
 
     def is_routine(event: TraceEvent) -> bool:
         return all(isinstance(message, routine) for message in decode(event.data))

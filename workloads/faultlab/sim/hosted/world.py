@@ -16,9 +16,9 @@ from faultlab.runtime.hosted.table import Table
 from faultlab.runtime.hosted.watch import EventRecorder
 from faultlab.sim.hardware.machine import Process
 
-from ..streams import Streams
-from ..trace import Recorder, Trace
-from ..world import World
+from ..streams import RandomStreams
+from ..trace import Trace, TraceRecorder
+from ..world import Simulation
 from .fakes import Fake, FakeCalls
 from .observer import FinalState, Observer, Watched
 from .options import TICK_NS, Options
@@ -27,10 +27,10 @@ _DATA = Path("/data")
 _MAX_TICKS = 5
 
 
-class _Watch(EventRecorder):
+class _TracingWatch(EventRecorder):
     """A member's watch that also writes each event to the trace."""
 
-    def __init__(self, role: str, process: Process[HostedNode], recorder: Recorder) -> None:
+    def __init__(self, role: str, process: Process[HostedNode], recorder: TraceRecorder) -> None:
         machine = process.machine
         super().__init__(machine.name, role, machine.clock, f"{machine.name}/{process.life}")
         self._recorder = recorder
@@ -42,12 +42,12 @@ class _Watch(EventRecorder):
         self._recorder.record("told", self.member, text=event.message)
 
 
-class _Storage(Storage):
+class _ObservedStorage(Storage):
     """Reports each write to the observer, and compacts early so that faults meet compactions."""
 
     min_log_bytes = 2048
 
-    def __init__(self, simulation: "HostedWorld", member: str, new_uuid: str) -> None:
+    def __init__(self, simulation: "HostedSimulation", member: str, new_uuid: str) -> None:
         super().__init__(simulation.machines[member].files, _DATA / member, simulation.system, new_uuid)
         self._simulation, self._member = simulation, member
         if self.uuid == new_uuid:
@@ -62,14 +62,14 @@ class _Storage(Storage):
             self._simulation.observer.rows_durable(self._member, changes)
 
 
-class _Idle(ProtocolRole[Any]):
+class _IdleRole(ProtocolRole[Any]):
     """The protocol on a machine that only runs a fake server."""
 
     def step(self, message: Message) -> None:
         raise TypeError(f"{message.sender} sent a message to the server {self.name}: use call instead")
 
 
-class HostedWorld(World[HostedNode]):
+class HostedSimulation(Simulation[HostedNode]):
     """Simulates one group of members that run a hosted protocol."""
 
     def __init__(
@@ -77,7 +77,7 @@ class HostedWorld(World[HostedNode]):
         system: HostedSystem,
         observer: type[Observer],
         marks: Mapping[str, str],
-        streams: Streams,
+        streams: RandomStreams,
         options: Options,
         rule: str | None,
         trace: Trace | None,
@@ -94,13 +94,13 @@ class HostedWorld(World[HostedNode]):
             marks,
             trace,
             tick_ns=TICK_NS,
-            most_ticks=_MAX_TICKS,
+            max_ticks=_MAX_TICKS,
             drift=options.drift,
             disk_ns=options.disk_ns,
         )
         self.system, self.options = system, options
         self.settings = system.parse_settings(options.settings, options.group)
-        self._rules = options.member_rules | rules_by_member(rule, options.names)
+        self._rules = options.member_rules | expand_rule(rule, options.names)
         self.roles: dict[str, str] = {}
         for role, names in options.group.items():
             self.roles |= dict.fromkeys(names, role)
@@ -127,7 +127,7 @@ class HostedWorld(World[HostedNode]):
         process: Process[HostedNode] = Process(machine, name, 0)
         rng = self.streams.stream(f"member/{name}/{process.life}")
         try:
-            storage = self._storages[name] = _Storage(self, name, f"{rng.getrandbits(128):032x}")
+            storage = self._storages[name] = _ObservedStorage(self, name, f"{rng.getrandbits(128):032x}")
         except (OSError, MemberError) as error:
             machine.files.release_locks()
             self.report_violation(name, f"storage: {name} cannot recover its data: {error}")
@@ -143,47 +143,47 @@ class HostedWorld(World[HostedNode]):
             table=Table(storage.rows),
             signer=Signer(b"simulation", name),
         )
-        self.protocols[name] = self.system.roles.get(role, _Idle)(context, storage.state)
+        self.protocols[name] = self.system.roles.get(role, _IdleRole)(context, storage.state)
         protocol = Watched(self.protocols[name], name, self.observer)
-        watch = _Watch(role, process, self.recorder)
+        watch = _TracingWatch(role, process, self.recorder)
         process.uuid, process.watch = storage.uuid, watch
         host = Host(
             process,
             process.disk,
             process.peers,
             call=FakeCalls(self, self._fakes, process).start,
-            on_failpoint=lambda failpoint: self._reach(process, failpoint),
-            on_broken=lambda error: self.broke(process, error),
+            on_failpoint=lambda failpoint: self._on_failpoint(process, failpoint),
+            on_broken=lambda error: self.on_process_error(process, error),
         )
         process.node = HostedNode(self.system, context, protocol, storage, host, watch)
         process.peers.update_peers({other: ("", 0) for other in self.machines if other != name})
-        self.begin(process)
+        self.register_process(process)
         self.recorder.record("started", name, name, number=process.life, text=role)
         self.recorder.record("role", name, text=role)
         self.observer.started(name, storage.state, process.life)
-        self.begin_ticks(process)
+        self.start_ticks(process)
         return True
 
-    def ended(self, name: str) -> None:
+    def on_process_ended(self, name: str) -> None:
         """Crashes the machine's fake server too."""
         if name in self._fakes:
             self._fakes[name].restart()
 
-    def server_writes(self) -> int:
+    def count_server_writes(self) -> int:
         """Returns the sum of the fake servers' `writes`."""
         return sum(fake.writes for fake in self._fakes.values())
 
-    def final_states(self) -> dict[str, FinalState]:
+    def get_final_states(self) -> dict[str, FinalState]:
         """Returns each member's durable state."""
         return {
             name: FinalState(storage.state, storage.rows, self._fakes.get(name))
             for name, storage in self._storages.items()
         }
 
-    def leader(self) -> Process[HostedNode] | None:
+    def find_leader(self) -> Process[HostedNode] | None:
         """Returns the process that leads in the highest term, if any."""
-        leading = [process for process in self.processes() if self._leads(process)]
-        return max(leading, key=lambda process: cast("_Watch", process.watch).term or 0, default=None)
+        leading = [process for process in self.list_processes() if self._is_leader(process)]
+        return max(leading, key=lambda process: cast("_TracingWatch", process.watch).term or 0, default=None)
 
     def report_violation(self, member: str, violation: str) -> None:
         """Records an invariant violation and stops the run."""
@@ -195,7 +195,7 @@ class HostedWorld(World[HostedNode]):
         """Admits every process, because no durable data is lost in this simulation."""
         return changed is not None
 
-    def _reach(self, process: Process[HostedNode], failpoint: str) -> None:
+    def _on_failpoint(self, process: Process[HostedNode], failpoint: str) -> None:
         trap = self.traps.pop((process.id, failpoint), None)
         if trap is not None:
             self.recorder.record("told", process.id, text=f"{process.id} reaches the moment {failpoint}")
@@ -203,12 +203,12 @@ class HostedWorld(World[HostedNode]):
             process.node.stop()
 
     @staticmethod
-    def _leads(process: Process[HostedNode]) -> bool:
-        watch = cast("_Watch", process.watch)
+    def _is_leader(process: Process[HostedNode]) -> bool:
+        watch = cast("_TracingWatch", process.watch)
         return watch.leader == watch.member
 
 
-def rules_by_member(rule: str | None, members: tuple[str, ...]) -> dict[str, str]:
+def expand_rule(rule: str | None, members: tuple[str, ...]) -> dict[str, str]:
     """Expands `RULE` or `RULE@MEMBER,...`; raises ValueError for an unknown member."""
     if rule is None:
         return {}

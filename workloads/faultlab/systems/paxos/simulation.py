@@ -10,7 +10,7 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.sim.hosted.observer import Observer
 from faultlab.sim.hosted.run import HostedCase, Simulated, formatter_of
 from faultlab.sim.outcome import SimulationOutcome
-from faultlab.sim.simulation import Simulation
+from faultlab.sim.simulation import SimulationSpec
 
 from .protocol import Accept, Ask, Ballot, DurableState, Promise, Refused
 from .system import SYSTEM
@@ -133,4 +133,4 @@ def run_seed(seed: int, rule: str | None = None) -> SimulationOutcome:
     return PaxosCase.of(seed, rule).run()
 
 
-SIMULATION = Simulation("paxos", run_seed, PaxosCase.of, PaxosCase, MARKS, SYSTEM.rules)
+SIMULATION = SimulationSpec("paxos", run_seed, PaxosCase.of, PaxosCase, MARKS, SYSTEM.rules)

@@ -65,24 +65,24 @@ def ids(configuration: ConfigurationStatus) -> dict[str, str]:
     return {member.name: member.id for member in members}
 
 
-def is_exactly(configuration: ConfigurationStatus | None, wanted: Iterable[str]) -> bool:
+def is_exactly(configuration: ConfigurationStatus | None, desired: Iterable[str]) -> bool:
     """Returns whether the voters are exactly these members, and no change is under way."""
     return (
         configuration is not None
         and not configuration.outgoing
         and not configuration.learners
-        and names(configuration.voters) == set(wanted)
+        and names(configuration.voters) == set(desired)
     )
 
 
-def is_confirmed(views: Mapping[str, MemberView], wanted: Iterable[str]) -> bool:
+def is_confirmed(views: Mapping[str, MemberView], desired: Iterable[str]) -> bool:
     """Returns whether a majority of the desired members confirm a committed configuration of exactly them.
 
     Until then, a crash of all members may bring back the previous configuration, which needs its old members.
     To leave that configuration, a majority of it must first have the joint one in its logs (thesis 4.3). So
     no other member can decide, whatever a cut-off leader believes. Pass fresh views.
     """
-    leader, members = believed_leader(views), set(wanted)
+    leader, members = believed_leader(views), set(desired)
     if leader is None or leader.configuration is None or not is_exactly(leader.configuration, members):
         return False
     if leader.commit_index < leader.configuration.index:

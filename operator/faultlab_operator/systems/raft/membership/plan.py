@@ -50,7 +50,7 @@ def rendered(
     pod_names = member_names(cluster.metadata.name, pods)
     voter_groups = [group for group in (configuration.voters, configuration.outgoing) if group]
     return Membership(
-        members=tuple(_address(cluster, name, id_by_name.get(name)) for name in pod_names),
+        members=tuple(_build_address(cluster, name, id_by_name.get(name)) for name in pod_names),
         initial_state="existing",
         pods=pods,
         spare=min((spare_of(len(group)) for group in voter_groups), default=0),
@@ -85,7 +85,7 @@ def number_of(cluster: RaftCluster, member: str) -> int:
     return int(number) if prefix == cluster.metadata.name and number.isdecimal() else -1
 
 
-def _address(cluster: RaftCluster, name: str, member_id: str | None) -> PeerAddress:
+def _build_address(cluster: RaftCluster, name: str, member_id: str | None) -> PeerAddress:
     """Builds a member's address; an initial member's id equals its name and is omitted."""
     joined = member_id if member_id is not None and member_id != name else None
     return PeerAddress(name=name, host=member_host(cluster, name), id=joined)

@@ -33,7 +33,7 @@ class Refusal:
     pod_uid: str
     noted: bool
     """Whether its id is recorded on its pod, which begins the replacement."""
-    why: str
+    explanation: str
     """The member's own explanation; may be empty."""
     blocked: str = ""
     """Why the member cannot be replaced now; empty if it can."""

@@ -100,7 +100,7 @@ def _change(before: RaftClusterStatus, after: RaftClusterStatus) -> str:
 
 
 def _refused(refusal: Refusal, outcome: MembershipResult) -> ConditionValue:
-    detail = f" ({refusal.why})" if refusal.why else ""
+    detail = f" ({refusal.explanation})" if refusal.explanation else ""
     if refusal.blocked:
         clauses = [f"{refusal.name} must be replaced{detail}, but not now: {refusal.blocked}"]
         if outcome.configuration is not None:
@@ -139,8 +139,8 @@ def _learning(configuration: ConfigurationStatus, leader: RaftStatus | None) -> 
     return clauses
 
 
-def _going(configuration: ConfigurationStatus, wanted: Iterable[str]) -> list[str]:
-    leaving = sorted(names((*configuration.voters, *configuration.outgoing)) - set(wanted))
+def _going(configuration: ConfigurationStatus, desired: Iterable[str]) -> list[str]:
+    leaving = sorted(names((*configuration.voters, *configuration.outgoing)) - set(desired))
     return [f"{', '.join(leaving)} {'is' if len(leaving) == 1 else 'are'} to go"] if leaving else []
 
 

@@ -13,7 +13,7 @@ from aiohttp.test_utils import TestServer
 from faultlab.contract.observatory import TOKEN_HEADER
 from faultlab.course import catalogue, play
 from faultlab.course.experiments import run_experiment
-from faultlab_operator.http.observatory.lessons import Lessons, Played, Progress
+from faultlab_operator.http.observatory.lessons import CourseHandlers, Played, Progress
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.example_lab import PREFIX, ExampleLab
@@ -54,12 +54,12 @@ class StagedRuns:
 
 @pytest_asyncio.fixture
 async def runs() -> AsyncIterator[StagedRuns]:
-    staged, lessons, app = StagedRuns(), Lessons(Mock(), Mock(), Mock()), web.Application()
+    staged, lessons, app = StagedRuns(), CourseHandlers(Mock(), Mock(), Mock()), web.Application()
     course = f"{PREFIX}/v1/course"
     app.add_routes(ExampleLab().routes())
-    app.router.add_get(course, lessons.contents)
-    app.router.add_get(course + "/{name}", lessons.opening)
-    app.router.add_post(course + "/{name}/comparison", lessons.comparison)
+    app.router.add_get(course, lessons.get_contents)
+    app.router.add_get(course + "/{name}", lessons.get_opening)
+    app.router.add_post(course + "/{name}/comparison", lessons.compare_runs)
     app.router.add_post(course + "/{name}/live", staged.start)
     app.router.add_get(course + "/{name}/live/{uid}", staged.result)
     async with TestServer(app) as server:

@@ -9,7 +9,7 @@ import pytest
 from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.contract.observatory import Change, Gone, Lab, Spread, System, Tick
 from faultlab_operator.common.times import format_time
-from faultlab_operator.http.observatory.journal import AT_ONCE_BYTES, Journal
+from faultlab_operator.http.observatory.journal import READ_BATCH_BYTES, Journal
 from faultlab_operator.replay.throughput import Throughput
 
 from tests.support.polling import MAX_WAIT_S
@@ -20,7 +20,7 @@ def system(at_ms: int, name: str = "demo", leader: str | None = None) -> System:
 
 
 def lab_of(journal: Journal, now_ms: int, back_ms: int = 0) -> Lab:
-    return msgspec.json.decode(journal.lab(now_ms, back_ms)[0], type=Lab)
+    return msgspec.json.decode(journal.encode_lab(now_ms, back_ms)[0], type=Lab)
 
 
 def events(data: bytes) -> dict[str, Change]:
@@ -57,7 +57,7 @@ def test_the_past_has_its_own_state_and_all_that_followed(journal: Journal) -> N
     for at_ms, leader in ((1000, "a"), (2000, "b"), (3000, "c")):
         journal.add(system(at_ms, leader=leader), at_ms)
     assert lab_of(journal, 3500, 1000).systems == (system(2000, leader="b"),)
-    _, first = journal.lab(3500, 1000)
+    _, first = journal.encode_lab(3500, 1000)
     found = journal.read(first)
     assert found is not None
     assert list(events(found[0]).values()) == [system(3000, leader="c")]
@@ -69,7 +69,7 @@ def test_what_is_older_than_the_hour_stays_as_state_alone() -> None:
     journal.add(Tick(1), 1)
     journal.add(Tick(200), 200)
     assert journal.read(1) is None
-    assert journal.after("life-0") is None
+    assert journal.find_entry_after("life-0") is None
     assert lab_of(journal, 200, 100).systems == (system(0, leader="a"),)
 
 
@@ -83,7 +83,7 @@ def test_bytes_are_bounded() -> None:
 def test_a_broken_stream_is_taken_up_behind_the_last_event(journal: Journal) -> None:
     for at_ms in range(5):
         journal.add(Tick(at_ms), at_ms)
-    found = journal.read(journal.after("life-2") or 0)
+    found = journal.read(journal.find_entry_after("life-2") or 0)
     assert found is not None
     assert list(events(found[0])) == ["life-3", "life-4", "life-5"]
 
@@ -94,7 +94,7 @@ def test_a_broken_stream_is_taken_up_behind_the_last_event(journal: Journal) -> 
 def test_ids_that_are_not_of_this_journal_begin_anew(journal: Journal, event_id: str) -> None:
     for at_ms in range(5):
         journal.add(Tick(at_ms), at_ms)
-    assert journal.after(event_id) is None
+    assert journal.find_entry_after(event_id) is None
 
 
 def test_nobody_is_given_everything_at_once(journal: Journal) -> None:
@@ -104,7 +104,7 @@ def test_nobody_is_given_everything_at_once(journal: Journal) -> None:
     while first < journal.end:
         found = journal.read(first)
         assert found is not None
-        assert len(found[0]) < AT_ONCE_BYTES + 1000
+        assert len(found[0]) < READ_BATCH_BYTES + 1000
         seen, first = seen + found[0].count(b"data: "), found[1]
     assert seen == 3000
 

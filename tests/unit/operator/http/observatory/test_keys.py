@@ -8,13 +8,18 @@ import pytest_asyncio
 from aiohttp import web
 
 from faultlab_operator.http.observatory import keys
-from faultlab_operator.http.observatory.keys import Request, Where, answer_of, typed
+from faultlab_operator.http.observatory.keys import (
+    KeyRequest,
+    MemberAddress,
+    format_command,
+    send_key_request,
+)
 
 from tests.unit.workloads.load.fake_member import serving, store
 
 
-def at(port: int) -> Where:
-    return Where("lab", "demo", "demo-1", "127.0.0.1", port)
+def at(port: int) -> MemberAddress:
+    return MemberAddress("lab", "demo", "demo-1", "127.0.0.1", port)
 
 
 @pytest_asyncio.fixture
@@ -26,10 +31,10 @@ async def http() -> AsyncIterator[aiohttp.ClientSession]:
 async def test_what_was_written_is_read_and_says_who_answered(http: aiohttp.ClientSession) -> None:
     with serving(store()) as member:
         where = at(member.port)
-        assert (await answer_of(http, "faultlab", where, Request("k"))).value is None
-        written = await answer_of(http, "faultlab", where, Request("k", "ä b"))
+        assert (await send_key_request(http, "faultlab", where, KeyRequest("k"))).value is None
+        written = await send_key_request(http, "faultlab", where, KeyRequest("k", "ä b"))
         assert (written.value, written.member, written.term) == ("OK", "m-0", 3)
-        read = await answer_of(http, "sharded", where, Request("k"))
+        read = await send_key_request(http, "sharded", where, KeyRequest("k"))
     assert (read.value, read.error) == ("ä b", "")
 
 
@@ -46,7 +51,7 @@ async def test_no_answer_is_reported_to_be_none(
     http: aiohttp.ClientSession, reply: Callable[[list[bytes]], bytes | None], expected: str
 ) -> None:
     with serving(reply) as member:
-        found = await answer_of(http, "redis", at(member.port), Request("k", "v"))
+        found = await send_key_request(http, "redis", at(member.port), KeyRequest("k", "v"))
     assert found.value is None
     assert expected in found.error
     assert found.member == "demo-1"
@@ -57,7 +62,7 @@ async def test_a_member_that_says_nothing_is_not_waited_for(
 ) -> None:
     monkeypatch.setattr(keys, "TIMEOUT_S", 0.1)
     with serving(lambda _: b"") as member:
-        found = await answer_of(http, "redis", at(member.port), Request("k", "v"))
+        found = await send_key_request(http, "redis", at(member.port), KeyRequest("k", "v"))
     assert "may have been written" in found.error
 
 
@@ -81,14 +86,16 @@ async def test_etcd_is_asked_by_its_gateway(http: aiohttp.ClientSession) -> None
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0).start()
     where = at(runner.addresses[0][1])
-    assert (await answer_of(http, "etcd", where, Request("k"))).value is None
-    assert (await answer_of(http, "etcd", where, Request("k", "v"))).term == 4
-    assert (await answer_of(http, "etcd", where, Request("k"))).value == "v"
+    assert (await send_key_request(http, "etcd", where, KeyRequest("k"))).value is None
+    assert (await send_key_request(http, "etcd", where, KeyRequest("k", "v"))).term == 4
+    assert (await send_key_request(http, "etcd", where, KeyRequest("k"))).value == "v"
     await runner.cleanup()
 
 
 def test_the_same_can_be_typed() -> None:
-    assert typed("faultlab", at(7000), Request("a key", "it's")) == (
+    assert format_command("faultlab", at(7000), KeyRequest("a key", "it's")) == (
         "faultlab connect demo --member demo-1 -n lab SET 'a key' 'it'\"'\"'s'"
     )
-    assert typed("etcd", at(2379), Request("k")).endswith("-- etcdctl --endpoints 127.0.0.1:2379 get k")
+    assert format_command("etcd", at(2379), KeyRequest("k")).endswith(
+        "-- etcdctl --endpoints 127.0.0.1:2379 get k"
+    )

@@ -122,7 +122,7 @@ async def test_few_wait_for_a_simulation_and_nobody_for_one_that_is_known(
             await may_end.wait()
         return msgspec.json.encode(Run(origin="simulated", settings={}, facts={}, steps=()))
 
-    monkeypatch.setattr(lessons, "output_of", simulate)
+    monkeypatch.setattr(lessons, "run_module", simulate)
     monkeypatch.setattr(lessons, "MAX_WAITING", 1)
     path = "/v1/course/leader-cut-off/run?seed="
     await got(page, f"{path}1")

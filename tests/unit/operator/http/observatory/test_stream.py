@@ -19,7 +19,7 @@ from faultlab.contract.run import CheckRecord, OperationCounts, VerdictDocument
 from faultlab_operator.common.times import format_time
 from faultlab_operator.http.observatory import stream
 from faultlab_operator.http.observatory.journal import Journal
-from faultlab_operator.http.server import SHUTDOWN_S, start
+from faultlab_operator.http.server import SHUTDOWN_TIMEOUT_S, start
 from faultlab_operator.runs.record import VERDICT_FILE
 from faultlab_operator.scenario.retention import ending
 
@@ -248,7 +248,9 @@ async def leads(page: aiohttp.ClientSession, member: str) -> bool:
 async def test_members_are_asked_often_only_while_somebody_watches(
     page: aiohttp.ClientSession, lab: Room, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(stream, "SILENCE_S", 0.05)  # a browser that has gone is noticed when it is written to
+    monkeypatch.setattr(
+        stream, "KEEP_ALIVE_S", 0.05
+    )  # a browser that has gone is noticed when it is written to
     lab.cache.put(cluster())
     assert not lab.hub.in_a_hurry
     async with page.get("/v1/lab/stream"):
@@ -259,7 +261,7 @@ async def test_members_are_asked_often_only_while_somebody_watches(
 async def test_one_viewer_too_many_is_asked_to_come_again(
     page: aiohttp.ClientSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(stream, "MOST_VIEWERS", 1)
+    monkeypatch.setattr(stream, "MAX_VIEWERS", 1)
     async with page.get("/v1/lab/stream"):
         answer = await page.get("/v1/lab/stream")
         assert (answer.status, answer.headers["Retry-After"]) == (503, "10")
@@ -289,7 +291,7 @@ async def test_streams_end_with_the_server(virtual_time: VirtualTime, lab: Room)
         answer = await session.get("/v1/lab/stream")
         since = virtual_time()
         await pages.close()
-        assert virtual_time() - since < SHUTDOWN_S
+        assert virtual_time() - since < SHUTDOWN_TIMEOUT_S
         assert b'"type":"lab"' in await answer.read()
 
 
@@ -305,16 +307,16 @@ async def test_past_runs_are_replayed_and_others_are_not_there(
 class Nobody:
     """A watching that watches nothing."""
 
-    def watched(self) -> Any:
+    def track_viewer(self) -> Any:
         return contextlib.nullcontext()
 
 
 async def test_a_viewer_that_is_too_slow_gets_the_lab_instead_of_all_that_it_missed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(stream, "BEHIND_MS", 50)
+    monkeypatch.setattr(stream, "MAX_LAG_MS", 50)
     journal, app = Journal("life", ""), web.Application()
-    app.add_routes(stream.Stream(journal, Nobody()).routes())  # type: ignore[arg-type]
+    app.add_routes(stream.LabStream(journal, Nobody()).routes())  # type: ignore[arg-type]
     async with TestClient(TestServer(app)) as client:
         answer = await client.get("/v1/lab/stream")
         updates = changes(answer)

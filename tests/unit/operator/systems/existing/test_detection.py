@@ -221,7 +221,7 @@ async def test_http_and_tls_are_recognised(http: aiohttp.ClientSession, tmp_path
 
     certificates = make_certificates([])
     certificates.write(tmp_path)
-    tls = certificates.server_context(tmp_path)
+    tls = certificates.make_server_context(tmp_path)
     for serve, context, found in ((answer, None, "http"), (answer, tls, "tls"), (hang_up, None, "unknown")):
         async with await asyncio.start_server(serve, HERE, 0, ssl=context) as server:
             assert await recognise(http, HERE, server.sockets[0].getsockname()[1]) == found

@@ -184,7 +184,12 @@ def test_only_who_ended_for_want_of_its_data_and_does_not_run_is_replaced() -> N
     assert (bool(again.blocked), again.queued) == (True, True), "it may be well this time"
     refusal = next_refusal(configuration, [pod("demo-1", EXIT_DATA)], seen)
     assert refusal is not None
-    assert (refusal.name, refusal.id, refusal.why, refusal.blocked) == ("demo-1", "demo-1", "damaged", "")
+    assert (refusal.name, refusal.id, refusal.explanation, refusal.blocked) == (
+        "demo-1",
+        "demo-1",
+        "damaged",
+        "",
+    )
     assert next_refusal(configuration, [pod("demo-7", EXIT_DATA)], seen) is None, "it is no member"
 
 

@@ -13,7 +13,7 @@ from faultlab.course.experiments.systems import byzantine, paxos, raft, shop
 from faultlab.course.mechanism import Cell, Logs, Panel, Quorum, Quorums, Ring, Table
 from faultlab.course.run import Run, Step, Value
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.slow_links
 
 PanelT = TypeVar("PanelT", bound=Panel)
 
@@ -81,7 +81,7 @@ def checked_members(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         picture = take_picture(self)
         step = Step(at_ms=0, text="", members=picture.members, state=picture.state)
         logs = {log.name: log for log in panel(step, Logs).logs}
-        for process in self.simulation.processes():
+        for process in self.simulation.list_processes():
             name, core = process.machine.name, process.node.core
             shown = {
                 index: entry for entry in logs[name].entries for index in range(entry.first, entry.last + 1)

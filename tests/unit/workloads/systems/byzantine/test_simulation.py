@@ -6,7 +6,7 @@ import pytest
 
 from faultlab.systems.byzantine.simulation import SIMULATION, ByzantineCase
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.slow_links
 
 FIRST_LIES = {"liars": 1, "firstLiar": 0, "lie": "equivocate"}
 BROKEN = {

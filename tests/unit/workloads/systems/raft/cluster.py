@@ -92,7 +92,7 @@ class Cluster:
         """What starts the members that run another version of the program."""
         self.processes: dict[int, Process] = {}
 
-    program = (sys.executable, "-c", PROGRAM)
+    find_program = (sys.executable, "-c", PROGRAM)
     wait_for = staticmethod(wait_for)
 
     def address(self, index: int) -> dict[str, Any]:

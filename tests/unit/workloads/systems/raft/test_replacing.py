@@ -128,7 +128,7 @@ def test_without_a_majority_of_the_others_nobody_is_replaced(make_cluster: MakeC
     cluster.config_path(2).write_text(cluster.config_path(0).read_text().replace("data-0", "data-2"))
     done = subprocess.run(
         [
-            *(cluster.program[:-1]),
+            *(cluster.find_program[:-1]),
             program,
             "raft",
             "--config",

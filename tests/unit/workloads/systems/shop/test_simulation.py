@@ -8,7 +8,7 @@ from faultlab.sim.loop import MS
 from faultlab.systems.shop.messaging.position import LogPosition
 from faultlab.systems.shop.simulation import SIMULATION, ShopCase
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.slow_links
 
 TWO_PHASE = {"transactions": "twoPhaseCommit"}
 ORCHESTRATION = {"transactions": "saga", "coordination": "orchestration"}

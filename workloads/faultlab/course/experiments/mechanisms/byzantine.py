@@ -1,12 +1,12 @@
 """Panels that show what each honest member of a Byzantine group received, and the quorum that it has."""
 
 from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, make_row
-from faultlab.sim.hosted.world import HostedWorld
+from faultlab.sim.hosted.world import HostedSimulation
 from faultlab.systems.byzantine.messages import Kind
 from faultlab.systems.byzantine.protocol import Replica
 
 
-def build_byzantine_panels(simulation: HostedWorld) -> tuple[Panel, ...]:
+def build_byzantine_panels(simulation: HostedSimulation) -> tuple[Panel, ...]:
     """Returns the honest members' state. What a liar believes explains nothing."""
     liars = simulation.settings.liars_among(tuple(simulation.machines))
     honest: list[Replica] = [protocol for name, protocol in simulation.protocols.items() if name not in liars]

@@ -5,7 +5,7 @@ from typing import Any, Literal, NamedTuple
 
 from faultlab.contract.clocks import Stamp
 from faultlab.course.mechanism import Cell, Panel, Table, make_row
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 
 from .values import format_time_of_day
 
@@ -18,7 +18,7 @@ class StampedWrite(NamedTuple):
 
 
 def build_clock_panels(
-    simulation: World[Any], kind: Literal["lamport", "vector", "entries"], writes: Sequence[StampedWrite]
+    simulation: Simulation[Any], kind: Literal["lamport", "vector", "entries"], writes: Sequence[StampedWrite]
 ) -> tuple[Panel, ...]:
     """Returns the panels for one kind of clock. The kind `entries` shows each entry of the vectors."""
     now = {name: machine.logical_clocks.now() for name, machine in simulation.machines.items()}

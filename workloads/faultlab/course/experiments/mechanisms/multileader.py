@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from itertools import chain
 
 from faultlab.course.mechanism import Cell, Panel, Row, Table, make_row
-from faultlab.sim.hosted.world import HostedWorld
+from faultlab.sim.hosted.world import HostedSimulation
 from faultlab.systems.multileader.datatypes import Item
 from faultlab.systems.multileader.messages import Write
 from faultlab.systems.multileader.protocol import Site
@@ -12,7 +12,7 @@ from faultlab.systems.multileader.protocol import Site
 from .values import format_time_of_day, format_values
 
 
-def build_multileader_panels(simulation: HostedWorld, keys: Sequence[str]) -> tuple[Panel, ...]:
+def build_multileader_panels(simulation: HostedSimulation, keys: Sequence[str]) -> tuple[Panel, ...]:
     """Returns each site's copy of these keys, and the writes that it has sent or holds back."""
     sites: dict[str, Site] = simulation.protocols
     copy_rows: list[Row] = []
@@ -20,7 +20,7 @@ def build_multileader_panels(simulation: HostedWorld, keys: Sequence[str]) -> tu
         cells = [_build_copy_cell(site, key) for key in keys]
         copy_rows.append(make_row(name, *cells))
     copies = Table(title="Copies", columns=("site", *keys), rows=tuple(copy_rows))
-    running = [process.machine.name for process in simulation.processes()]
+    running = [process.machine.name for process in simulation.list_processes()]
     under_way = Table(
         title="Writes on their way",
         columns=("site", "sent, not yet confirmed", "received, but held back"),

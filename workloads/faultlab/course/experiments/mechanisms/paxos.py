@@ -1,20 +1,20 @@
 """Panels that show the promised and accepted ballots of Paxos, and the proposers' majorities."""
 
 from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, make_row
-from faultlab.sim.hosted.world import HostedWorld
+from faultlab.sim.hosted.world import HostedSimulation
 from faultlab.systems.paxos.protocol import Ballot, DurableState, Proposer
 
 _NONE = "none"
 
 
-def build_paxos_panels(simulation: HostedWorld) -> tuple[Panel, ...]:
+def build_paxos_panels(simulation: HostedSimulation) -> tuple[Panel, ...]:
     """Returns the acceptors' and the proposers' state. A member that is down shows what is on its disk."""
     acceptors: list[Row] = []
     proposers: list[Row] = []
     quorums: list[Quorum] = []
     for name, protocol in simulation.protocols.items():
         is_up = simulation.machines[name].process is not None
-        durable = protocol.durable if is_up else simulation.final_states()[name].durable
+        durable = protocol.durable if is_up else simulation.get_final_states()[name].durable
         if simulation.roles[name] == "acceptor":
             acceptors.append(_build_acceptor_row(name, durable))
         elif isinstance(protocol, Proposer) and is_up:

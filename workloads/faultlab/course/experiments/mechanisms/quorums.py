@@ -7,7 +7,7 @@ from functools import reduce
 
 from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Table, Vote, make_row
 from faultlab.runtime.hosted.protocol import MemberContext
-from faultlab.sim.hosted.world import HostedWorld
+from faultlab.sim.hosted.world import HostedSimulation
 from faultlab.systems.leaderless import messages
 from faultlab.systems.leaderless.commands import Command
 from faultlab.systems.leaderless.merkle import ROOT, MerkleTree
@@ -36,7 +36,7 @@ class QuorumTracker:
         self.system = SYSTEM._replace(roles={"node": self._create})
 
     def state(
-        self, simulation: HostedWorld, keys: Sequence[str], *, clocks: bool = False
+        self, simulation: HostedSimulation, keys: Sequence[str], *, clocks: bool = False
     ) -> tuple[Panel, ...]:
         """Returns the copies of these keys, or else the Merkle trees. `clocks` adds the wall clocks."""
         if not keys:
@@ -119,9 +119,9 @@ def _describe_overlap(settings: messages.Settings) -> str:
     return f"{numbers} W + R is not above N, so a read may miss every member that took a write."
 
 
-def get_records(simulation: HostedWorld, member: str, key: str) -> dict[str, Record]:
+def get_records(simulation: HostedSimulation, member: str, key: str) -> dict[str, Record]:
     """Returns what is on a member's disk, by owner: its own copy if it is one, and its hints for others."""
-    rows, encoded = simulation.final_states()[member].table, key.encode()
+    rows, encoded = simulation.get_final_states()[member].table, key.encode()
     owners = preference_list(encoded, tuple(simulation.machines))[: simulation.settings.copies]
     return {
         owner: rows.get((owner, encoded), messages.Row()).record
@@ -135,7 +135,9 @@ def merge_records(records: Iterable[Record]) -> Record:
     return reduce(Record.merge, records, Record())
 
 
-def _build_copies_table(simulation: HostedWorld, key: str, write: _Request | None, *, clocks: bool) -> Table:
+def _build_copies_table(
+    simulation: HostedSimulation, key: str, write: _Request | None, *, clocks: bool
+) -> Table:
     records_by_member = {member: get_records(simulation, member, key) for member in simulation.protocols}
     all_records: list[Record] = []
     for records in records_by_member.values():
@@ -197,7 +199,7 @@ def _format_vector(record: Record, winner: Record, members: Sequence[str]) -> st
     return ", ".join(entries)
 
 
-def _build_merkle_table(simulation: HostedWorld) -> Table:
+def _build_merkle_table(simulation: HostedSimulation) -> Table:
     """Compares the top of the members' trees. Each has one for every peer, over the keys that both own."""
     nodes: dict[str, Node] = simulation.protocols
     rows = [make_row("keys", *(str(len(node.table)) for node in nodes.values()))]

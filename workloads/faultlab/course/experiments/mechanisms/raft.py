@@ -44,7 +44,7 @@ def build_raft_panels(
     A member that is down shows the term, the vote and the log that it had synced. A write to a key in
     `labels` is shown by that label.
     """
-    latest = map(simulation.latest_process, simulation.machines if names is None else names)
+    latest = map(simulation.find_latest_process, simulation.machines if names is None else names)
     processes = [process for process in latest if process is not None]
     members = Table(
         title="Terms and timers",

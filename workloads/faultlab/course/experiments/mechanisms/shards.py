@@ -56,7 +56,7 @@ def nodes_by_slot(shard_map: ShardMap) -> list[str]:
 def _get_shard_keys(simulation: ShardsSimulation, shard_map: ShardMap, shard: ShardId) -> list[bytes]:
     """Returns the keys in the shard's fullest copy, even if its node is down."""
     placed, copies = shard_map.shards[shard], []
-    for process in filter(None, map(simulation.latest_process, placed.nodes)):
+    for process in filter(None, map(simulation.find_latest_process, placed.nodes)):
         member = process.node.groups.get(placed.group)
         if member is not None and isinstance(member.store, ShardStore):
             copies.append(member.store.list_keys_in(shard_map.ranges_of(shard), None))
@@ -134,7 +134,7 @@ def _build_range_cell(shard_map: ShardMap, shard: ShardId) -> Cell:
 
 
 def _build_leader_cell(simulation: ShardsSimulation, group: GroupId, nodes: Sequence[str]) -> Cell:
-    running = [process for process in simulation.processes() if process.machine.name in nodes]
+    running = [process for process in simulation.list_processes() if process.machine.name in nodes]
     leaders = [
         process.machine.name
         for process in running
@@ -167,7 +167,8 @@ def _build_nodes_table(
     load: Mapping[str, float] | None,
 ) -> Table:
     led = {
-        process.machine.name: _get_led_shards(process.node, current_map) for process in simulation.processes()
+        process.machine.name: _get_led_shards(process.node, current_map)
+        for process in simulation.list_processes()
     }
     if load is None:
         totals = {number: counts.total() for number, counts in requests.items()}
@@ -177,7 +178,7 @@ def _build_nodes_table(
     if shows_maps:
         columns.append("its copy of the map")
     rows = []
-    for name in filter(simulation.latest_process, simulation.machines):
+    for name in filter(simulation.find_latest_process, simulation.machines):
         process = simulation.machines[name].process
         if process is None:
             rows.append(make_row(name, Cell(text="down", tone="bad"), *[""] * (len(columns) - 2)))

@@ -21,7 +21,7 @@ from faultlab.course.mechanism import (
     align_logs,
     make_row,
 )
-from faultlab.sim.hosted.world import HostedWorld
+from faultlab.sim.hosted.world import HostedSimulation
 from faultlab.systems.shop.servers.commands import LOCKED, Envelope, Sql, Transaction
 from faultlab.systems.shop.servers.fakes import FakePostgres, FakeRabbitMQ
 from faultlab.systems.shop.services.contract import REFUSALS, STEPS
@@ -38,7 +38,7 @@ _BOOKKEEPING = ("inbox", "ledger")
 class ShopTracker:
     """Reads a shop's servers, and remembers what they do not keep: votes, refusals and acknowledgements."""
 
-    def __init__(self, simulation: HostedWorld, show: Collection[str]) -> None:
+    def __init__(self, simulation: HostedSimulation, show: Collection[str]) -> None:
         """`show` has the experiment's topics, which add the outbox and the inbox."""
         self._simulation, self._show = simulation, show
         self._orders: list[str] = []
@@ -92,7 +92,7 @@ class ShopTracker:
     # The databases.
 
     def _database(self, service: str) -> FakePostgres:
-        fake = self._simulation.final_states()[f"{service}-db-0"].fake
+        fake = self._simulation.get_final_states()[f"{service}-db-0"].fake
         assert isinstance(fake, FakePostgres)
         return fake
 
@@ -157,7 +157,7 @@ class ShopTracker:
     def _build_decisions_table(self) -> Table:
         rows = []
         for name in self._simulation.options.group.get("coordinator", ()):
-            on_disk = self._simulation.final_states()[name].table
+            on_disk = self._simulation.get_final_states()[name].table
             logged = [f"commit {order_of(transaction)}" for transaction in on_disk]
             rows.append(make_row(name, Cell(text=", ".join(logged), tone="main") if logged else "empty"))
         return Table(
@@ -254,7 +254,7 @@ class ShopTracker:
 
     @property
     def _broker(self) -> FakeRabbitMQ:
-        fake = self._simulation.final_states()["broker-0"].fake
+        fake = self._simulation.get_final_states()["broker-0"].fake
         assert isinstance(fake, FakeRabbitMQ)
         return fake
 
@@ -280,7 +280,7 @@ class ShopTracker:
             if role == "projector":  # It stores no offset.
                 offset = 0 if self._is_down(reader) else self._applied.get(reader, 0)
             else:
-                offset = self._simulation.final_states()[reader].durable.offset
+                offset = self._simulation.get_final_states()[reader].durable.offset
             entries = tuple(
                 Entry(first=position, last=position, text=self._label(envelope), settled=position < offset)
                 for position, envelope in enumerate(self._broker.stored(role))

@@ -16,8 +16,8 @@ from faultlab.runtime.hosted.system import HostedSystem
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hosted.observer import Observer
 from faultlab.sim.hosted.options import Options
-from faultlab.sim.hosted.world import HostedWorld
-from faultlab.sim.streams import Streams
+from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.leaderless import messages as quorum
 from faultlab.systems.leaderless.merkle import ROOT
@@ -40,7 +40,7 @@ class _RepairObserver(Observer):
 
 
 class _HostedStore(Store):
-    simulation: HostedWorld
+    simulation: HostedSimulation
 
     def __init__(self, system: HostedSystem, experiment: Experiment, seed: int, trace: Trace) -> None:
         self.system = system
@@ -48,8 +48,8 @@ class _HostedStore(Store):
         # Disks take no time, so the step that shows a message also shows what it has changed.
         options = Options(roles=roles, network=NETWORK, drift=0.0, disk_ns=1, settings=experiment.settings)
         try:
-            self.simulation = HostedWorld(
-                self.system, _RepairObserver, {}, Streams(seed), options, None, trace, {}
+            self.simulation = HostedSimulation(
+                self.system, _RepairObserver, {}, RandomStreams(seed), options, None, trace, {}
             )
         except ValueError as error:
             raise ExperimentError(f"simulated.settings: {error}") from error

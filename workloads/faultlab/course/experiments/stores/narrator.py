@@ -108,7 +108,7 @@ class Narrator:
         at_ms = round((simulation.loop.now - self._began_ns) / MS, 1)
         clients = [self._clients[name] for name in sorted(self._clients)]
         members = (*map(self._describe_member, names), *clients)
-        hears = simulation.network.hears
+        hears = simulation.network.can_hear
         cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
         if self._clocks == "none":
             state = self.store.build_panels()

@@ -115,7 +115,7 @@ class ScriptRunner:
             case s.Delay(ms=ms, between=between):
                 names = [self._get_member_name(number) for number in between] or self._store.names
                 for source, target in permutations(names, 2):
-                    self._simulation.network.channel(source, target).faults = [
+                    self._simulation.network.get_channel(source, target).faults = [
                         lambda when, *_: (when + ms * MS,)
                     ]
                 whom = format_sorted_list(names) if between else "any two servers"
@@ -138,7 +138,7 @@ class ScriptRunner:
                 self._simulation.machines[self._get_member_name(at)].pause()
                 return f"{self._get_member_name(at)} is paused."
             case s.Stop(at=at):
-                self._simulation.end(self._get_member_name(at), power=False, reason="killed")
+                self._simulation.end_process(self._get_member_name(at), power=False, reason="killed")
                 return f"{self._get_member_name(at)} is killed."
         return self._store.resize(action.by)
 

@@ -10,7 +10,7 @@ from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.core import messages
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
@@ -45,15 +45,15 @@ class Raft(Store):
             drift=0.0,
             network=NETWORK,
         )
-        self.simulation = RaftSimulation(Streams(seed), options, trace=trace)
+        self.simulation = RaftSimulation(RandomStreams(seed), options, trace=trace)
         self.names = options.names
         self._watched = experiment.watch
         self._leader = self.names[0]
 
     def start(self) -> None:
         super().start()
-        self.simulation.processes()[0].node.core.campaign_early()
-        self.run_until(self.simulation.leader, "a leader")
+        self.simulation.list_processes()[0].node.core.campaign_early()
+        self.run_until(self.simulation.find_leader, "a leader")
 
     def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
         spec = COMMANDS.get(args[0].decode())
@@ -84,7 +84,7 @@ class Raft(Store):
         return None
 
     def describe_changes(self) -> str:
-        leader = self.simulation.leader()
+        leader = self.simulation.find_leader()
         if leader is None or leader.machine.name == self._leader:
             return ""
         self._leader = leader.machine.name

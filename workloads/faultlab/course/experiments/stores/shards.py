@@ -14,7 +14,7 @@ from faultlab.course.facts.stores import load_facts, movement_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Member, Value
 from faultlab.runtime.resp.handler import Slot
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
 from faultlab.systems.sharding.commands import COMMANDS, prepare
 from faultlab.systems.sharding.directory import changes
@@ -86,7 +86,7 @@ class Shards(Store):
             part_keys=100,
             network=NETWORK,
         )
-        self.simulation = _HotKeySimulation(Streams(seed), options, None, trace)
+        self.simulation = _HotKeySimulation(RandomStreams(seed), options, None, trace)
         self._nodes = self.simulation.config.settings.nodes
         self._size = experiment.members
         self.names = options.names[: self._size]
@@ -116,7 +116,7 @@ class Shards(Store):
 
     def start(self) -> None:
         super().start()
-        self.simulation.processes()[0].node.groups[DIRECTORY].node.core.campaign_early()
+        self.simulation.list_processes()[0].node.groups[DIRECTORY].node.core.campaign_early()
         self.run_until(lambda: describe_unfinished_work(self.simulation) is None, "a leader for every shard")
 
     def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
@@ -162,7 +162,7 @@ class Shards(Store):
         self._requests.clear()
 
     def after_traffic(self) -> None:
-        if director := self.simulation.leader():
+        if director := self.simulation.find_leader():
             self._load = director.node.loads.to_heat_map_column(director.node.now_s())
 
     def describe_changes(self) -> str:
@@ -175,7 +175,7 @@ class Shards(Store):
                 sentences.append(f"Shard {number} has moved from {old.nodes[0]} to {shard.nodes[0]}.")
         cached = [rule.key for rule in now.rules if isinstance(rule, Cached) and rule not in before.rules]
         sentences += [f"Every node now caches the key {key.decode()}." for key in cached]
-        director = self.simulation.leader()
+        director = self.simulation.find_leader()
         if director is not None and director.machine.name != self._director:
             self._director = director.machine.name
             self._elections += 1
@@ -183,7 +183,7 @@ class Shards(Store):
         return " ".join(sentences)
 
     def resize(self, by: int) -> str:
-        director = self.simulation.leader()
+        director = self.simulation.find_leader()
         if director is None or not self._settings.directory <= self._size + by <= len(self._nodes):
             raise ExperimentError("a store can gain only one node, and cannot lose one of its directory")
         changed = self._nodes[self._size if by > 0 else self._size - 1].address.name

@@ -10,7 +10,7 @@ from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.loop import MS
 from faultlab.sim.trace import TraceEvent
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 
 NETWORK = NetworkOptions(delay_ns=MS // 2, asymmetry=1.0)
 """One data centre. Scripts add the distance."""
@@ -34,7 +34,7 @@ class MessageContent(NamedTuple):
 class Store:
     """The members of one store in a simulation."""
 
-    simulation: World[Any]
+    simulation: Simulation[Any]
     names: Sequence[str]
     """The members so far."""
     has_siblings = False

@@ -20,7 +20,7 @@ from faultlab.history.operations import Operation
 from faultlab.runtime.hosted.protocol import MemberContext, Protocol
 from faultlab.sim.hardware.transport import SimLink, Transport
 from faultlab.sim.hosted.options import TICK_NS
-from faultlab.sim.hosted.world import HostedWorld
+from faultlab.sim.hosted.world import HostedSimulation
 from faultlab.systems.paxos.protocol import Accept, Accepted, Ballot, Prepare, Promise, Proposer, Refused
 from faultlab.systems.paxos.simulation import SIMULATED
 
@@ -183,7 +183,7 @@ class PaxosStage(HostedStage):
         return "messages" in self.experiment.show and ballot in self._ballots[:_BALLOTS_SHOWN]
 
 
-def describe_paxos_member(simulation: HostedWorld, name: str) -> Member:
+def describe_paxos_member(simulation: HostedSimulation, name: str) -> Member:
     """Returns the role, caption and tone of a running member."""
     protocol, role = simulation.protocols[name], simulation.roles[name]
     durable = protocol.durable

@@ -30,7 +30,7 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.core.messages import Append, AppendResponse, Heartbeat, VoteRequest, VoteResponse
 from faultlab.systems.raft.core.messages import decode as decode_messages
@@ -75,7 +75,7 @@ class _FixedRandom(Random):
         return int(start * self.share)
 
 
-class _FixedTimeoutStreams(Streams):
+class _FixedTimeoutStreams(RandomStreams):
     """Random streams in which some members' election timeouts are fixed."""
 
     def __init__(self, seed: int, fixed: dict[str, float]) -> None:
@@ -109,7 +109,7 @@ class RaftStage(Stage):
     own_faults = ("timeout",)
     simulation: RaftSimulation
 
-    def build(self, streams: Streams, network: NetworkOptions, trace: Trace) -> RaftSimulation:
+    def build(self, streams: RandomStreams, network: NetworkOptions, trace: Trace) -> RaftSimulation:
         experiment = self.experiment
         settings = self._settings = decode(experiment.settings, _Settings, "simulated.settings")
         if list(experiment.members) != ["node"]:
@@ -180,8 +180,8 @@ class RaftStage(Stage):
 
     def on_answer(self, call: Call) -> None:
         super().on_answer(call)
-        commit = max((process.node.core.commit for process in self.simulation.processes()), default=0)
-        for process in self.simulation.processes():
+        commit = max((process.node.core.commit for process in self.simulation.list_processes()), default=0)
+        for process in self.simulation.list_processes():
             self._lag = max(self._lag, commit - process.node.core.last_index)
         has_begun = self.simulation.loop.now >= ms_to_ns(self.experiment.show_from_ms)
         if has_begun and not call.scripted and self._shows("outcomes"):
@@ -229,14 +229,14 @@ class RaftStage(Stage):
         return build_raft_panels(self.simulation, labels=self.clients.labels)
 
     def describe_opening(self) -> str:
-        if self.simulation.leader() is None or len(self.names) == 1:
+        if self.simulation.find_leader() is None or len(self.names) == 1:
             return super().describe_opening()
         return f"{self.resolve('leader')} is the leader. The others are followers."
 
     def describe_closing(self) -> str:
         leaders = [
             process.machine.name
-            for process in self.simulation.processes()
+            for process in self.simulation.list_processes()
             if process.node.core.role == "leader"
         ]
         if len(leaders) > 1:
@@ -291,7 +291,7 @@ class RaftStage(Stage):
     def _explain_step_down(self, member: str, term: int) -> str:
         if term > self._leading[member]:
             return f"it has learnt of the later term {term}"
-        process = self.simulation.latest_process(member)
+        process = self.simulation.find_latest_process(member)
         if process is not None and not process.node.core.configuration.has_vote(process.id):
             return "it has been removed from the cluster"
         return "it no longer hears from a majority"
@@ -358,7 +358,7 @@ class RaftStage(Stage):
         facts = super().compute_facts(known) | counter_facts(known) | foreign_facts(known)
         facts["lost_writes"] = client_facts([*known, *self._make_final_reads(known)], None)["lost_writes"]
         facts |= election_facts(self._since_fault)
-        facts["last_leader"] = "nobody" if self.simulation.leader() is None else self.resolve("leader")
+        facts["last_leader"] = "nobody" if self.simulation.find_leader() is None else self.resolve("leader")
         facts["follower_lag"] = self._lag
         if facts["writes_ok"]:
             facts["peer_bytes_per_write"] = self._peer_bytes // int(facts["writes_ok"])
@@ -373,7 +373,7 @@ class RaftStage(Stage):
 
     def _make_final_reads(self, operations: Sequence[Operation]) -> list[Operation]:
         """Reads every written key from the most advanced member, so that a lost write would show."""
-        nodes = [process.node for process in self.simulation.processes()]
+        nodes = [process.node for process in self.simulation.list_processes()]
         if not nodes:
             return []
         store = max(nodes, key=lambda node: (node.store.applied_term, node.store.applied_index)).store

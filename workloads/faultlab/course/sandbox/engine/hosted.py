@@ -13,8 +13,8 @@ from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hosted.observer import Reply
 from faultlab.sim.hosted.options import Options
 from faultlab.sim.hosted.run import Simulated
-from faultlab.sim.hosted.world import HostedWorld
-from faultlab.sim.streams import Streams
+from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
 
 from .history import Call
@@ -25,7 +25,7 @@ from .playground import Playground
 class HostedPlayground(Playground):
     """A subclass's `build` calls `host`. Each member has one client, which sends all requests there."""
 
-    simulation: HostedWorld
+    simulation: HostedSimulation
 
     def describe_message(self, message: Message) -> FrameContent:
         """Returns the label and text of one message."""
@@ -37,9 +37,9 @@ class HostedPlayground(Playground):
         system: HostedSystem,
         roles: Mapping[str, int],
         settings: Mapping[str, Any],
-        streams: Streams,
+        streams: RandomStreams,
         trace: Trace,
-    ) -> HostedWorld:
+    ) -> HostedSimulation:
         """Returns a simulation of `system`, checked as `faultlab sim` checks `simulated`."""
         self._decode = msgspec.msgpack.Decoder(list[system.messages]).decode  # type: ignore[name-defined]
         options = Options(
@@ -47,7 +47,7 @@ class HostedPlayground(Playground):
         )
         rule = self.settings.get("rule", "none")
         broken_rule = None if rule == "none" else str(rule)
-        return HostedWorld(
+        return HostedSimulation(
             system, simulated.observer, simulated.marks, streams, options, broken_rule, trace, {}
         )
 

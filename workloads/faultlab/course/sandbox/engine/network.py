@@ -12,7 +12,7 @@ from faultlab.runtime.logical_clocks import CarriedClocks
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.hardware.transport import SimLink, Transport
 from faultlab.sim.loop import MS
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 
 HOP_MS: Final = 20
 DELAY_MS: Final = 200
@@ -52,7 +52,7 @@ class HeldTransport(Transport):
 
     def __init__(
         self,
-        simulation: World[Any],
+        simulation: Simulation[Any],
         describe: Callable[[int, bytes], FrameContent],
         on_arrival: Callable[[Frame, bool], None],
     ) -> None:
@@ -125,14 +125,14 @@ class HeldTransport(Transport):
 class Links:
     """Cuts and mends links, always in both directions."""
 
-    def __init__(self, simulation: World[Any]) -> None:
+    def __init__(self, simulation: Simulation[Any]) -> None:
         self._network = simulation.network
         self._names = tuple(simulation.machines)
         self._isolated: set[str] = set()
 
     def is_cut(self, first: str, second: str) -> bool:
         """Returns whether the link carries nothing."""
-        return not self._network.hears(first, second)
+        return not self._network.can_hear(first, second)
 
     def cut(self, first: str, second: str) -> None:
         """Cuts one link."""
@@ -170,4 +170,4 @@ class Links:
             self.mend(*pair)
 
     def _set(self, first: str, second: str, cuts: int) -> None:
-        self._network.channel(first, second).cuts = self._network.channel(second, first).cuts = cuts
+        self._network.get_channel(first, second).cuts = self._network.get_channel(second, first).cuts = cuts

@@ -10,8 +10,8 @@ from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import Action
 from faultlab.course.sandbox.systems import PROPOSERS
 from faultlab.runtime.hosted.protocol import Message
-from faultlab.sim.hosted.world import HostedWorld
-from faultlab.sim.streams import Streams
+from faultlab.sim.hosted.world import HostedSimulation
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.paxos.protocol import Accept, Accepted, Prepare, Promise, Refused
 from faultlab.systems.paxos.simulation import SIMULATED
@@ -38,7 +38,7 @@ class PaxosPlayground(HostedPlayground):
     def model(self) -> str:
         return "write-once"
 
-    def build(self, streams: Streams, trace: Trace) -> HostedWorld:
+    def build(self, streams: RandomStreams, trace: Trace) -> HostedSimulation:
         self._known: dict[str, bytes] = {}
         """What each member was last reported to have learned."""
         system = SIMULATED.system._replace(roles={**SIMULATED.system.roles, "proposer": _PatientProposer})

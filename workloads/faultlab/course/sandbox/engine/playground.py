@@ -14,11 +14,11 @@ from faultlab.course.sandbox.documents import Check, Verdict
 from faultlab.course.sandbox.systems import Settings
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
-from faultlab.sim.case import invariant_of
+from faultlab.sim.case import get_invariant_name
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 
 from .history import Call, History
 from .network import DELAY_MS, Fate, Frame, FrameContent, HeldTransport, Links
@@ -49,7 +49,7 @@ class Playground:
         self.broken: dict[str, str] = {}
         """The first violation of each invariant."""
         self.origin_ns = 0
-        self.simulation = self.build(Streams(_SEED), self._on_trace_event)
+        self.simulation = self.build(RandomStreams(_SEED), self._on_trace_event)
         self.simulation.transport = self.transport = HeldTransport(
             self.simulation, self.describe_frame, self._on_arrival
         )
@@ -66,7 +66,7 @@ class Playground:
         """The checker's model for its history."""
         return "register"
 
-    def build(self, streams: Streams, trace: Trace) -> World[Any]:
+    def build(self, streams: RandomStreams, trace: Trace) -> Simulation[Any]:
         """Returns the simulation, with no member started."""
         raise NotImplementedError
 
@@ -198,7 +198,7 @@ class Playground:
     def _find_process_obstacle(self, verb: str, name: str) -> str:
         machine = self.simulation.machines[name]
         if verb == "restart":
-            return "" if machine.held else f"{name} has not crashed"
+            return "" if machine.down_reasons else f"{name} has not crashed"
         if machine.process is None:
             return f"{name} is down"
         if verb == "resume" and not machine.paused:
@@ -210,14 +210,14 @@ class Playground:
     def _act_on_process(self, verb: str, name: str) -> str:
         machine = self.simulation.machines[name]
         if verb == "crash":
-            machine.held["until the student restarts it"] = None
+            machine.down_reasons["until the student restarts it"] = None
             # Without power, its peers are not told that the connections have closed. They must time out.
-            self.simulation.end(name, power=True, reason="crash")
+            self.simulation.end_process(name, power=True, reason="crash")
             return f"You crash {name}. Only what is on its disk survives."
         if verb == "restart":
-            machine.held.clear()
+            machine.down_reasons.clear()
             self.simulation.start(name)
-            self.simulation.forget_earlier_lives()
+            self.simulation.forget_earlier_processes()
             return f"You restart {name}."
         if verb == "pause":
             machine.pause()
@@ -304,7 +304,7 @@ class Playground:
         if event.kind in ("sent", "received", "dropped"):
             return
         if event.kind == "violation":
-            invariant = invariant_of(event.text)
+            invariant = get_invariant_name(event.text)
             self.report_broken(invariant, event.text.removeprefix(f"{invariant}: "))
             return
         if event.kind == "crashed":

@@ -9,9 +9,9 @@ from faultlab.course.run import Member
 from faultlab.course.sandbox.actions import Action
 from faultlab.runtime.hosted.protocol import Message
 from faultlab.runtime.resp.encoder import Result
-from faultlab.sim.hosted.world import HostedWorld
+from faultlab.sim.hosted.world import HostedSimulation
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.leaderless import messages
 from faultlab.systems.leaderless.merkle import ROOT
@@ -54,7 +54,7 @@ class QuorumPlayground(HostedPlayground):
     def _has_vectors(self) -> bool:
         return self.settings["versions"] == "vectorClocks"
 
-    def build(self, streams: Streams, trace: Trace) -> HostedWorld:
+    def build(self, streams: RandomStreams, trace: Trace) -> HostedSimulation:
         chosen = self.settings
         self._tracker = QuorumTracker()
         self._last_read: dict[str, tuple[str, list[str]]] = {}

@@ -16,7 +16,7 @@ from faultlab.course.sandbox.systems import SPARES
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Slot
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.core import messages
 from faultlab.systems.raft.core.configuration import name_of
@@ -55,7 +55,7 @@ class RaftPlayground(Playground):
     }
     simulation: RaftSimulation
 
-    def build(self, streams: Streams, trace: Trace) -> RaftSimulation:
+    def build(self, streams: RandomStreams, trace: Trace) -> RaftSimulation:
         settings = self.settings
         election_ms = int(settings["election_timeout_ms"])
         options = Options(
@@ -121,7 +121,7 @@ class RaftPlayground(Playground):
                 self._time_out(name)
                 return f"You let the election timer of {name} run out."
             case Action("add", (name,)):
-                self.simulation.machines[name].held.clear()
+                self.simulation.machines[name].down_reasons.clear()
                 self._supervisor.set_desired_voters(sorted([*desired_members, name]))
                 return f"You ask the leader to add {name}. It gets a vote once it has caught up."
             case Action("remove", (name,)):
@@ -169,7 +169,7 @@ class RaftPlayground(Playground):
     def members(self) -> tuple[Member, ...]:
         members: list[Member] = []
         for member in super().members():
-            is_waiting = member.state == "down" and not self.simulation.machines[member.name].held
+            is_waiting = member.state == "down" and not self.simulation.machines[member.name].down_reasons
             members.append(Member(name=member.name, role="to be added") if is_waiting else member)
         return tuple(members)
 
@@ -185,7 +185,7 @@ class RaftPlayground(Playground):
 
     def timers(self) -> dict[str, float]:
         timers: dict[str, float] = {}
-        for process in self.simulation.processes():
+        for process in self.simulation.list_processes():
             if process.node.core.role != "leader":
                 elapsed, timeout = process.node.core.election_timer
                 timers[process.machine.name] = round(max(0, 1 - elapsed / timeout), 2)
@@ -227,7 +227,10 @@ class RaftPlayground(Playground):
             self._roles.pop(name, None)
             self._campaigns.pop(name, None)
             self._always_connected.pop(name, None)
-            if name not in self._supervisor.desired_voters and not self.simulation.machines[name].held:
+            if (
+                name not in self._supervisor.desired_voters
+                and not self.simulation.machines[name].down_reasons
+            ):
                 self.add_note(f"{name} is no longer a member, and is shut down.")
 
     def on_send(self, name: str) -> None:
@@ -264,19 +267,19 @@ class RaftPlayground(Playground):
         super().update_outcomes()
         for name, connected in self._always_connected.items():
             connected -= {other for other in connected if self.links.is_cut(name, other)}
-        latest = map(self.simulation.latest_process, self.simulation.machines)
+        latest = map(self.simulation.find_latest_process, self.simulation.machines)
         logs = [process.node.core.entries for process in latest if process is not None]
         if any(_logs_differ(*pair) for pair in combinations(logs, 2)):
             self.outcomes.add("rival entries")
         stored = {entry.data for entry in chain.from_iterable(logs)}
         if any(command not in stored for command, _ in self._acknowledged):
             self.outcomes.add("write erased")
-        leader = self.simulation.leader()
+        leader = self.simulation.find_leader()
         if leader is not None:
             self._update_leader_outcomes(leader.node.core)
 
     def _update_leader_outcomes(self, leader: Raft) -> None:
-        cores = [process.node.core for process in self.simulation.processes()]
+        cores = [process.node.core for process in self.simulation.list_processes()]
         if sum(core.role == "leader" for core in cores) > 1:
             self.outcomes.add("two leaders")
         if any(core.term > leader.term for core in cores):
@@ -286,7 +289,7 @@ class RaftPlayground(Playground):
             self.outcomes.add("leader lacks a write")
 
     def _core(self, name: str) -> Raft:
-        process = self.simulation.latest_process(name)
+        process = self.simulation.find_latest_process(name)
         assert process is not None
         return process.node.core
 

@@ -2,7 +2,7 @@
 
 from faultlab.sim.action import Action
 from faultlab.sim.outcome import SimulationOutcome
-from faultlab.sim.simulation import Simulation
+from faultlab.sim.simulation import SimulationSpec
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.rules import RULES
 from faultlab.systems.raft.simulation.checks.marks import MARKS
@@ -11,7 +11,7 @@ from .case import RaftCase, draw_case
 from .options import Options
 from .run import draw_options_and_plan, run_seed, simulate
 
-SIMULATION = Simulation("raft", run_seed, draw_case, RaftCase, MARKS, RULES)
+SIMULATION = SimulationSpec("raft", run_seed, draw_case, RaftCase, MARKS, RULES)
 
 __all__ = [
     "MARKS",

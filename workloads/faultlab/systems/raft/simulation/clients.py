@@ -21,7 +21,7 @@ from faultlab.history.events import Event, EventType
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind
 from faultlab.sim.loop import Loop
-from faultlab.sim.trace import Recorder
+from faultlab.sim.trace import TraceRecorder
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare, prepare_transaction
 
 from .options import ClientOptions
@@ -224,7 +224,7 @@ class ClientPool:
         span_ns: int,
         machines: Callable[[], Sequence[str]],
         submit: Submit,
-        recorder: Recorder,
+        recorder: TraceRecorder,
         listener: "ClientListener",
     ) -> None:
         """Creates the clients, which `start` sets going.

@@ -17,7 +17,7 @@ def damage(files: SimFiles, directory: Path, kind: str, share: float, rng: Rando
     be damaged."""
     candidates = [
         (inode, old_writes)
-        for name, inode in files.damageable(directory)
+        for name, inode in files.list_damageable(directory)
         if (old_writes := _list_provably_synced_writes(name, inode))
     ]
     if not candidates:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, ClassVar
 
 from faultlab.sim.action import Action
-from faultlab.sim.faults import Faults, Undo, nothing
+from faultlab.sim.faults import Faults, Undo, undo_nothing
 from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.errors import RaftError
 from faultlab.systems.raft.simulation.supervisor import Supervisor
@@ -83,7 +83,7 @@ class RaftFaults(Faults):
         if process is None:
             return None
         process.enter(_transfer_leadership, process, action.voters)
-        return nothing
+        return undo_nothing
 
     def members(self, action: Action, name: str) -> Undo | None:
         """Requests a different set of voters."""
@@ -92,7 +92,7 @@ class RaftFaults(Faults):
         if action.detail:
             return self._propose_overlapping_changes(action, name)
         self._supervisor.set_desired_voters(action.voters)
-        return nothing
+        return undo_nothing
 
     def _propose_overlapping_changes(self, action: Action, name: str) -> Undo | None:
         """Proposes three membership changes in quick succession, directly to the leader's core."""
@@ -101,18 +101,18 @@ class RaftFaults(Faults):
             return None
 
         def propose(others: int) -> None:
-            if not self.over:
+            if not self.has_ended:
                 process.enter(_shrink, process, others)
 
         loop, step_ns = self._simulation.loop, self._simulation.options.election_ns // 8
         for position, others in enumerate((int(action.amount), int(action.amount) - 1, int(action.amount))):
             loop.after(position * step_ns, propose, others)
-        return nothing
+        return undo_nothing
 
     def load(self, action: Action, _name: str) -> Undo | None:
         """Sends a burst of client requests."""
         self._pool.burst(int(action.amount))
-        return nothing
+        return undo_nothing
 
     kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {
         **Faults.kinds,

@@ -80,13 +80,13 @@ class Recovery:
     def _has_recovered(self) -> bool:
         """Returns whether clients are served again, and the core's voters have applied all
         earlier commits."""
-        leader = self._sim.leader()
+        leader = self._sim.find_leader()
         if self._pool.completions < self._goal or leader is None:
             return False
         voters = leader.node.core.configuration.voters
         return all(
             process.node.store.applied_index >= self._commit_goal
-            for process in self._sim.processes()
+            for process in self._sim.list_processes()
             if process.id in voters
             and process.machine.name in self.core
             and self._are_connected(leader, process)
@@ -99,7 +99,7 @@ class Recovery:
         guarantee that it makes way for a leader that could reach more.
         """
         network, leader_name, member_name = self._sim.network, leader.machine.name, process.machine.name
-        return network.hears(leader_name, member_name) and network.hears(member_name, leader_name)
+        return network.can_hear(leader_name, member_name) and network.can_hear(member_name, leader_name)
 
     def _describe_liveness_failure(self) -> str:
         sim = self._sim
@@ -107,7 +107,7 @@ class Recovery:
         states = "; ".join(
             f"{process.id} {process.node.core.role} of term {process.node.core.term}, applied"
             f" {process.node.store.applied_index}"
-            for process in sim.processes()
+            for process in sim.list_processes()
         )
         return (
             f"liveness: {done} of {PROGRESS_OPERATIONS} operations succeeded within "

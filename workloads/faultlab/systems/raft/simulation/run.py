@@ -17,9 +17,9 @@ from faultlab.checker import check
 from faultlab.sim.action import Action
 from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.runner import collect_garbage_afterwards, run_phases
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 from faultlab.systems.raft.rules import Rule, parse_rule
 from faultlab.systems.raft.simulation.supervisor import Supervisor
 
@@ -55,12 +55,12 @@ def run_seed(seed: int, break_rule: str | None = None) -> SimulationOutcome:
 
 def draw_options_and_plan(seed: int) -> tuple[Options, tuple[Action, ...]]:
     """Returns the options and the fault plan that a seed generates."""
-    streams = Streams(seed)
+    streams = RandomStreams(seed)
     options = draw_options(streams.options, streams.transactions)
     return options, draw_plan(streams.stream("plan"), options)
 
 
-def check_linearizability(sim: World[Any], pool: ClientPool) -> None:
+def check_linearizability(sim: Simulation[Any], pool: ClientPool) -> None:
     """Reports a violation unless the clients' history is shown to be linearizable."""
     result = check(pool.history, "kv", time_limit_s=60)
     if result.result != "valid":
@@ -79,7 +79,7 @@ class RaftRun:
         break_rule: Rule | None,
         trace: Trace | None,
     ) -> None:
-        streams = Streams(seed)
+        streams = RandomStreams(seed)
         drawn = draw_options(streams.options, streams.transactions)
         self._options = options = drawn if options is None else options
         if plan is None:

@@ -79,7 +79,7 @@ class Supervisor:
 
     def list_configurations(self) -> list[Configuration]:
         """Returns the committed configuration and every one that a process is using."""
-        known = [process.node.core.configuration for process in self._sim.processes()]
+        known = [process.node.core.configuration for process in self._sim.list_processes()]
         return [self._sim.observer.configuration, *known]
 
     def _keeps_quorum(self, voters: tuple[str, ...], excluded: set[str]) -> bool:
@@ -91,7 +91,7 @@ class Supervisor:
         """Reconciles the processes and the membership with the current leader's configuration."""
         sim = self._sim
         sim.loop.after(self._period_ns, self._poll)
-        leader = sim.leader()
+        leader = sim.find_leader()
         if leader is None or leader.machine.paused or leader.node.core.term < self._latest_term:
             return
         self._latest_term = leader.node.core.term
@@ -109,9 +109,9 @@ class Supervisor:
         if "#" in member:
             sim.ids[name] = member
         if process is not None and process.id != member and sim.ids.get(name) == member:
-            sim.end(name, power=False, reason=f"continues as {member}")
+            sim.end_process(name, power=False, reason=f"continues as {member}")
             process = None
-        if process is None and not machine.held and member not in self.lost:
+        if process is None and not machine.down_reasons and member not in self.lost:
             sim.start(name)
 
     def _stop_removed(self, configuration: Configuration) -> None:
@@ -121,13 +121,13 @@ class Supervisor:
         if configuration is not committed and configuration != committed:
             return
         members = configuration.members
-        for process in sim.processes():
+        for process in sim.list_processes():
             if process.id in members:
                 continue
             core = process.node.core
             waits_to_join = not core.configuration.members
             if core.role != "leader" and not waits_to_join:
-                sim.end(process.machine.name, power=False, reason="removed from the cluster")
+                sim.end_process(process.machine.name, power=False, reason="removed from the cluster")
 
     def _request_membership(self, leader: Process) -> None:
         """Gives the leader the desired membership, as the operator does with `POST /membership`."""
@@ -152,7 +152,7 @@ class Supervisor:
 
     def _restart(self, name: str) -> None:
         machine = self._sim.machines[name]
-        if machine.held or machine.process is not None:
+        if machine.down_reasons or machine.process is not None:
             return
         if not self._sim.start(name) and not self.is_lost(name):
             self._restart_later(name)

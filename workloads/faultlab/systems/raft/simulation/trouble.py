@@ -63,19 +63,19 @@ class LastingFaults:
 
     def power_off(self, name: str) -> None:
         """Cuts the machine's power for good."""
-        self._sim.machines[name].held[_OUTSIDE] = None
-        self._sim.end(name, power=True, reason="for good")
+        self._sim.machines[name].down_reasons[_OUTSIDE] = None
+        self._sim.end_process(name, power=True, reason="for good")
 
     def restart_repeatedly(self, name: str) -> None:
         """Stops and starts the machine's process in turn, until the run ends."""
         machine = self._sim.machines[name]
-        if _OUTSIDE in machine.held:
-            del machine.held[_OUTSIDE]
-            if not machine.held and not self._sim.start(name):
+        if _OUTSIDE in machine.down_reasons:
+            del machine.down_reasons[_OUTSIDE]
+            if not machine.down_reasons and not self._sim.start(name):
                 self._sim.on_ended(name)
         else:
-            machine.held[_OUTSIDE] = None
-            self._sim.end(name, power=self._rng.random() < 0.5, reason="again")
+            machine.down_reasons[_OUTSIDE] = None
+            self._sim.end_process(name, power=self._rng.random() < 0.5, reason="again")
         self._schedule(self.restart_repeatedly, name)
 
     def pause(self, name: str) -> None:
@@ -142,7 +142,7 @@ class LastingFaults:
         network = self._sim.network
         channels: list[Channel] = []
         for other in self._list_others(name):
-            channels += (network.channel(name, other), network.channel(other, name))
+            channels += (network.get_channel(name, other), network.get_channel(other, name))
         return channels
 
 

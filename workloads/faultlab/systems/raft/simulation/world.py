@@ -16,9 +16,9 @@ from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hardware.machine import Machine
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 from faultlab.systems.raft.assembly import assemble
 from faultlab.systems.raft.core.config import CoreConfig
 from faultlab.systems.raft.core.configuration import name_of
@@ -51,12 +51,12 @@ CLUSTER = "simulated"
 DATA_DIR = Path("/data")
 
 
-class RaftSimulation(World[RaftNode]):
+class RaftSimulation(Simulation[RaftNode]):
     """A simulated Raft cluster: its machines, network and invariant checks."""
 
     def __init__(
         self,
-        streams: Streams,
+        streams: RandomStreams,
         options: Options,
         break_rule: Rule | None = None,
         trace: Trace | None = None,
@@ -71,7 +71,7 @@ class RaftSimulation(World[RaftNode]):
             MARKS,
             trace,
             tick_ns=options.tick_ns,
-            most_ticks=options.heartbeat_ticks,
+            max_ticks=options.heartbeat_ticks,
             drift=options.drift,
             disk_ns=options.disk.latency_ns,
         )
@@ -114,12 +114,12 @@ class RaftSimulation(World[RaftNode]):
             machine.files.release_locks()
             self.recorder.record("disk", name, text=str(error))
             return False
-        self.begin(process)
+        self.register_process(process)
         self.recorder.record(
             "started", name, process.id, number=process.life, term=process.node.core.term, index=view.log.last
         )
         self.observer.on_started(view)
-        self.begin_ticks(process)
+        self.start_ticks(process)
         return True
 
     def _assemble(self, process: Process, config: RaftConfig, identity: Identity) -> ProcessView:
@@ -157,7 +157,7 @@ class RaftSimulation(World[RaftNode]):
         reporter.stride = STATE_STRIDE
         process.watch = reporter
         process.uuid = recovered.uuid
-        process.known = dict(recovered.known_peers)
+        process.peer_uuids = dict(recovered.known_peers)
         instrumented_storage = cast(
             "Storage", InstrumentedStorage(storage, partial(self.observer.on_synced, view))
         )
@@ -168,11 +168,11 @@ class RaftSimulation(World[RaftNode]):
             store,
             Host(process, machine.clock, instrumented_storage, process.disk, process.peers),
             reporter,
-            lambda error: self.broke(process, error),
+            lambda error: self.on_process_error(process, error),
         )
         return view
 
-    def ended(self, name: str) -> None:
+    def on_process_ended(self, name: str) -> None:
         """Notifies the observer that a process has ended."""
         self.observer.on_ended(name)
 
@@ -199,9 +199,9 @@ class RaftSimulation(World[RaftNode]):
             break_rule=self.break_rule,
         )
 
-    def leader(self) -> Process | None:
+    def find_leader(self) -> Process | None:
         """Returns the process with the highest term among those that believe they lead, or None."""
-        leaders = [process for process in self.processes() if process.node.core.role == "leader"]
+        leaders = [process for process in self.list_processes() if process.node.core.role == "leader"]
         return max(leaders, key=lambda process: process.node.core.term, default=None)
 
     def submit(self, name: str, kind: Kind, command: bytes, slot: Slot) -> bool:
@@ -226,11 +226,11 @@ class RaftSimulation(World[RaftNode]):
 
     # Callbacks for machines and their connections.
 
-    def machine_of(self, member_id: str) -> Machine[RaftNode]:
+    def get_machine(self, member_id: str) -> Machine[RaftNode]:
         """Returns the machine that a member runs on."""
         return self.machines[name_of(member_id)]
 
-    def request_sent(self, channel: int) -> None:
+    def on_request_sent(self, channel: int) -> None:
         """Records the coverage mark for forwarded requests."""
         if channel == REQUEST_CHANNEL:
             self.marks.reach("request forwarded")
@@ -248,23 +248,23 @@ class RaftSimulation(World[RaftNode]):
         """Ends a process because a peer knows its id with different data."""
         if not process.ended:
             self.marks.reach("wiped member refused")
-            self.end(process.machine.name, power=False, reason="refused by a peer: its data was lost")
+            self.end_process(process.machine.name, power=False, reason="refused by a peer: its data was lost")
             self._on_data_lost(process.machine.name, process.id)
 
-    def broke(self, process: Process, error: BaseException) -> None:
+    def on_process_error(self, process: Process, error: BaseException) -> None:
         """Ends a process that raised. Anything but a disk or storage error is a violation."""
         if process.ended:
             return
         name = process.machine.name
         if isinstance(error, OSError):
-            self.disk_failed(process, error)
+            self.on_disk_failure(process, error)
             return
         if isinstance(error, StorageError):
-            self.end(name, power=False, reason=str(error))
+            self.end_process(name, power=False, reason=str(error))
             self._on_data_lost(name, process.id)
             return
         description = f"{type(error).__name__}: {error}" if isinstance(error, RaftError) else repr(error)
-        self.end(name, power=False, reason=description)
+        self.end_process(name, power=False, reason=description)
         self.report_violation(process.id, f"member broken: {description}")
         self.observer.error = self.observer.error or error
 

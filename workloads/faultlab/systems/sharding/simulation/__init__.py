@@ -1,9 +1,9 @@
 """Deterministic simulation of a sharded store that moves ranges under faults."""
 
-from faultlab.sim.simulation import Simulation
+from faultlab.sim.simulation import SimulationSpec
 from faultlab.systems.sharding.store.rules import RULES
 
 from .case import ShardsCase, draw_case, run_seed
 from .marks import MARKS
 
-SIMULATION = Simulation("shards", run_seed, draw_case, ShardsCase, MARKS, RULES)
+SIMULATION = SimulationSpec("shards", run_seed, draw_case, ShardsCase, MARKS, RULES)

@@ -3,7 +3,7 @@
 from faultlab.sim.action import Action
 from faultlab.sim.case import Case
 from faultlab.sim.outcome import SimulationOutcome
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
 from faultlab.systems.sharding.store.rules import parse_rule
 
@@ -38,7 +38,7 @@ class ShardsCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
 
 def draw_case(seed: int, rule: str | None = None) -> ShardsCase:
     """Returns the case with the options and fault plan that a seed generates."""
-    streams = Streams(seed)
+    streams = RandomStreams(seed)
     options = draw_options(streams.options)
     plan = draw_plan(streams.stream("plan"), options)
     return ShardsCase(seed=seed, options=options, plan=plan, rule=parse_rule(rule))

@@ -11,7 +11,7 @@ from faultlab.contract.sharding import MoveOrder
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind
 from faultlab.sim.action import Action
-from faultlab.sim.faults import Faults, Undo, nothing
+from faultlab.sim.faults import Faults, Undo, undo_nothing
 from faultlab.sim.loop import MS
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.node import ShardNode
@@ -46,7 +46,7 @@ class ShardsFaults(Faults):
     def arm(self, action: Action, _name: str) -> Undo | None:
         """Arms a fault that fires at a step of a move."""
         self._armed[action.id] = action
-        return nothing
+        return undo_nothing
 
     def wipe(self, action: Action, name: str) -> Undo | None:
         """Wipes a node's disk, provided that every group keeps a majority."""
@@ -65,11 +65,11 @@ class ShardsFaults(Faults):
 
     def _submit_change(self, change_map: Callable[[ShardMap], ShardMap], retries: int) -> Undo | None:
         """Has the directory's leader apply `change_map` to the shard map, if there is a leader."""
-        leader = self._simulation.leader()
-        if leader is None or self.over:
+        leader = self._simulation.find_leader()
+        if leader is None or self.has_ended:
             return None
         leader.enter(self._apply_change, leader.node, change_map, retries)
-        return nothing
+        return undo_nothing
 
     def _apply_change(
         self, node: ShardNode, change_map: Callable[[ShardMap], ShardMap], retries: int
@@ -110,7 +110,7 @@ class ShardsFaults(Faults):
 
     def _fire(self, action: Action, move: Move, node: str) -> None:
         """Injects an armed fault, by default on the leader of the group that the action targets."""
-        if self.over:
+        if self.has_ended:
             return
         if action.kind == "cancelAt":
             self._submit_change(lambda current: changes.cancel(current, move.id), _MAX_ORDER_RETRIES)
@@ -153,7 +153,7 @@ class ShardsFaults(Faults):
         """Delays a node's messages for long enough that a new leader is elected before they arrive."""
         options = self._simulation.options
         slower = _SLOW_DELAY_TIMEOUTS * options.election_ms * MS / options.network.delay_ns
-        return self.slow(msgspec.structs.replace(action, amount=slower), name)
+        return self.slow_links(msgspec.structs.replace(action, amount=slower), name)
 
     def _power_off(self, action: Action, name: str) -> Undo | None:
         return self.stop(action, name, power=True)

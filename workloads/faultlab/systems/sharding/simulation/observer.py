@@ -15,7 +15,7 @@ import msgspec
 
 from faultlab.runtime.resp.encoder import Result
 from faultlab.sim.marks import Marks
-from faultlab.sim.trace import Recorder
+from faultlab.sim.trace import TraceRecorder
 from faultlab.systems.raft.core.messages import Entry, EntryKind, HardState, SnapshotMeta
 from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.simulation.checks.safety import ReportViolation, SafetyChecker
@@ -56,7 +56,7 @@ class ObservedGroup:
 class Observer:
     """Checks the invariants of a sharded store during one run."""
 
-    def __init__(self, report: ReportViolation, marks: Marks, recorder: Recorder) -> None:
+    def __init__(self, report: ReportViolation, marks: Marks, recorder: TraceRecorder) -> None:
         self._report = report
         self._marks = marks
         self._recorder = recorder

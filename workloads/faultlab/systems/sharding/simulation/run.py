@@ -14,7 +14,7 @@ from faultlab.sim.action import Action
 from faultlab.sim.loop import MS
 from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.runner import collect_garbage_afterwards, run_phases
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
 from faultlab.systems.raft.simulation.clients import ClientPool, ClientRequest
 from faultlab.systems.raft.simulation.run import check_linearizability
@@ -70,7 +70,7 @@ def simulate(
 def _run(
     seed: int, options: Options, plan: Sequence[Action], rule: str | None, trace: Trace | None
 ) -> SimulationOutcome:
-    streams = Streams(seed)
+    streams = RandomStreams(seed)
     sim = ShardsSimulation(streams, options, rule, trace)
     key_numbers = range(options.clients.keys)
     keys = tuple(f"{prefix}{number}" for prefix, number in product(_READS_BY_KEY_PREFIX, key_numbers))
@@ -111,7 +111,7 @@ def _recover(sim: ShardsSimulation, faults: ShardsFaults, pool: StoreClientPool,
     faults.end_all()
     sim.network.heal()
     for name, machine in sim.machines.items():
-        machine.held.clear()
+        machine.down_reasons.clear()
         machine.repair()
         sim.start(name)
     sim.recorder.record("phase", text="recovery")
@@ -140,7 +140,7 @@ def describe_unfinished_work(sim: ShardsSimulation) -> str | None:
     if current.moves:
         in_progress = ", ".join(f"{move.kind} {move.id}" for move in current.moves)
         return f"the map has {in_progress} under way"
-    for process in sim.processes():
+    for process in sim.list_processes():
         name, node = process.machine.name, process.node
         if node.maps.version != current.version:
             return f"{name} has version {node.maps.version} of the map, and there is {current.version}"

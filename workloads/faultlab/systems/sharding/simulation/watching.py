@@ -7,7 +7,7 @@ from typing import Any, cast
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.resp.encoder import Result
-from faultlab.sim.trace import Recorder
+from faultlab.sim.trace import TraceRecorder
 from faultlab.systems.raft.core.messages import Entry
 from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.simulation.checks.instrumentation import InstrumentedStorage
@@ -102,7 +102,7 @@ class _InstrumentedGroupStorage(InstrumentedStorage):
 class TraceEmitter(EventEmitter):
     """Writes events to the trace."""
 
-    def __init__(self, node: str, clock: Clock, incarnation: str, recorder: Recorder) -> None:
+    def __init__(self, node: str, clock: Clock, incarnation: str, recorder: TraceRecorder) -> None:
         super().__init__(node, clock, incarnation)
         self._recorder = recorder
 

@@ -11,9 +11,9 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hardware.machine import Process
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
-from faultlab.sim.world import World
+from faultlab.sim.world import Simulation
 from faultlab.systems.raft.core.config import CoreConfig
 from faultlab.systems.raft.storage.directories import SNAPSHOTS, list_if_exists
 from faultlab.systems.raft.storage.errors import StorageError
@@ -35,10 +35,12 @@ _RESTART_DELAY_NS = 100 * MS
 """The delay before a node that exited by itself is restarted."""
 
 
-class ShardsSimulation(World[ShardNode]):
+class ShardsSimulation(Simulation[ShardNode]):
     """A simulated sharded store: its machines, network and invariant checks."""
 
-    def __init__(self, streams: Streams, options: Options, rule: str | None, trace: Trace | None) -> None:
+    def __init__(
+        self, streams: RandomStreams, options: Options, rule: str | None, trace: Trace | None
+    ) -> None:
         super().__init__(
             streams,
             options.names,
@@ -46,7 +48,7 @@ class ShardsSimulation(World[ShardNode]):
             MARKS,
             trace,
             tick_ns=options.heartbeat_ms * MS // TICKS_PER_HEARTBEAT,
-            most_ticks=TICKS_PER_HEARTBEAT,
+            max_ticks=TICKS_PER_HEARTBEAT,
             drift=options.drift,
             disk_ns=options.disk_ns,
         )
@@ -109,9 +111,14 @@ class ShardsSimulation(World[ShardNode]):
                     name, f"durability: the only disk of {name} was retired"
                 ),
             )
-            process.uuid, process.known, process.watch = log.uuid, dict(log.known_peers), emitter
+            process.uuid, process.peer_uuids, process.watch = log.uuid, dict(log.known_peers), emitter
             process.node = SimNode(
-                self.config, name, host, emitter, lambda error: self.broke(process, error), self.observer
+                self.config,
+                name,
+                host,
+                emitter,
+                lambda error: self.on_process_error(process, error),
+                self.observer,
             )
         except (OSError, StorageError) as error:
             process.ended = True
@@ -122,9 +129,9 @@ class ShardsSimulation(World[ShardNode]):
             else:
                 self.report_violation(name, f"durability: {name} cannot read its stored data: {error}")
             return False
-        self.begin(process)
+        self.register_process(process)
         self.recorder.record("started", name, name, number=process.life, text=f"{len(log.groups)} groups")
-        self.begin_ticks(process)
+        self.start_ticks(process)
         return True
 
     def submit(self, name: str, kind: Kind, command: bytes, slot: Slot) -> bool:
@@ -135,7 +142,7 @@ class ShardsSimulation(World[ShardNode]):
         process.enter(process.node.submit, kind, command, first_key(command), _ClientSlot(slot))
         return True
 
-    def leader(self) -> Process[ShardNode] | None:
+    def find_leader(self) -> Process[ShardNode] | None:
         """Returns the leader of the directory group."""
         return self.leader_of(DIRECTORY)
 
@@ -143,7 +150,7 @@ class ShardsSimulation(World[ShardNode]):
         """Returns the process with the highest term among those that believe they lead the group, or None."""
         leaders = [
             (member.node.core.term, process)
-            for process in self.processes()
+            for process in self.list_processes()
             if (member := process.node.groups.get(group)) is not None and member.is_leader
         ]
         return max(leaders, key=lambda pair: pair[0], default=(0, None))[1]
@@ -170,7 +177,7 @@ class ShardsSimulation(World[ShardNode]):
         self.observer.on_wiped(name)
 
     def _restart(self, name: str) -> None:
-        if not self.machines[name].held and not self.start(name):
+        if not self.machines[name].down_reasons and not self.start(name):
             self.on_ended(name)
 
     def _adjust_core_settings(self, config: CoreConfig) -> CoreConfig:

@@ -203,7 +203,7 @@ def test_a_full_disk_ends_the_member_and_says_so(tmp_path: Path, make_cluster: M
         process = subprocess.Popen(
             [
                 *("unshare", *options, "sh", "-c", script, "sh", str(data)),
-                *(*cluster.program, "raft", "--config", str(config), "--member", "demo-0"),
+                *(*cluster.find_program, "raft", "--config", str(config), "--member", "demo-0"),
                 *("--listen", "127.0.0.1"),
             ],
             stderr=log,

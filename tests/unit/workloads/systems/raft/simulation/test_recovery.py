@@ -11,7 +11,7 @@ from faultlab.systems.raft.simulation.recovery import Recovery
 from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, draw_options_and_plan
 from faultlab.systems.raft.simulation.trouble import KINDS, LastingFaultKind, LastingFaults
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.slow_links
 
 
 def test_the_core_is_well_to_the_end_while_others_are_in_trouble_of_all_kinds() -> None:
@@ -30,13 +30,13 @@ def test_the_core_is_well_to_the_end_while_others_are_in_trouble_of_all_kinds() 
         kinds.update(troubled.values())
         for name in core:
             machine = world.machines[name]
-            assert not machine.held
+            assert not machine.down_reasons
             assert not machine.paused
             assert not machine.files.full
             assert (machine.slowed, machine.clock.rate) == (1.0, 1.0)
             for other in core:
                 if other != name:
-                    link = world.network.channel(name, other)
+                    link = world.network.get_channel(name, other)
                     assert (link.cuts, link.loss, link.slowed, link.clogged_until) == (0, 0.0, 1.0, 0)
 
     assert set(kinds) == set(KINDS)
@@ -53,7 +53,7 @@ def _end(
     """A calm run at whose end one of three members is in that trouble, whatever the options can bear."""
 
     def choose(recovery: Recovery) -> tuple[str, ...]:
-        leader = recovery._sim.leader()
+        leader = recovery._sim.find_leader()
         assert leader is not None
         others = [name for name in ("m0", "m1", "m2") if name != leader.machine.name]
         outside = leader.machine.name if of_leader else others[0]
@@ -103,7 +103,7 @@ def test_what_only_the_guards_can_bear_is_left_out_where_they_are_off() -> None:
     def bearable(**options: bool) -> set[LastingFaultKind]:
         run = RaftRun(1, Options(members=3, **options), (), None, None)
         run.run()
-        leader = run.sim.leader()
+        leader = run.sim.find_leader()
         assert leader is not None
         follower = next(name for name in ("m0", "m1", "m2") if name != leader.machine.name)
         trouble = LastingFaults(run.sim, run.sim.streams.stream("core"))

@@ -10,8 +10,8 @@ import pytest
 from faultlab.checker import CheckResult
 from faultlab.sim.loop import Loop
 from faultlab.sim.marks import Marks
-from faultlab.sim.streams import Streams
-from faultlab.sim.trace import Recorder
+from faultlab.sim.streams import RandomStreams
+from faultlab.sim.trace import TraceRecorder
 from faultlab.systems.raft.simulation import (
     MARKS,
     Action,
@@ -24,7 +24,7 @@ from faultlab.systems.raft.simulation import (
 from faultlab.systems.raft.simulation.demonstrations import lease_options, lease_plan
 from faultlab.systems.raft.simulation.plan import MIN_CUT_TIMEOUTS, draw_plan
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.slow_links
 
 SEEDS = (11, 12)
 
@@ -85,7 +85,7 @@ def test_plans_are_in_the_order_of_time_and_do_nothing_before_a_first_election_c
         assert list(plan) == sorted(plan, key=lambda action: action.at_ns)
         assert [action.id for action in plan] == list(range(len(plan)))
         assert all(action.at_ns > options.election_ns for action in plan)
-        assert plan == draw_plan(Streams(seed).stream("plan"), options)
+        assert plan == draw_plan(RandomStreams(seed).stream("plan"), options)
 
 
 def test_a_partition_lasts_long_enough_for_a_follower_to_give_its_leader_up() -> None:
@@ -132,7 +132,7 @@ def test_clocks_that_drift_beyond_what_a_lease_assumes_make_reads_stale() -> Non
 
 
 def test_a_mark_that_is_not_registered_is_a_mistake_of_the_simulator() -> None:
-    marks = Marks(Recorder(Loop(), None), MARKS)
+    marks = Marks(TraceRecorder(Loop(), None), MARKS)
     with pytest.raises(KeyError, match="register it"):
         marks.reach("no such thing")
     marks.reach("busy")

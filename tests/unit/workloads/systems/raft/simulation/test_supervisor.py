@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.simulation.options import Options
@@ -15,7 +15,7 @@ from faultlab.systems.raft.simulation.world import RaftSimulation
 
 def _supervisor(configuration: Configuration, members: int = 5) -> Supervisor:
     """Of a cluster that has committed this, and in which nobody runs."""
-    supervisor = Supervisor(RaftSimulation(Streams(1), Options(members=members)))
+    supervisor = Supervisor(RaftSimulation(RandomStreams(1), Options(members=members)))
     supervisor._sim.observer.configuration = configuration
     return supervisor
 
@@ -44,7 +44,7 @@ def test_no_data_is_lost_while_voters_are_being_changed() -> None:
     assert not ordered.can_lose_data(["m4"])
 
 
-@pytest.mark.slow
+@pytest.mark.slow_links
 @pytest.mark.parametrize("seed", range(1, 11))
 def test_however_often_disks_are_hit_a_majority_of_every_configuration_has_good_data(
     seed: int, monkeypatch: pytest.MonkeyPatch
@@ -64,7 +64,7 @@ def test_however_often_disks_are_hit_a_majority_of_every_configuration_has_good_
             assert len(good) >= majority(len(each.voters))
 
     monkeypatch.setattr(Supervisor, "mark_damaged", damage)
-    outcome = RaftRun(seed, options, draw_plan(Streams(seed).stream("plan"), options), None, None).run()
+    outcome = RaftRun(seed, options, draw_plan(RandomStreams(seed).stream("plan"), options), None, None).run()
 
     assert outcome.ok, outcome.violation
     assert hits

@@ -217,10 +217,10 @@ def test_what_a_dead_process_had_not_synced_is_synced_before_it_counts() -> None
     storage.add_entries([Entry(1, 1, b"x" * 5000)])
     job = storage._writer.take_write_job()
     assert job is not None
-    files.dying = True
+    files.is_losing_power = True
     with pytest.raises(PowerCut):
         job()  # written, and the process ends before the sync
-    files.dying = False
+    files.is_losing_power = False
     files.release_locks()
     _, found = open_storage(files, Path("/data"), "demo", "demo-0", settings=SMALL)
     assert len(found.entries) == 1

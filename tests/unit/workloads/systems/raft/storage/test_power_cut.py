@@ -40,7 +40,7 @@ class CutFiles(SimFiles):
     def _count(self) -> None:
         self.syncs_left -= 1
         if self.syncs_left < 0:
-            self.dying = True
+            self.is_losing_power = True
 
 
 class Now:
@@ -102,7 +102,7 @@ class Member:
         """The process is gone; with `power` also what only memory held."""
         self.storage = None
         self.files.release_locks()
-        self.files.dying = False
+        self.files.is_losing_power = False
         if power:
             self.files.lose_power()
         self.files.syncs_left = 1_000_000

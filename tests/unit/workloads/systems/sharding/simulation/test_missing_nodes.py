@@ -6,7 +6,7 @@ import pytest
 
 from faultlab.contract.sharding import MoveOrder
 from faultlab.sim.loop import MS
-from faultlab.sim.streams import Streams
+from faultlab.sim.streams import RandomStreams
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.sharding.availability import make_unavailable_error
 from faultlab.systems.sharding.directory import changes
@@ -22,7 +22,7 @@ from faultlab.systems.sharding.status import explain_not_ready
 class Store:
     def __init__(self, started=("n1", "n2", "n3"), replicas=3):
         self.simulation = ShardsSimulation(
-            Streams(1), Options(nodes=3, shards=2, replicas=replicas), None, None
+            RandomStreams(1), Options(nodes=3, shards=2, replicas=replicas), None, None
         )
         for name in started:
             self.simulation.start(name)
@@ -50,7 +50,7 @@ class Store:
         return results[0]
 
     def lose_disk(self, name):
-        self.simulation.end(name, power=True, reason="test")
+        self.simulation.end_process(name, power=True, reason="test")
         self.simulation.wipe(name)
         self.simulation.start(name)
 
@@ -81,7 +81,7 @@ def test_data_outlives_every_disk_and_new_groups_can_be_founded_afterwards():
         store.record_outcome()
         ids = {member.node.member_id for member in store.node(name).groups.values()}
         assert ids == {f"{name}#{store.node(name).maps.current.replaced[name].version}"}
-    leader = store.simulation.leader()
+    leader = store.simulation.find_leader()
     split = changes.apply_order(leader.node.maps.current, MoveOrder("split", 1))
     leader.enter(leader.node.controller.change, split, lambda _: None)
     store.wait(lambda: len(store.simulation.observer.map.shards) == 3)
@@ -129,7 +129,7 @@ def test_a_disk_that_turns_up_again_learns_that_it_was_replaced(replaced_before)
 
 def test_an_empty_disk_is_refused_even_by_a_node_that_never_met_the_old_one():
     store = Store(started=("n1", "n2"))
-    store.simulation.end("n1", power=True, reason="test")
+    store.simulation.end_process("n1", power=True, reason="test")
     store.simulation.start("n3")
     store.simulation.machines["n2"].process.enter(store.node("n2").rejoin.share_known_disks, "n3")
     known = store.node("n3").rejoin.shared.log.known_peers

@@ -8,12 +8,12 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.sim.action import Action
-from faultlab.sim.case import DIAGRAM_FILE, TRACE_FILE, invariant_of, write_case
+from faultlab.sim.case import DIAGRAM_FILE, TRACE_FILE, get_invariant_name, write_case
 from faultlab.sim.loop import MS
 from faultlab.systems.sharding.simulation.case import draw_case, run_seed
 from faultlab.systems.sharding.store.rules import RULES
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.slow_links
 
 NEEDS = {
     "finishBeforeClose": (),
@@ -61,7 +61,7 @@ def test_without_any_of_its_guards_an_invariant_is_soon_broken(rule):
         if not outcome.ok:
             break
 
-    assert invariant_of(outcome.violation or "") in {"one owner", "linearizability", "exactly once"}
+    assert get_invariant_name(outcome.violation or "") in {"one owner", "linearizability", "exactly once"}
     assert replace(case, rule=None).run().ok, "with the guard the same run is well"
 
 

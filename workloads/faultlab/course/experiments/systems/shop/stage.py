@@ -300,10 +300,10 @@ class ShopStage(HostedStage):
         return model
 
     def _fake(self, name: str) -> Any:
-        return self.simulation.final_states()[name].fake
+        return self.simulation.get_final_states()[name].fake
 
     def _read_audits(self) -> list[Audit]:
         if not all(self._fake(f"{service}-db-0").installed for service in SERVICES):
             return []
-        states, settings = self.simulation.final_states(), self.simulation.settings
+        states, settings = self.simulation.get_final_states(), self.simulation.settings
         return [Audit(customer, read_books(states, settings, customer)) for customer in self._customers]

@@ -3,7 +3,7 @@
 import msgspec
 
 from faultlab.sim.marks import Marks
-from faultlab.sim.trace import Recorder
+from faultlab.sim.trace import TraceRecorder
 from faultlab.systems.raft.core.configuration import Configuration, name_of
 from faultlab.systems.raft.core.messages import (
     Entry,
@@ -66,7 +66,7 @@ class ProcessView:
 class Observer:
     """Observes all members, and reports violations."""
 
-    def __init__(self, safety: SafetyChecker, marks: Marks, recorder: Recorder) -> None:
+    def __init__(self, safety: SafetyChecker, marks: Marks, recorder: TraceRecorder) -> None:
         self._safety = safety
         self._marks = marks
         self._recorder = recorder
