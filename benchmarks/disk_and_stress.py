@@ -23,8 +23,8 @@ from faultlab_chaos.contract.wire import DiskInjection, PodRef, StressInjection
 from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors.disk.injector import DiskInjector
 from faultlab_chaos.injectors.stress.injector import StressInjector
-from faultlab_chaos.injectors.subject import TIMEOUT_S, measured
-from faultlab_chaos.tracing.processes import CpuMeter, started_ticks
+from faultlab_chaos.injectors.subject import TIMEOUT_S, inject_and_measure
+from faultlab_chaos.tracing.processes import CpuMeter, read_start_ticks
 from faultlab_cli.outputs import file_argument
 
 LEASE_MS: Final = 60_000
@@ -49,7 +49,7 @@ class Processes(ContainerFinder):
     """A pod's name is its process id."""
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
-        return {pod: Container(pod.name, int(pod.name), started_ticks(int(pod.name))) for pod in pods}
+        return {pod: Container(pod.name, int(pod.name), read_start_ticks(int(pod.name))) for pod in pods}
 
 
 class Target:
@@ -76,7 +76,7 @@ def delays(disk: DiskInjector, target: Target) -> Iterator[tuple[str, float]]:
     yield "fsyncMs", target("fsync_ms(15)")
     yield "otherCallUs", target("other_call_us()")
     for delay_ms in (10, 50, 200):
-        with measured(disk, DiskInjection("slow", LEASE_MS, target.pods, delay_ms=delay_ms)):
+        with inject_and_measure(disk, DiskInjection("slow", LEASE_MS, target.pods, delay_ms=delay_ms)):
             yield f"fsyncDelayed{delay_ms}Ms", target("fsync_ms(15)")
             if delay_ms == 10:
                 yield "otherCallTracedUs", target("other_call_us()")
@@ -89,7 +89,7 @@ def delays(disk: DiskInjector, target: Target) -> Iterator[tuple[str, float]]:
 def shares(stress: StressInjector, target: Target) -> Iterator[tuple[str, float]]:
     yield "cores", target("cores()")
     for percent in (50, 80):
-        with measured(stress, StressInjection("cpu", LEASE_MS, target.pods, held_percent=percent)):
+        with inject_and_measure(stress, StressInjection("cpu", LEASE_MS, target.pods, held_percent=percent)):
             yield f"coresHeld{percent}Percent", target("cores()")
 
 
@@ -99,7 +99,7 @@ def proven_and_healed_ms(injector: Any, injection: Any, target: Target) -> float
         injector.tidy()
         time.sleep(0.15)  # The spare worker starts.
         began = time.perf_counter()
-        with measured(injector, injection):
+        with inject_and_measure(injector, injection):
             target("fsync_ms(1)")
         took.append(1e3 * (time.perf_counter() - began))
     return statistics.median(took)

@@ -27,7 +27,7 @@ from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import ClockInjection, PodRef, ProcessInjection
 from faultlab_chaos.injectors.clock.injector import ClockInjector
 from faultlab_chaos.injectors.process.injector import ProcessInjector
-from faultlab_chaos.tracing.processes import started_ticks
+from faultlab_chaos.tracing.processes import read_start_ticks
 from faultlab_cli.outputs import file_argument
 
 POD: Final = PodRef("bench", "victim", "bench://victim")
@@ -47,7 +47,7 @@ class Victim:
     """A container finder that returns the one process."""
 
     def __init__(self, process: int) -> None:
-        self._container = Container("victim", process, started_ticks(process))
+        self._container = Container("victim", process, read_start_ticks(process))
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container]:
         return dict.fromkeys(pods, self._container)

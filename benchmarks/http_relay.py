@@ -130,7 +130,7 @@ def routes_to(port: int, *, http2: bool) -> Iterator[dict[str, Route]]:
         relay = RelayClient([listener], Settings(port))
         stack.callback(relay.close)
         rule = HttpRule("benchmark", HttpEffects(status_code=503), HttpMatch(path="/charge*"))
-        relay.ask(Request(leases=(Lease(rule, time.monotonic() + 3600),)), 60)
+        relay.call(Request(leases=(Lease(rule, time.monotonic() + 3600),)), 60)
 
         listener = stack.enter_context(socket.create_server((HOST, 0)))
         config = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "haproxy.cfg"

@@ -24,7 +24,7 @@ from typing import Any, Final
 import aiohttp
 
 from faultlab_chaos.contract.traffic import Arrival
-from faultlab_chaos.tracing.processes import CpuMeter, status_of
+from faultlab_chaos.tracing.processes import CpuMeter, read_status
 from faultlab_chaos.traffic import datagrams
 from faultlab_cli.outputs import file_argument
 from faultlab_operator.faults.network import FAULT
@@ -141,9 +141,9 @@ async def leaks(lab: NetworkLab) -> dict[str, float]:
     for _ in range(50):
         await lab.inject(*random_faults(lab, 20, chance))
         await heal(lab)
-        await until(lambda: status_of(lab.shaper)["Threads"] == "2", "its removals are done")
+        await until(lambda: read_status(lab.shaper)["Threads"] == "2", "its removals are done")
         descriptors = len(os.listdir(f"/proc/{lab.shaper}/fd"))
-        sizes.append((descriptors, int(status_of(lab.shaper)["VmRSS"].split()[0])))
+        sizes.append((descriptors, int(read_status(lab.shaper)["VmRSS"].split()[0])))
     return {
         "addedDescriptors": sizes[-1][0] - sizes[24][0],
         "addedKb": sizes[-1][1] - sizes[24][1],

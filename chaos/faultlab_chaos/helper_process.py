@@ -18,9 +18,9 @@ from msgspec.structs import replace
 
 from faultlab_chaos.errors import KernelRefused
 
-GIVE_UP_S: Final = 10.0
+STUCK_AFTER_S: Final = 10.0
 """How long a process may leave requests unanswered before it counts as stuck."""
-_MAX_REPLY: Final = 32 << 20
+_MAX_REPLY_BYTES: Final = 32 << 20
 
 
 class _Numbered(Protocol):
@@ -71,13 +71,13 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         """
         if self._process.poll() is not None:
             return False
-        stuck = self._silent_since is not None and time.monotonic() - self._silent_since > GIVE_UP_S
+        stuck = self._silent_since is not None and time.monotonic() - self._silent_since > STUCK_AFTER_S
         if stuck or os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT):
             self._process.kill()
             return False
         return True
 
-    def ask(self, request: RequestT, timeout_s: float) -> ReplyT:
+    def call(self, request: RequestT, timeout_s: float) -> ReplyT:
         """Sends a request and returns its reply.
 
         Raises KernelRefused if no reply comes in time. The request may then still be carried out.
@@ -118,7 +118,7 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         while (end := self._pending.find(b"\n")) < 0:
             self._socket.settimeout(max(deadline - time.monotonic(), 0.001))
             received = self._socket.recv(1 << 18)
-            if not received or len(self._pending) > _MAX_REPLY:
+            if not received or len(self._pending) > _MAX_REPLY_BYTES:
                 raise ConnectionResetError
             self._pending += received
         self._silent_since = None

@@ -27,7 +27,7 @@ def find_unbuilt(modules: Iterable[str], root: Path = Path("/"), release: str = 
         if config is None:
             if module in _NOT_IN_WSL and "microsoft" in release.lower():
                 return module
-        elif config.isdisjoint((f"{_option_for(module)}=y", f"{_option_for(module)}=m")):
+        elif config.isdisjoint((f"{_get_config_option(module)}=y", f"{_get_config_option(module)}=m")):
             return module
     return None
 
@@ -37,10 +37,12 @@ def describe_unbuilt(module: str) -> str:
 
 
 def advise_on_unbuilt(module: str) -> str:
-    return f"use a kernel that is built with {_option_for(module)}, such as Ubuntu's, on a VM or a node"
+    return (
+        f"use a kernel that is built with {_get_config_option(module)}, such as Ubuntu's, on a VM or a node"
+    )
 
 
-def _option_for(module: str) -> str:
+def _get_config_option(module: str) -> str:
     return _IRREGULAR_OPTIONS.get(module, f"CONFIG_{module.upper()}")
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from faultlab_chaos.agent.containers import ContainerFinder
-from faultlab_chaos.agent.namespaces import host_namespaces
+from faultlab_chaos.agent.namespaces import read_host_inodes
 from faultlab_chaos.agent.startup import fast_imports
 from faultlab_chaos.contract.wire import AGENT_PORT
 from faultlab_chaos.errors import KeyFileError
@@ -26,7 +26,7 @@ _DEFAULT_RUNTIME_ROOT: Final = Path("/run/containerd/runc/k8s.io")
 _DEFAULT_DAEMON_SET: Final = "faultlab-agent"
 _MIN_KEY_LENGTH: Final = 16
 _SHUTDOWN_S: Final = 1.0
-_LEASES_OVER_S: Final = 4.5
+_WAIT_FOR_LEASES_S: Final = 4.5
 """How long to wait at shutdown for leases to expire.
 
 The operator's leases last 3 s, and the sweep waits one more second. Together with the handover check, this
@@ -57,9 +57,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
         print(f"faultlab-agent: {error}", file=sys.stderr)
         return _USAGE_ERROR
     _allow_more_files()
-    finder = ContainerFinder(options.runtime_root or [_DEFAULT_RUNTIME_ROOT], protected=host_namespaces())
+    finder = ContainerFinder(options.runtime_root or [_DEFAULT_RUNTIME_ROOT], protected=read_host_inodes())
     try:
-        heals_at_end = partial(_heals_at_end, options.at_end, options.daemon_set)
+        heals_at_end = partial(_should_heal_at_end, options.at_end, options.daemon_set)
         asyncio.run(_serve(finder, key, host, port, options.node, heals_at_end))
     except OSError as error:
         print(f"faultlab-agent: cannot listen on {options.listen}: {error.strerror}", file=sys.stderr)
@@ -109,13 +109,13 @@ class KeyFile:
         return self._last
 
 
-async def _heals_at_end(at_end: str, daemon_set: str) -> bool:
+async def _should_heal_at_end(at_end: str, daemon_set: str) -> bool:
     """Returns whether to undo the active injections at shutdown, according to `--at-end`."""
     from faultlab_chaos.agent.handover import ApiServer, Handover, check_handover  # See `fast_imports`.
 
     reason = f"--at-end {at_end}"
     if at_end == "ask":
-        handover = await check_handover(ApiServer.of_this_pod(daemon_set))
+        handover = await check_handover(ApiServer.from_environment(daemon_set))
         reason = f"successor of DaemonSet {daemon_set}: {handover.value}"
         at_end = "heal" if handover is Handover.NONE else "leave"
         if handover is Handover.UNKNOWN:
@@ -123,7 +123,7 @@ async def _heals_at_end(at_end: str, daemon_set: str) -> bool:
             _log.info(
                 "ending: waiting for leases to expire, then removing the injections that nobody renewed"
             )
-            await asyncio.sleep(_LEASES_OVER_S)
+            await asyncio.sleep(_WAIT_FOR_LEASES_S)
     heals = at_end == "heal"
     _log.info("ending: injections are %s (%s)", "healed" if heals else "left to their leases", reason)
     return heals
@@ -146,7 +146,7 @@ async def _serve(
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
-    app = Agent(finder, key, _version(), heals_at_end).app()
+    app = Agent(finder, key, _get_version(), heals_at_end).app()
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_S)
     await runner.setup()
     try:
@@ -219,7 +219,7 @@ def split_listen(listen: str) -> tuple[str, int]:
     return host.removeprefix("[").removesuffix("]"), int(port)
 
 
-def _version() -> str:
+def _get_version() -> str:
     try:
         return version("faultlab")
     except PackageNotFoundError:

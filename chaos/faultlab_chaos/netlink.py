@@ -25,7 +25,7 @@ _NESTED: Final = 0x8000
 _NUMBER_MASK: Final = 0x3FFF
 _HEADER: Final = struct.Struct("=IHHII")
 _ATTRIBUTE: Final = struct.Struct("=HH")
-_MAX_PART_BYTES: Final = 32_768
+_MAX_CHUNK_BYTES: Final = 32_768
 """The kernel sends a dump in chunks of at most this size."""
 
 
@@ -46,7 +46,7 @@ def nested(number: int, *attributes: bytes) -> bytes:
     return attribute(number | _NESTED, b"".join(attributes))
 
 
-def attributes_of(data: bytes) -> Iterator[tuple[int, bytes]]:
+def parse_attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
     """Yields the number and the value of each attribute in the data."""
     offset = 0
     while offset < len(data):
@@ -85,7 +85,7 @@ class Netlink:
     def get(self, kind: int, body: bytes) -> bytes:
         """Requests one entry, and returns its body. Raises OSError."""
         self._send([Message(kind, body, 0)])
-        reply = self._socket.recv(_MAX_PART_BYTES)
+        reply = self._socket.recv(_MAX_CHUNK_BYTES)
         length, reply_kind = _HEADER.unpack_from(reply)[:2]
         if reply_kind == _ERROR:
             code = -struct.unpack_from("=i", reply, _HEADER.size)[0]
@@ -97,7 +97,7 @@ class Netlink:
         self._send([Message(kind, body, _DUMP)])
         entries: list[bytes] = []
         while True:
-            chunk, offset = self._socket.recv(_MAX_PART_BYTES), 0  # Reading one chunk queues the next.
+            chunk, offset = self._socket.recv(_MAX_CHUNK_BYTES), 0  # Reading one chunk queues the next.
             while offset < len(chunk):
                 length, reply_kind = _HEADER.unpack_from(chunk, offset)[:2]
                 entry = chunk[offset + _HEADER.size : offset + length]

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final, NamedTuple
 
-from faultlab_chaos.netlink import Netlink, attributes_of
+from faultlab_chaos.netlink import Netlink, parse_attributes
 
 SOCK_DIAG: Final = 4
 """The protocol of the `Netlink` that these functions take."""
@@ -57,31 +57,31 @@ class TcpSocket(NamedTuple):
         return mapped or address
 
 
-def tcp_sockets(netlink: Netlink, states: Iterable[int], own_port: int = 0) -> Iterator[TcpSocket]:
+def iter_tcp_sockets(netlink: Netlink, states: Iterable[int], own_port: int = 0) -> Iterator[TcpSocket]:
     """Yields the TCP sockets that are in one of these states on `own_port`, or on any port if that is 0."""
     mask, socket_id = sum(1 << state for state in states), _ID.pack(own_port, 0, b"", b"")
     for family in (socket.AF_INET, socket.AF_INET6):
-        yield from map(_parse, netlink.dump(_BY_FAMILY, _request(family, socket_id, mask)))
+        yield from map(_parse, netlink.dump(_BY_FAMILY, _encode_request(family, socket_id, mask)))
 
 
-def look_again(netlink: Netlink, earlier: TcpSocket) -> TcpSocket | None:
+def refresh_socket(netlink: Netlink, earlier: TcpSocket) -> TcpSocket | None:
     """Returns the current state of a socket that was listed earlier, or None if it is gone."""
     try:
-        return _parse(netlink.get(_BY_FAMILY, _request(earlier.family, earlier.id)))
+        return _parse(netlink.get(_BY_FAMILY, _encode_request(earlier.family, earlier.id)))
     except OSError as error:
         if error.errno in _GONE:
             return None
         raise
 
 
-def _request(family: int, socket_id: bytes, states: int = 0) -> bytes:
+def _encode_request(family: int, socket_id: bytes, states: int = 0) -> bytes:
     return _REQUEST.pack(family, socket.IPPROTO_TCP, 1 << (_TCP_INFO - 1), states, socket_id)
 
 
 def _parse(entry: bytes) -> TcpSocket:
     family, state, socket_id, unread, unsent, inode = _ENTRY.unpack_from(entry)
     own_port, peer_port, own, peer = _ID.unpack(socket_id)
-    attributes = dict(attributes_of(entry[_ENTRY.size :]))
+    attributes = dict(parse_attributes(entry[_ENTRY.size :]))
     return TcpSocket(
         family,
         state,

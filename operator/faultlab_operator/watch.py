@@ -31,7 +31,7 @@ from faultlab_operator.core.keys import Key, key_of
 from faultlab_operator.core.queue import WorkQueue
 from faultlab_operator.errors import NotFound
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.pods import addresses_of
+from faultlab_operator.faults.pods import get_addresses
 from faultlab_operator.kinds import KINDS, RESOURCES, WATCHED
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection, Login
@@ -89,7 +89,7 @@ def _update_pod_addresses(cache: Cache, pod: Object, *, deleted: bool = False) -
     finished = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
     if deleted or finished or (pod.get("spec") or {}).get("hostNetwork"):
         cache.pod_addresses.pop(key_of(pod), None)
-    elif addresses := addresses_of(pod):  # A list may be older than the watch.
+    elif addresses := get_addresses(pod):  # A list may be older than the watch.
         cache.pod_addresses[key_of(pod)] = addresses
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_chaos.injectors.partition.tables import table_name
+from faultlab_chaos.injectors.partition.tables import make_table_name
 
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab
 from tests.support.polling import wait_until
@@ -77,7 +77,7 @@ def test_a_topology_is_cut_proven_and_healed_without_a_trace(demo: Lab, manifest
     assert found is not None
     conditions = {each["type"]: each["status"] for each in found["status"]["conditions"]}
     assert "Interrupted" not in conditions, found["status"]
-    left = table_name("faultlab-operator", f"{NAMESPACE}/{name}/{found['metadata']['uid']}")
+    left = make_table_name("faultlab-operator", f"{NAMESPACE}/{name}/{found['metadata']['uid']}")
     assert not [line for line in demo.tables() if line.endswith(left)]
     for pod in demo.objects("pod", NAMESPACE, "app.kubernetes.io/component=member"):
         assert [each["restartCount"] for each in pod["status"]["containerStatuses"]] == [0]

@@ -195,9 +195,9 @@ def test_an_injector_with_the_earlier_names_still_works(monkeypatch):
 
     for module in (capabilities, injections):
         monkeypatch.setattr(module, "INJECTORS", {Injection: OldInjector})
-    monkeypatch.setattr(capabilities, "leave_for_new_network", lambda: None)
-    monkeypatch.setattr(capabilities, "_NOT_USED_YET", {})
-    assert injections.InjectionKeeper(ContainerFinder(())).read().injections == (state,)
+    monkeypatch.setattr(capabilities, "enter_new_network", lambda: None)
+    monkeypatch.setattr(capabilities, "_UNUSED_CHECKS", {})
+    assert injections.InjectionManager(ContainerFinder(())).read().injections == (state,)
     assert [each.name for each in capabilities.detect("1").capabilities] == ["busy"]
 
 

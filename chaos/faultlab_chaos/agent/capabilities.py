@@ -9,11 +9,11 @@ from typing import Final
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 
-from faultlab_chaos.agent.namespaces import leave_for_new_network
+from faultlab_chaos.agent.namespaces import enter_new_network
 from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_chaos.errors import ChaosError
 from faultlab_chaos.injectors import INJECTORS
-from faultlab_chaos.injectors.contract import CapabilityCheck, capability_checks_of
+from faultlab_chaos.injectors.contract import CapabilityCheck, get_capability_checks
 from faultlab_chaos.kernel_modules import advise_on_unbuilt, describe_unbuilt, find_unbuilt
 
 _LOOPBACK_INDEX: Final = 1
@@ -23,12 +23,12 @@ def detect(version: str) -> Capabilities:
     """Runs all capability checks. Takes under a second on an idle machine, and leaves nothing behind."""
     checks: dict[str, CapabilityCheck] = {}
     for injector in INJECTORS.values():
-        checks |= capability_checks_of(injector)
-    results = [_try(name, check) for name, check in (checks | _NOT_USED_YET).items()]
+        checks |= get_capability_checks(injector)
+    results = [_run_check(name, check) for name, check in (checks | _UNUSED_CHECKS).items()]
     return Capabilities(version=version, kernel=platform.release(), capabilities=tuple(results))
 
 
-def _try(name: str, check: CapabilityCheck) -> Capability:
+def _run_check(name: str, check: CapabilityCheck) -> Capability:
     """Runs one check in a new thread and a new network namespace, both of which end with the check.
 
     The result's message is the check's purpose if the check succeeds, and otherwise the reason for the
@@ -36,7 +36,7 @@ def _try(name: str, check: CapabilityCheck) -> Capability:
     """
 
     def attempt_in_new_network() -> None:
-        leave_for_new_network()
+        enter_new_network()
         check.attempt()
 
     try:
@@ -53,7 +53,7 @@ def _try(name: str, check: CapabilityCheck) -> Capability:
     return Capability(name, False, reason, check.remedy)
 
 
-def _qdisc(kind: str, **parameters: object) -> Callable[[], None]:
+def _make_qdisc_attempt(kind: str, **parameters: object) -> Callable[[], None]:
     """Returns a function that tries to add a queueing discipline of this kind to the loopback interface."""
 
     def attempt() -> None:
@@ -63,10 +63,12 @@ def _qdisc(kind: str, **parameters: object) -> Callable[[], None]:
     return attempt
 
 
-_NOT_USED_YET: Final = {
-    "netem": CapabilityCheck("delay, loss and reordering of packets", _qdisc("netem", delay=1000)),
+_UNUSED_CHECKS: Final = {
+    "netem": CapabilityCheck(
+        "delay, loss and reordering of packets", _make_qdisc_attempt("netem", delay=1000)
+    ),
     "tbf": CapabilityCheck(
-        "a bandwidth for packets", _qdisc("tbf", rate="1mbit", burst=4096, latency="10ms")
+        "a bandwidth for packets", _make_qdisc_attempt("tbf", rate="1mbit", burst=4096, latency="10ms")
     ),
 }
 """Capabilities that no injector needs yet."""

@@ -39,7 +39,7 @@ class Membership(NamedTuple):
     """The container ids, outermost first: a kind node is a container itself, and some pods run containers."""
 
 
-def membership(cgroups: str) -> Membership | None:
+def parse_membership(cgroups: str) -> Membership | None:
     """Parses the text of `/proc/PID/cgroup`.
 
     Returns None for conmon, and for a process in no pod or container.

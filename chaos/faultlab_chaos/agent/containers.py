@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab_chaos.agent.cgroups import Membership, membership
+from faultlab_chaos.agent.cgroups import Membership, parse_membership
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.errors import ContainerNotFound, NamespaceRefused
@@ -37,7 +37,7 @@ class Container(NamedTuple):
     start_ticks: int
 
 
-class _State(msgspec.Struct):
+class _RuncState(msgspec.Struct):
     """The fields that the agent needs from runc's `state.json`."""
 
     init_process_pid: int
@@ -45,13 +45,13 @@ class _State(msgspec.Struct):
     """0 if unknown (the embedded world's node)."""
 
 
-class _Config(msgspec.Struct):
+class _RuncConfig(msgspec.Struct):
     labels: list[str] | None = None
     """The runtime's annotations, each `KEY=VALUE`."""
 
 
 class _LabelledState(msgspec.Struct):
-    config: _Config = msgspec.field(default_factory=_Config)
+    config: _RuncConfig = msgspec.field(default_factory=_RuncConfig)
 
 
 class ContainerFinder:
@@ -75,26 +75,30 @@ class ContainerFinder:
         found: dict[PodRef, Container | ContainerNotFound] = {}
         missing: list[PodRef] = []
         for pod in set(pods):
-            container_id = bare_id(pod.container_id)
+            container_id = strip_scheme(pod.container_id)
             if not _IDENTIFIER.fullmatch(container_id):
                 found[pod] = ContainerNotFound(
                     f"container id {pod.container_id!r} is invalid: expected SCHEME://ID as in pod status"
                 )
                 continue
-            container = self._by_state(container_id) or self._known(container_id)
+            container = self._find_by_state_file(container_id) or self._find_cached(container_id)
             if container is not None:
                 found[pod] = container
             else:
                 missing.append(pod)
-        by_cgroup = self._by_cgroup(missing)
+        by_cgroup = self._find_by_cgroup(missing)
         for pod in missing:
-            found[pod] = by_cgroup.get(pod) or self._by_pod_uid(pod.uid) or self._not_found(pod.container_id)
+            found[pod] = (
+                by_cgroup.get(pod)
+                or self._find_by_pod_uid(pod.uid)
+                or self._make_not_found_error(pod.container_id)
+            )
         return {
-            pod: self._unless_protected(result) if isinstance(result, Container) else result
+            pod: self._refuse_if_protected(result) if isinstance(result, Container) else result
             for pod, result in found.items()
         }
 
-    def _unless_protected(self, container: Container) -> Container | ContainerNotFound:
+    def _refuse_if_protected(self, container: Container) -> Container | ContainerNotFound:
         """Returns the container, or an error if it is in a protected network namespace."""
         with suppress(OSError):  # It has just ended, which its injector will notice.
             if (self._proc / str(container.pid) / "ns" / "net").stat().st_ino in self._protected:
@@ -104,7 +108,7 @@ class ContainerFinder:
                 )
         return container
 
-    def running(self) -> Iterator[Container]:
+    def iter_running(self) -> Iterator[Container]:
         """Yields every container that has a live process, up to `MAX_CONTAINERS`."""
         listed: set[str] = set()
         for root in self._roots:
@@ -115,14 +119,14 @@ class ContainerFinder:
             for name in names:
                 if len(listed) >= MAX_CONTAINERS:
                     return
-                container = self._by_state(name)
+                container = self._find_by_state_file(name)
                 if container is not None:
                     listed.add(name)
                     yield container
-        others = (other for other in self._by_any_cgroup() if other.container_id not in listed)
+        others = (other for other in self._list_by_cgroup() if other.container_id not in listed)
         yield from itertools.islice(others, MAX_CONTAINERS - len(listed))
 
-    def listed(self) -> set[str]:
+    def list_ids(self) -> set[str]:
         """Returns the container ids that have a state directory, which a runtime makes before the start."""
         ids: set[str] = set()
         for root in self._roots:
@@ -130,37 +134,39 @@ class ContainerFinder:
                 ids.update(entry.name for entry in os.scandir(root))
         return ids
 
-    def name_of(self, container_id: str) -> str | None:
+    def read_name(self, container_id: str) -> str | None:
         """Returns the name `NAMESPACE/POD/CONTAINER`, which stays the same when the container is restarted.
 
         Returns an empty string if the state file has no such name, as for a sandbox, and None if there is no
         state file.
         """
-        labels = self._labels(bare_id(container_id))
+        labels = self._read_labels(strip_scheme(container_id))
         if labels is None:
             return None
         names = [labels.get(f"io.kubernetes.cri.{key}", "") for key in _NAME_LABELS]
         return "/".join(names) if all(names) else ""
 
-    def _labels(self, bare: str) -> dict[str, str] | None:
+    def _read_labels(self, container_id: str) -> dict[str, str] | None:
         """Returns the runtime's annotations of a container, or None if it has no readable state file."""
-        if not _IDENTIFIER.fullmatch(bare):
+        if not _IDENTIFIER.fullmatch(container_id):
             return None
         for root in self._roots:
             try:
-                state = msgspec.json.decode((root / bare / "state.json").read_bytes(), type=_LabelledState)
+                state = msgspec.json.decode(
+                    (root / container_id / "state.json").read_bytes(), type=_LabelledState
+                )
             except (OSError, msgspec.DecodeError):
                 continue
             return dict(label.partition("=")[::2] for label in state.config.labels or ())
         return None
 
-    def by_id(self, bare: str) -> Container | None:
+    def find_by_id(self, container_id: str) -> Container | None:
         """Returns the running container with an id from `list_ids`, or None if it has ended or is protected.
 
         Unlike `find`, this reads only state files, and skips the slow search through cgroups.
         """
-        container = self._by_state(bare)
-        return container if container and self._unless_protected(container) is container else None
+        container = self._find_by_state_file(container_id)
+        return container if container and self._refuse_if_protected(container) is container else None
 
     def open(self, container: Container) -> NetworkNamespace:
         """Opens the container's network namespace.
@@ -171,10 +177,10 @@ class ContainerFinder:
         try:
             namespace = NetworkNamespace(self._proc / str(container.pid) / "ns" / "net")
         except NamespaceRefused:
-            if self._start_ticks(container.pid) != container.start_ticks:
+            if self._read_start_ticks(container.pid) != container.start_ticks:
                 raise gone from None
             raise
-        if self._start_ticks(container.pid) != container.start_ticks:
+        if self._read_start_ticks(container.pid) != container.start_ticks:
             namespace.close()
             raise gone
         return namespace
@@ -186,8 +192,8 @@ class ContainerFinder:
         A pod's namespace outlives a restarted container. The pod's sandbox keeps it alive or, under CRI-O,
         which has no process there, a file does.
         """
-        process_paths = (self._proc / str(pid) / "ns" / "net" for pid in self._pids())
-        for path in itertools.chain(process_paths, self._kept()):
+        process_paths = (self._proc / str(pid) / "ns" / "net" for pid in self._iter_pids())
+        for path in itertools.chain(process_paths, self._iter_bound_namespaces()):
             try:
                 if path.stat().st_ino != inode:
                     continue
@@ -199,43 +205,45 @@ class ContainerFinder:
             namespace.close()
         return None
 
-    def _kept(self) -> Iterator[Path]:
+    def _iter_bound_namespaces(self) -> Iterator[Path]:
         """Yields the files to which the node's runtime has bound network namespaces, as PID 1 sees them."""
         with suppress(OSError):
             yield from (self._proc / "1" / "root" / "run" / "netns").iterdir()
 
-    def _by_state(self, bare: str) -> Container | None:
+    def _find_by_state_file(self, container_id: str) -> Container | None:
         """Returns the container that the runtime's state file describes, or None if its process is not
         running.
         """
         for root in self._roots:
             try:
-                state = msgspec.json.decode((root / bare / "state.json").read_bytes(), type=_State)
+                state = msgspec.json.decode(
+                    (root / container_id / "state.json").read_bytes(), type=_RuncState
+                )
             except (OSError, msgspec.DecodeError):
                 continue  # Not here, or being written: the runtime renames a whole file into place.
-            start_ticks = self._start_ticks(state.init_process_pid)
+            start_ticks = self._read_start_ticks(state.init_process_pid)
             if start_ticks is not None and state.init_process_start in (0, start_ticks):
-                return Container(bare, state.init_process_pid, start_ticks)
+                return Container(container_id, state.init_process_pid, start_ticks)
         return None
 
-    def _by_pod_uid(self, uid: str) -> Container | None:
+    def _find_by_pod_uid(self, uid: str) -> Container | None:
         """Returns any running container of the pod, for nodes where no cgroup leads to the pod's sandbox."""
         if not uid:
             return None
-        for container_id in sorted(self.listed())[:MAX_CONTAINERS]:
-            labels = self._labels(container_id) or {}
-            if labels.get(_UID_LABEL) == uid and (container := self._by_state(container_id)):
+        for container_id in sorted(self.list_ids())[:MAX_CONTAINERS]:
+            labels = self._read_labels(container_id) or {}
+            if labels.get(_UID_LABEL) == uid and (container := self._find_by_state_file(container_id)):
                 return container
         return None
 
-    def _known(self, bare: str) -> Container | None:
+    def _find_cached(self, container_id: str) -> Container | None:
         """Returns a container that an earlier cgroup scan found, or None if there is none or it has ended."""
-        container = self._by_id.get(bare)
-        if container is None or self._start_ticks(container.pid) != container.start_ticks:
+        container = self._by_id.get(container_id)
+        if container is None or self._read_start_ticks(container.pid) != container.start_ticks:
             return None
         return container
 
-    def _by_cgroup(self, wanted: Collection[PodRef]) -> dict[PodRef, Container]:
+    def _find_by_cgroup(self, pods: Collection[PodRef]) -> dict[PodRef, Container]:
         """Finds the oldest process of each container, or else of its pod, in a single scan of /proc.
 
         A process in the node's own network is the last choice: it is a helper that the runtime keeps in the
@@ -243,12 +251,12 @@ class ContainerFinder:
         """
         # The process with the lowest rank wins.
         best: dict[PodRef, tuple[tuple[bool, bool, int, int], Container]] = {}
-        for pid, start_ticks, member in self._members() if wanted else ():
-            for pod in wanted:
-                container_id = bare_id(pod.container_id)
+        for pid, start_ticks, member in self._iter_container_processes() if pods else ():
+            for pod in pods:
+                container_id = strip_scheme(pod.container_id)
                 is_in_container = container_id in member.containers
                 if is_in_container or (pod.uid and pod.uid == member.pod):
-                    rank = (self._in_node_network(pid), not is_in_container, start_ticks, pid)
+                    rank = (self._is_in_node_network(pid), not is_in_container, start_ticks, pid)
                     if pod not in best or rank < best[pod][0]:
                         best[pod] = rank, Container(container_id, pid, start_ticks)
         if len(self._by_id) > MAX_CONTAINERS:
@@ -258,38 +266,38 @@ class ContainerFinder:
                 self._by_id[container.container_id] = container
         return {pod: container for pod, (_, container) in best.items()}
 
-    def _by_any_cgroup(self) -> Iterator[Container]:
+    def _list_by_cgroup(self) -> Iterator[Container]:
         """Returns every container that cgroups name, choosing its process as `_find_by_cgroup` does."""
         best: dict[str, tuple[bool, int, int]] = {}
-        for pid, start_ticks, member in self._members():
+        for pid, start_ticks, member in self._iter_container_processes():
             for container_id in member.containers[-1:]:  # Only the innermost container, if there is any.
-                rank = (self._in_node_network(pid), start_ticks, pid)
+                rank = (self._is_in_node_network(pid), start_ticks, pid)
                 best[container_id] = min(rank, best.get(container_id, rank))
         return (Container(container_id, pid, ticks) for container_id, (_, ticks, pid) in best.items())
 
-    def _members(self) -> Iterator[tuple[int, int, Membership]]:
+    def _iter_container_processes(self) -> Iterator[tuple[int, int, Membership]]:
         """Yields the pid, start time in ticks, and membership of every process in a container or a pod."""
-        for pid in self._pids():
+        for pid in self._iter_pids():
             try:
-                member = membership((self._proc / str(pid) / "cgroup").read_text())
+                member = parse_membership((self._proc / str(pid) / "cgroup").read_text())
             except OSError:
                 continue
-            start_ticks = None if member is None else self._start_ticks(pid)
+            start_ticks = None if member is None else self._read_start_ticks(pid)
             if member is not None and start_ticks is not None:
                 yield pid, start_ticks, member
 
-    def _in_node_network(self, pid: int) -> bool:
+    def _is_in_node_network(self, pid: int) -> bool:
         try:
             return os.path.samefile(self._proc / str(pid) / "ns" / "net", self._proc / "1" / "ns" / "net")
         except OSError:
             return False
 
-    def _pids(self) -> Iterator[int]:
+    def _iter_pids(self) -> Iterator[int]:
         for path in self._proc.iterdir():
             if path.name.isdecimal():
                 yield int(path.name)
 
-    def _start_ticks(self, pid: int) -> int | None:
+    def _read_start_ticks(self, pid: int) -> int | None:
         """Returns when a process started, in clock ticks since boot.
 
         Returns None if there is no such process, or if it is a zombie, whose namespaces are gone.
@@ -301,14 +309,14 @@ class ContainerFinder:
         fields = stat[stat.rindex(")") + 2 :].split()  # The command's name may contain spaces and brackets.
         return None if fields[0] in "ZX" else int(fields[_START_TIME_FIELD - 3])
 
-    def _not_found(self, given: str) -> ContainerNotFound:
+    def _make_not_found_error(self, container_id: str) -> ContainerNotFound:
         roots = ", ".join(str(root) for root in self._roots) or "none"
         return ContainerNotFound(
-            f"container {given} is not running on this node (looked under {roots} and in cgroups): it ended, "
+            f"container {container_id} is not running on this node (looked under {roots} and in cgroups): it ended, "
             "or the agent needs hostPID and its --runtime-root"
         )
 
 
-def bare_id(container_id: str) -> str:
+def strip_scheme(container_id: str) -> str:
     """Returns a container id without its scheme: `ID` for `containerd://ID`."""
     return container_id.rpartition("://")[2]

@@ -7,7 +7,7 @@ from typing import Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu, RunQueue
-from faultlab_chaos.tracing.processes import tree_of
+from faultlab_chaos.tracing.processes import read_process_tree
 
 _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 
@@ -21,16 +21,16 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
     for pod, container in finder.find(request.pods).items():
         if isinstance(container, Container):
             with suppress(OSError):
-                pod_of_network[_network(proc, container.pid)] = pod.name
+                pod_of_network[_read_netns_inode(proc, container.pid)] = pod.name
     pods_s = dict.fromkeys(pod_of_network.values(), 0.0)
     pids: dict[str, list[int]] = {pod_name: [] for pod_name in pods_s}
-    agent_s, agent_pids = 0.0, tree_of(os.getpid())
+    agent_s, agent_pids = 0.0, read_process_tree(os.getpid())
     for pid in (int(name) for name in os.listdir(proc) if name.isdigit()):
         with suppress(OSError):  # It has just ended.
             if pid in agent_pids:
-                agent_s += _used_s(proc, pid)
-            elif (pod_name := pod_of_network.get(_network(proc, pid))) is not None:
-                pods_s[pod_name] += _used_s(proc, pid)
+                agent_s += _read_cpu_time_s(proc, pid)
+            elif (pod_name := pod_of_network.get(_read_netns_inode(proc, pid))) is not None:
+                pods_s[pod_name] += _read_cpu_time_s(proc, pid)
                 pids[pod_name].append(pid)
     stat = {name: values for name, *values in map(str.split, (proc / "stat").read_text().splitlines())}
     # Interrupts are left out: most are the run's own packets, and no process is charged for them.
@@ -40,25 +40,25 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
         cores=sum(name.startswith("cpu") for name in stat) - 1,
         busy_s=(user + nice + system) / _TICKS_PER_S,
         stolen_s=steal / _TICKS_PER_S,
-        waiting_s=_waiting_s(proc),
+        waiting_s=_read_cpu_pressure_s(proc),
         runnable=int(stat["procs_running"][0]) - 1,
         agent_s=agent_s,
         pods_s=pods_s,
-        run_queues={pod_name: _run_queue(proc, pod_pids) for pod_name, pod_pids in pids.items()},
+        run_queues={pod_name: _read_run_queue(proc, pod_pids) for pod_name, pod_pids in pids.items()},
     )
 
 
-def _network(proc: Path, pid: int) -> int:
+def _read_netns_inode(proc: Path, pid: int) -> int:
     return os.stat(f"{proc}/{pid}/ns/net").st_ino
 
 
-def _used_s(proc: Path, pid: int) -> float:
+def _read_cpu_time_s(proc: Path, pid: int) -> float:
     """Returns the CPU time of a process and its reaped children, so that a forking server counts in full."""
     fields = (proc / str(pid) / "stat").read_bytes().rpartition(b")")[2].split()
     return sum(map(int, fields[11:15])) / _TICKS_PER_S
 
 
-def _run_queue(proc: Path, pids: list[int]) -> RunQueue:
+def _read_run_queue(proc: Path, pids: list[int]) -> RunQueue:
     """Sums the scheduler's statistics over all threads of the processes.
 
     They are 0 without CONFIG_SCHED_INFO.
@@ -74,7 +74,7 @@ def _run_queue(proc: Path, pids: list[int]) -> RunQueue:
     return RunQueue(waited_ns / 1e9, timeslices)
 
 
-def _waiting_s(proc: Path) -> float | None:
+def _read_cpu_pressure_s(proc: Path) -> float | None:
     """Returns the total time in which some process waited for a CPU, or None without `/proc/pressure`."""
     try:
         some_line = (proc / "pressure/cpu").read_text().splitlines()[0]

@@ -21,16 +21,18 @@ import msgspec
 
 _log = logging.getLogger(__name__)
 
-ASK_WITHIN_S: Final = 4.0
+HANDOVER_TIMEOUT_S: Final = 4.0
 """The timeout of the whole check, on a node that may be busy terminating many pods.
 
 Meanwhile the leases in the kernel keep running out, and so does the pod's grace period, which is more than
 twice as long.
 """
-ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-_METADATA_ALONE: Final = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1, application/json"
+SERVICE_ACCOUNT_DIR: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+_ACCEPT_METADATA_ONLY: Final = (
+    "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1, application/json"
+)
 _FORBIDDEN: Final = 403
-_GONE: Final = 404
+_NOT_FOUND: Final = 404
 _OK: Final = 200
 
 
@@ -63,8 +65,11 @@ class ApiServer:
     account: Path
 
     @classmethod
-    def of_this_pod(
-        cls, daemon_set: str, environment: Mapping[str, str] | None = None, account: Path = ACCOUNT
+    def from_environment(
+        cls,
+        daemon_set: str,
+        environment: Mapping[str, str] | None = None,
+        account: Path = SERVICE_ACCOUNT_DIR,
     ) -> "ApiServer":
         """Reads the environment variables that kubelet sets. Outside a pod, the result's `url` is empty."""
         variables = os.environ if environment is None else environment
@@ -72,12 +77,12 @@ class ApiServer:
             variables.get("KUBERNETES_SERVICE_HOST", ""),
             variables.get("KUBERNETES_SERVICE_PORT", "443"),
         )
-        namespace = variables.get("POD_NAMESPACE", "") or _text(account / "namespace")
+        namespace = variables.get("POD_NAMESPACE", "") or _read_text_or_empty(account / "namespace")
         bracketed = f"[{host}]" if ":" in host else host
         return cls(f"https://{bracketed}:{port}" if host else "", namespace, daemon_set, account)
 
 
-async def check_handover(api: ApiServer, timeout_s: float = ASK_WITHIN_S) -> Handover:
+async def check_handover(api: ApiServer, timeout_s: float = HANDOVER_TIMEOUT_S) -> Handover:
     """Returns whether another agent will take over, after reading the DaemonSet and its namespace once.
 
     Never raises: any failure gives `UNKNOWN`.
@@ -87,17 +92,20 @@ async def check_handover(api: ApiServer, timeout_s: float = ASK_WITHIN_S) -> Han
         return Handover.UNKNOWN
     daemon_set = f"/apis/apps/v1/namespaces/{api.namespace}/daemonsets/{api.daemon_set}"
     try:
-        async with asyncio.timeout(timeout_s), _session(api) as session:
+        async with asyncio.timeout(timeout_s), _open_session(api) as session:
             # A terminating namespace loses its pods first, while its DaemonSets are still intact.
-            requests = [_ask(session, daemon_set), _ask(session, f"/api/v1/namespaces/{api.namespace}")]
+            requests = [
+                _get_status_and_body(session, daemon_set),
+                _get_status_and_body(session, f"/api/v1/namespaces/{api.namespace}"),
+            ]
             daemon_set_response, namespace_response = await asyncio.gather(*requests)
     except (TimeoutError, OSError, aiohttp.ClientError) as error:
         _log.warning("the API server at %s does not answer: %s", api.url, str(error) or type(error).__name__)
         return Handover.UNKNOWN
-    return _judge(daemon_set_response, namespace_response)
+    return _decide_handover(daemon_set_response, namespace_response)
 
 
-def _judge(daemon_set: tuple[int, bytes], namespace: tuple[int, bytes]) -> Handover:
+def _decide_handover(daemon_set: tuple[int, bytes], namespace: tuple[int, bytes]) -> Handover:
     """Decides whether an agent will follow, from the (status, body) responses for the DaemonSet and
     namespace.
 
@@ -105,29 +113,32 @@ def _judge(daemon_set: tuple[int, bytes], namespace: tuple[int, bytes]) -> Hando
     inconclusive: a token becomes invalid with its account, but also when its pod is deleted by force.
     """
     status, body = daemon_set
-    if status in (_FORBIDDEN, _GONE) or _ending(body):
+    if status in (_FORBIDDEN, _NOT_FOUND) or _is_terminating(body):
         return Handover.NONE
     namespace_status, namespace_body = namespace
-    if namespace_status == _GONE or (namespace_status == _OK and _ending(namespace_body)):
+    if namespace_status == _NOT_FOUND or (namespace_status == _OK and _is_terminating(namespace_body)):
         return Handover.NONE
     return Handover.EXPECTED if status == _OK else Handover.UNKNOWN
 
 
-def _ending(answer: bytes) -> bool:
+def _is_terminating(body: bytes) -> bool:
     """Returns whether the Kubernetes object in a response body has a deletion timestamp."""
     with suppress(msgspec.MsgspecError):
-        return msgspec.json.decode(answer, type=_Object).metadata.deletion_timestamp is not None
+        return msgspec.json.decode(body, type=_Object).metadata.deletion_timestamp is not None
     return False
 
 
-async def _ask(session: aiohttp.ClientSession, path: str) -> tuple[int, bytes]:
+async def _get_status_and_body(session: aiohttp.ClientSession, path: str) -> tuple[int, bytes]:
     async with session.get(path) as response:
         return response.status, await response.read()
 
 
-def _session(api: ApiServer) -> aiohttp.ClientSession:
+def _open_session(api: ApiServer) -> aiohttp.ClientSession:
     """Opens a session with the pod's token. Raises OSError if the cluster's CA certificate is unreadable."""
-    headers = {"Authorization": f"Bearer {_text(api.account / 'token')}", "Accept": _METADATA_ALONE}
+    headers = {
+        "Authorization": f"Bearer {_read_text_or_empty(api.account / 'token')}",
+        "Accept": _ACCEPT_METADATA_ONLY,
+    }
     options: dict[str, Any] = {"base_url": api.url, "headers": headers}
     if api.url.startswith("https:"):
         tls_context = ssl.create_default_context(cafile=str(api.account / "ca.crt"))
@@ -136,7 +147,7 @@ def _session(api: ApiServer) -> aiohttp.ClientSession:
     return aiohttp.ClientSession(**options)
 
 
-def _text(path: Path) -> str:
+def _read_text_or_empty(path: Path) -> str:
     try:
         return path.read_text().strip()
     except OSError:

@@ -8,7 +8,7 @@ All methods block: call them from one thread, not the event loop's.
 import time
 
 from faultlab_chaos.agent.containers import ContainerFinder
-from faultlab_chaos.agent.limits import check_wanted
+from faultlab_chaos.agent.limits import check_injection_request
 from faultlab_chaos.contract.wire import (
     Counters,
     InjectionsStatus,
@@ -19,10 +19,15 @@ from faultlab_chaos.contract.wire import (
 )
 from faultlab_chaos.errors import RequestTooLate
 from faultlab_chaos.injectors import INJECTORS
-from faultlab_chaos.injectors.contract import CountsPackets, FindsLeftovers, KeepsResults, active_injections
+from faultlab_chaos.injectors.contract import (
+    CountsPackets,
+    FindsLeftovers,
+    KeepsResults,
+    read_active_injections,
+)
 
 
-class InjectionKeeper:
+class InjectionManager:
     """Manages the injections of one node, and passes each to the injector for its type."""
 
     def __init__(self, finder: ContainerFinder) -> None:
@@ -35,28 +40,28 @@ class InjectionKeeper:
         injection that cannot be applied (its pod is gone, or the kernel refuses) is reported in its state,
         and the others are still applied.
         """
-        check_wanted(wanted)
+        check_injection_request(wanted)
         for injection in wanted.injections:
             self._injectors[type(injection)].check(injection)
-        late_ms = _clock_ms() - wanted.valid_until_ms
+        late_ms = _monotonic_ms() - wanted.valid_until_ms
         if wanted.valid_until_ms and late_ms > 0:
             raise RequestTooLate(f"{late_ms} ms too late: {wanted.owner} must send its injections again")
         states: list[InjectionState] = []
         for kind, injector in self._injectors.items():
             injections = [injection for injection in wanted.injections if type(injection) is kind]
             states += injector.apply(wanted.owner, injections)
-        return InjectionsStatus(tuple(states), _clock_ms())
+        return InjectionsStatus(tuple(states), _monotonic_ms())
 
     def read(self) -> InjectionsStatus:
         """Returns the active injections of all owners."""
         states: list[InjectionState] = []
         for injector in self._injectors.values():
-            states += active_injections(injector)
+            states += read_active_injections(injector)
         ended: list[InjectionState] = []
         for injector in self._injectors.values():
             if isinstance(injector, KeepsResults):
                 ended += injector.ended()
-        return InjectionsStatus(tuple(states), _clock_ms(), tuple(ended))
+        return InjectionsStatus(tuple(states), _monotonic_ms(), tuple(ended))
 
     def leftovers(self) -> Leftovers:
         """Returns the traces of ended faults that the injectors find on the node."""
@@ -89,5 +94,5 @@ class InjectionKeeper:
             injector.close()
 
 
-def _clock_ms() -> int:
+def _monotonic_ms() -> int:
     return int(time.monotonic() * 1000)

@@ -32,15 +32,15 @@ PROBE_LIFETIME_S: Final = 10.0
 _MAX_PORT: Final = 65_535
 
 
-def check_wanted(wanted: WantedInjections) -> None:
+def check_injection_request(wanted: WantedInjections) -> None:
     """Raises RequestRefused for an invalid owner, too many injections, or an invalid id or lease."""
-    _name("owner", wanted.owner)
+    _check_name_length("owner", wanted.owner)
     check_count("injections", len(wanted.injections), MAX_INJECTIONS_PER_OWNER)
     ids = [injection.id for injection in wanted.injections]
     for duplicate_id in {name for name in ids if ids.count(name) > 1}:
         raise RequestRefused(f"injection {duplicate_id!r} is listed twice: give each id once")
     for injection in wanted.injections:
-        _name("injection id", injection.id)
+        _check_name_length("injection id", injection.id)
         if not MIN_LEASE_MS <= injection.lease_ms <= MAX_LEASE_MS:
             raise RequestRefused(
                 f"leaseMs of {injection.id} is {injection.lease_ms}: "
@@ -62,19 +62,19 @@ def check_send(request: SendProbes) -> None:
         check_pod(datagram.source)
         if not 0 < datagram.port <= _MAX_PORT:
             raise RequestRefused(f"port {datagram.port} of nonce {datagram.nonce!r}: expected 1 to 65535")
-    _nonces(datagram.nonce for datagram in request.datagrams)
+    _check_nonces(datagram.nonce for datagram in request.datagrams)
 
 
 def check_collect(request: CollectProbes) -> None:
     """Raises RequestRefused if a request to collect probes exceeds a limit, or has an invalid nonce."""
     check_count("socketIds", len(request.socket_ids), MAX_PROBE_SOCKETS)
     check_count("expected", len(request.expected), MAX_DATAGRAMS)
-    _nonces(request.expected)
+    _check_nonces(request.expected)
     if not 0 <= request.wait_ms <= MAX_COLLECT_WAIT_MS:
         raise RequestRefused(f"waitMs is {request.wait_ms}: expected 0 to {MAX_COLLECT_WAIT_MS}")
 
 
-def _nonces(nonces: Iterable[str]) -> None:
+def _check_nonces(nonces: Iterable[str]) -> None:
     for nonce in nonces:
         if not 0 < len(nonce.encode()) <= MAX_NONCE_LENGTH:
             raise RequestRefused(f"nonce {nonce[:20]!r}: expected 1 to {MAX_NONCE_LENGTH} bytes")
@@ -87,7 +87,7 @@ def check_pod(pod: PodRef) -> None:
             raise RequestRefused(f"a pod has a name of {len(name)} characters: at most {MAX_NAME_LENGTH}")
 
 
-def _name(what: str, value: str) -> None:
+def _check_name_length(what: str, value: str) -> None:
     if not 0 < len(value) <= MAX_NAME_LENGTH:
         raise RequestRefused(f"{what} has {len(value)} characters: expected 1 to {MAX_NAME_LENGTH}")
 

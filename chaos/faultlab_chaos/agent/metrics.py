@@ -15,8 +15,8 @@ from faultlab_chaos.contract.wire import AnyInjection, InjectionsStatus, WantedI
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
 
-TYPES: Final = tuple(str(kind.__struct_config__.tag) for kind in get_args(AnyInjection))
-BOUNDS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 3.0)
+INJECTION_TYPES: Final = tuple(str(kind.__struct_config__.tag) for kind in get_args(AnyInjection))
+BUCKET_BOUNDS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 3.0)
 """The buckets of the duration histogram. Operators wait 1 s for a response, and a lease lasts 3 s."""
 
 
@@ -28,14 +28,14 @@ class Metrics:
         self._active: dict[str, dict[str, tuple[str, float]]] = {}
         """Active injections by owner and id, each with its type, and when its lease ends."""
         self._failures = 0
-        self._durations = [0] * (len(BOUNDS_S) + 1)
+        self._durations = [0] * (len(BUCKET_BOUNDS_S) + 1)
         self._spent_s = 0.0
-        self._answers: Counter[int] = Counter()
+        self._responses_by_status: Counter[int] = Counter()
 
-    def took(self, request: WantedInjections, became: InjectionsStatus, seconds: float) -> None:
+    def record_apply(self, request: WantedInjections, status: InjectionsStatus, seconds: float) -> None:
         """Records an owner's request, its result and its duration."""
         now_s = self._now_s()
-        self._durations[bisect_left(BOUNDS_S, seconds)] += 1
+        self._durations[bisect_left(BUCKET_BOUNDS_S, seconds)] += 1
         self._spent_s += seconds
         # Keep the unexpired injections of the other owners. The result is a new dict, because `collect` reads
         # `_active` from another thread.
@@ -45,17 +45,17 @@ class Metrics:
             if owner != request.owner and unexpired:
                 still_active[owner] = unexpired
         self._active = still_active
-        applied_ids = {state.id for state in became.injections if state.applied}
-        self._failures += sum(not state.applied for state in became.injections)
+        applied_ids = {state.id for state in status.injections if state.applied}
+        self._failures += sum(not state.applied for state in status.injections)
         self._active[request.owner] = {
             injection.id: (str(type(injection).__struct_config__.tag), now_s + injection.lease_ms / 1000)
             for injection in request.injections
             if injection.id in applied_ids
         }
 
-    def answered(self, status: int) -> None:
+    def record_response(self, status: int) -> None:
         """Counts one response with this HTTP status code."""
-        self._answers[status] += 1
+        self._responses_by_status[status] += 1
 
     def render(self) -> bytes:
         """Returns the metrics in Prometheus' text format.
@@ -81,7 +81,7 @@ class Metrics:
             "Injections on this node whose lease has not expired.",
             labels=["type"],
         )
-        for kind in TYPES:
+        for kind in INJECTION_TYPES:
             injections.add_metric([kind], active[kind])
         yield injections
         yield CounterMetricFamily(
@@ -93,13 +93,13 @@ class Metrics:
         yield HistogramMetricFamily(
             "faultlab_agent_apply_seconds",
             "Time taken to apply an operator's request on this node; most requests only renew leases.",
-            buckets=[(str(bound), next(counts)) for bound in (*BOUNDS_S, "+Inf")],
+            buckets=[(str(bound), next(counts)) for bound in (*BUCKET_BOUNDS_S, "+Inf")],
             sum_value=self._spent_s,
         )
         requests = CounterMetricFamily(
             "faultlab_agent_requests", "Requests answered, by HTTP status code.", labels=["code"]
         )
-        for code, number in sorted({200: 0, **self._answers}.items()):
+        for code, number in sorted({200: 0, **self._responses_by_status}.items()):
             requests.add_metric([str(code)], number)
         yield requests
 

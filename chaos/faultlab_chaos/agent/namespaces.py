@@ -19,7 +19,7 @@ from faultlab_chaos.errors import NamespaceRefused
 T = TypeVar("T")
 
 CLONE_NEWNET: Final = 0x40000000
-_CANNOT_GO_HOME: Final = 70
+_EXIT_STUCK_IN_NAMESPACE: Final = 70
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -69,12 +69,12 @@ class NetworkNamespace:
                     _enter(original)
                 except OSError as error:
                     print(f"cannot leave a pod's network namespace: {error.strerror}", file=sys.stderr)
-                    os._exit(_CANNOT_GO_HOME)
+                    os._exit(_EXIT_STUCK_IN_NAMESPACE)
         finally:
             os.close(original)
 
 
-def host_namespaces() -> frozenset[int]:
+def read_host_inodes() -> frozenset[int]:
     """Returns the inodes of the network namespaces that must never be cut: this process's and PID 1's."""
     inodes: set[int] = set()
     for path in ("/proc/self/ns/net", "/proc/1/ns/net"):
@@ -85,7 +85,7 @@ def host_namespaces() -> frozenset[int]:
     return frozenset(inodes)
 
 
-def leave_for_new_network() -> None:
+def enter_new_network() -> None:
     """Moves the calling thread into a new, empty network namespace; it ends with the thread.
 
     Raises OSError if the kernel does not let this process make namespaces.

@@ -75,7 +75,7 @@ class Probes:
         loop = asyncio.get_running_loop()
         free = MAX_PROBE_SOCKETS - len(self._receivers)
         pods = request.pods[: max(free, 0)]
-        results = await loop.run_in_executor(self._worker, self._open_inside, pods)
+        results = await loop.run_in_executor(self._worker, self._open_sockets, pods)
         sockets = [self._register(pod, result) for pod, result in zip(pods, results, strict=True)]
         limit_message = f"{MAX_PROBE_SOCKETS} probe sockets are open on this node: collect them, or wait 10 s"
         sockets += [ProbeSocket(pod, 0, "", limit_message) for pod in request.pods[len(pods) :]]
@@ -85,7 +85,7 @@ class Probes:
         """Sends each datagram from inside its source pod. Failures are reported in the result, not raised."""
         check_send(request)
         loop = asyncio.get_running_loop()
-        return SentProbes(errors=await loop.run_in_executor(self._worker, self._send_inside, request))
+        return SentProbes(errors=await loop.run_in_executor(self._worker, self._send_datagrams, request))
 
     async def collect(self, request: CollectProbes) -> CollectedProbes:
         """Waits until the expected nonces arrive or `wait_ms` passes, closes the sockets, and returns the
@@ -128,20 +128,20 @@ class Probes:
                 asyncio.get_running_loop().remove_reader(receiver.socket)
                 receiver.socket.close()
 
-    def _register(self, pod: PodRef, made: socket.socket | ChaosError) -> ProbeSocket:
+    def _register(self, pod: PodRef, result: socket.socket | ChaosError) -> ProbeSocket:
         """Starts reading a new socket and schedules its expiry. If `result` is an error, only reports it."""
-        if isinstance(made, ChaosError):
-            return ProbeSocket(pod, 0, "", str(made))
+        if isinstance(result, ChaosError):
+            return ProbeSocket(pod, 0, "", str(result))
         loop = asyncio.get_running_loop()
         self._opened += 1
         socket_id = f"{self._opened}"
-        receiver = _Receiver(made)
+        receiver = _Receiver(result)
         receiver.expiry = loop.call_later(self._lifetime_s, self.close, [socket_id])
         self._receivers[socket_id] = receiver
-        loop.add_reader(made, self._read, receiver)
-        return ProbeSocket(pod, made.getsockname()[1], socket_id, ipv6=made.family == socket.AF_INET6)
+        loop.add_reader(result, self._read_nonces, receiver)
+        return ProbeSocket(pod, result.getsockname()[1], socket_id, ipv6=result.family == socket.AF_INET6)
 
-    def _read(self, receiver: _Receiver) -> None:
+    def _read_nonces(self, receiver: _Receiver) -> None:
         for _ in range(MAX_NONCES_PER_SOCKET):
             try:
                 datagram = receiver.socket.recv(_MAX_DATAGRAM_BYTES + 1)
@@ -152,24 +152,24 @@ class Probes:
                 receiver.nonces.add(datagram[len(_MAGIC) :].decode(errors="replace"))
         self._arrival.set()
 
-    def _open_inside(self, pods: tuple[PodRef, ...]) -> list[socket.socket | ChaosError]:
+    def _open_sockets(self, pods: tuple[PodRef, ...]) -> list[socket.socket | ChaosError]:
         """Returns a receiving socket for each pod, or the error that prevented it.
 
         Runs in the worker thread.
         """
         found = self._finder.find(pods)
-        return [self._open_one(found[pod]) for pod in pods]
+        return [self._open_socket(found[pod]) for pod in pods]
 
-    def _open_one(self, container: Container | ContainerNotFound) -> socket.socket | ChaosError:
+    def _open_socket(self, container: Container | ContainerNotFound) -> socket.socket | ChaosError:
         if isinstance(container, ContainerNotFound):
             return container
         try:
             with self._finder.open(container) as namespace:
-                return namespace.run(_receiving_socket)
+                return namespace.run(_create_receiving_socket)
         except ChaosError as error:
             return error
 
-    def _send_inside(self, request: SendProbes) -> dict[str, str]:
+    def _send_datagrams(self, request: SendProbes) -> dict[str, str]:
         """Sends the datagrams from their pods, and returns why each unsent nonce failed.
 
         Runs in the worker.
@@ -191,7 +191,7 @@ class Probes:
         return errors
 
 
-def _receiving_socket() -> socket.socket | ChaosError:
+def _create_receiving_socket() -> socket.socket | ChaosError:
     """Returns a UDP socket on a free port, which is dual-stack if the kernel has IPv6, or else an error."""
     is_dual_stack = socket.has_dualstack_ipv6()
     family = socket.AF_INET6 if is_dual_stack else socket.AF_INET

@@ -10,7 +10,7 @@ from contextlib import suppress
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.contract.resource_usage import NodeUsage, ReadUsage, Usage
 from faultlab_chaos.contract.wire import PodRef
-from faultlab_chaos.tracing.processes import status_of, tree_of
+from faultlab_chaos.tracing.processes import read_process_tree, read_status
 
 
 def read_usage(finder: ContainerFinder, request: ReadUsage) -> NodeUsage:
@@ -31,9 +31,9 @@ def _measure_process_tree(root_pid: int) -> Usage:
     Raises OSError instead of returning a partial sum, which would look like released resources.
     """
     memory_kib = file_descriptors = threads = 0
-    for pid, thread_ids in tree_of(root_pid).items():
+    for pid, thread_ids in read_process_tree(root_pid).items():
         threads += len(thread_ids)
-        status = status_of(pid)
+        status = read_status(pid)
         if "RssAnon" not in status:  # A zombie holds nothing but its thread id.
             continue
         memory_kib += int(status["RssAnon"].split()[0]) + int(status["VmSwap"].split()[0])

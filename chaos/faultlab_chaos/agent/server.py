@@ -19,7 +19,7 @@ from aiohttp import web
 from faultlab_chaos.agent import capabilities
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.cpu import read_cpu
-from faultlab_chaos.agent.injections import InjectionKeeper
+from faultlab_chaos.agent.injections import InjectionManager
 from faultlab_chaos.agent.limits import MAX_BODY_BYTES
 from faultlab_chaos.agent.metrics import Metrics
 from faultlab_chaos.agent.probes import Probes
@@ -42,11 +42,11 @@ from faultlab_chaos.contract.wire import (
 from faultlab_chaos.errors import RequestRefused, RequestTooLate
 from faultlab_chaos.injectors import observe
 from faultlab_chaos.metering.service import Meters
-from faultlab_chaos.traffic.service import Traffic
+from faultlab_chaos.traffic.service import TrafficService
 
 _log = logging.getLogger(__name__)
 _SWEEP_PERIOD_S: Final = 1.0
-_UNGUARDED: Final = frozenset({"/healthz", "/metrics"})
+_PUBLIC_PATHS: Final = frozenset({"/healthz", "/metrics"})
 
 T = TypeVar("T")
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -69,20 +69,22 @@ class Agent:
         self._key = key
         self._version = version
         self._heals_at_end = heals_at_end
-        self._keeper = InjectionKeeper(finder)
+        self._manager = InjectionManager(finder)
         self._injection_thread = ThreadPoolExecutor(1, "injections")
         self._latest_read: Future[InjectionsStatus] | None = None
         self._probe_thread = ThreadPoolExecutor(1, "probes")
         self._usage_thread = ThreadPoolExecutor(1, "usage")
         self._probes = Probes(finder, self._probe_thread)
         self._finder = finder
-        self._traffic = Traffic(finder)
+        self._traffic = TrafficService(finder)
         self._meters = Meters(finder)
         self._capabilities: asyncio.Task[Capabilities] | None = None
         self._collector = Metrics()
 
     def app(self) -> web.Application:
-        app = web.Application(middlewares=[self._count, self._guard], client_max_size=MAX_BODY_BYTES)
+        app = web.Application(
+            middlewares=[self._count_responses, self._guard], client_max_size=MAX_BODY_BYTES
+        )
         app.router.add_get("/healthz", self._healthz)
         app.router.add_get("/metrics", self._metrics)
         app.router.add_put("/v1/injections", self._put_injections)
@@ -91,35 +93,43 @@ class Agent:
         app.router.add_post("/v1/probes/open", self._open_probes)
         app.router.add_post("/v1/probes/send", self._send_probes)
         app.router.add_post("/v1/probes/collect", self._collect_probes)
-        app.router.add_post("/v1/observe", _handler(Observe, self._observe))
-        app.router.add_post("/v1/cpu", _handler(ReadCpu, self._read_cpu))
-        app.router.add_post("/v1/usage", _handler(ReadUsage, self._read_usage))
-        app.router.add_post("/v1/meter", _handler(ReadMeters, self._read_meters))
-        app.router.add_post("/v1/counters", _handler(ReadCounters, self._read_counters))
-        app.router.add_post("/v1/traffic/open", _handler(traffic.OpenReceivers, self._traffic.open))
-        app.router.add_post("/v1/traffic/send", _handler(traffic.SendTrains, self._traffic.send))
-        app.router.add_post("/v1/traffic/connect", _handler(traffic.Connect, self._traffic.connect))
-        app.router.add_post("/v1/traffic/handshake", _handler(traffic.Handshake, self._traffic.handshake))
-        app.router.add_post("/v1/traffic/ask", _handler(traffic.Ask, self._traffic.ask))
-        app.router.add_post("/v1/traffic/collect", _handler(traffic.CollectTrains, self._traffic.collect))
-        app.router.add_post("/v1/traffic/resolve", _handler(traffic.Resolve, self._traffic.resolve))
-        app.router.add_post("/v1/traffic/lookup", _handler(traffic.LookUp, self._traffic.look_up))
-        app.router.add_post("/v1/traffic/detours", _handler(traffic.FindDetours, self._traffic.detours))
-        app.router.add_post("/v1/traffic/fetch", _handler(traffic.Fetch, self._traffic.fetch))
+        app.router.add_post("/v1/observe", _make_handler(Observe, self._observe))
+        app.router.add_post("/v1/cpu", _make_handler(ReadCpu, self._read_cpu))
+        app.router.add_post("/v1/usage", _make_handler(ReadUsage, self._read_usage))
+        app.router.add_post("/v1/meter", _make_handler(ReadMeters, self._read_meters))
+        app.router.add_post("/v1/counters", _make_handler(ReadCounters, self._read_counters))
+        app.router.add_post("/v1/traffic/open", _make_handler(traffic.OpenReceivers, self._traffic.open))
+        app.router.add_post("/v1/traffic/send", _make_handler(traffic.SendTrains, self._traffic.send))
+        app.router.add_post("/v1/traffic/connect", _make_handler(traffic.Connect, self._traffic.connect))
         app.router.add_post(
-            "/v1/traffic/connections", _handler(traffic.WatchConnections, self._traffic.watch)
+            "/v1/traffic/handshake", _make_handler(traffic.Handshake, self._traffic.handshake)
+        )
+        app.router.add_post(
+            "/v1/traffic/ask", _make_handler(traffic.Ask, self._traffic.find_responding_ports)
+        )
+        app.router.add_post(
+            "/v1/traffic/collect", _make_handler(traffic.CollectTrains, self._traffic.collect)
+        )
+        app.router.add_post("/v1/traffic/resolve", _make_handler(traffic.Resolve, self._traffic.resolve))
+        app.router.add_post("/v1/traffic/lookup", _make_handler(traffic.LookUp, self._traffic.look_up))
+        app.router.add_post(
+            "/v1/traffic/detours", _make_handler(traffic.FindDetours, self._traffic.find_detours)
+        )
+        app.router.add_post("/v1/traffic/fetch", _make_handler(traffic.Fetch, self._traffic.fetch))
+        app.router.add_post(
+            "/v1/traffic/connections", _make_handler(traffic.WatchConnections, self._traffic.watch)
         )
         app.router.add_get("/v1/capabilities", self._get_capabilities)
-        app.cleanup_ctx.append(self._life)
+        app.cleanup_ctx.append(self._lifespan)
         return app
 
-    async def _life(self, _app: web.Application) -> AsyncIterator[None]:
+    async def _lifespan(self, _app: web.Application) -> AsyncIterator[None]:
         """Adopts active injections before the first request.
 
         After the last request, heals them or leaves them.
         """
-        await self._inject(self._keeper.tidy)
-        adopted = await self._inject(self._keeper.read)
+        await self._run_in_injection_thread(self._manager.tidy)
+        adopted = await self._run_in_injection_thread(self._manager.read)
         if adopted.injections:
             _log.info(
                 "%d injections of an earlier agent stay active until their lease or their owner ends them",
@@ -136,10 +146,10 @@ class Agent:
         self._traffic.close()
         await asyncio.to_thread(self._meters.expire, 0)
         if await self._heals_at_end():
-            await self._inject(self._keeper.undo)
+            await self._run_in_injection_thread(self._manager.undo)
         else:
-            await self._inject(self._keeper.tidy)
-        await self._inject(self._keeper.close)
+            await self._run_in_injection_thread(self._manager.tidy)
+        await self._run_in_injection_thread(self._manager.close)
         self._injection_thread.shutdown()
         self._probe_thread.shutdown()
         self._usage_thread.shutdown(cancel_futures=True)
@@ -155,39 +165,41 @@ class Agent:
         while True:
             await asyncio.sleep(_SWEEP_PERIOD_S)
             try:
-                await self._inject(self._keeper.tidy)
+                await self._run_in_injection_thread(self._manager.tidy)
                 await asyncio.to_thread(self._meters.expire)
             except Exception:
                 _log.exception("sweep failed; the next one is in %.0f s", _SWEEP_PERIOD_S)
 
     @web.middleware
-    async def _count(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+    async def _count_responses(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         response = await handler(request)
-        self._collector.answered(response.status)
+        self._collector.record_response(response.status)
         return response
 
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Checks the key and calls the handler. Turns every failure into a response with a `Problem`."""
-        if request.path not in _UNGUARDED and not self._authorized(request):
-            return _problem(401, "wrong or missing key: send `Authorization: Bearer KEY`")
+        if request.path not in _PUBLIC_PATHS and not self._is_authorized(request):
+            return _problem_response(401, "wrong or missing key: send `Authorization: Bearer KEY`")
         try:
             return await handler(request)
         except (msgspec.DecodeError, RequestRefused) as error:
-            return _problem(400, str(error))
+            return _problem_response(400, str(error))
         except RequestTooLate as error:
-            return _problem(409, str(error))
+            return _problem_response(409, str(error))
         except UnicodeDecodeError:
-            return _problem(400, "the body is not UTF-8: send JSON")
+            return _problem_response(400, "the body is not UTF-8: send JSON")
         except web.HTTPRequestEntityTooLarge:
-            return _problem(413, f"the body is longer than {MAX_BODY_BYTES} bytes: send fewer at once")
+            return _problem_response(
+                413, f"the body is longer than {MAX_BODY_BYTES} bytes: send fewer at once"
+            )
         except web.HTTPException as error:
-            return _problem(error.status, f"{request.method} {request.path}: {error.reason}")
+            return _problem_response(error.status, f"{request.method} {request.path}: {error.reason}")
         except Exception as error:
             _log.exception("%s %s", request.method, request.path)
-            return _problem(500, f"{type(error).__name__}: {error}")
+            return _problem_response(500, f"{type(error).__name__}: {error}")
 
-    def _authorized(self, request: web.Request) -> bool:
+    def _is_authorized(self, request: web.Request) -> bool:
         scheme, _, key = request.headers.get("Authorization", "").partition(" ")
         presented_key = key.strip().encode(errors="surrogateescape")
         return hmac.compare_digest(presented_key, self._key()) and scheme.lower() == "bearer"
@@ -202,32 +214,32 @@ class Agent:
         )
 
     async def _put_injections(self, request: web.Request) -> web.Response:
-        desired = await _body(request, WantedInjections)
+        desired = await _decode_body(request, WantedInjections)
         began_s = time.monotonic()
-        status = await self._inject(lambda: self._keeper.put(desired))
-        self._collector.took(desired, status, time.monotonic() - began_s)
+        status = await self._run_in_injection_thread(lambda: self._manager.put(desired))
+        self._collector.record_apply(desired, status, time.monotonic() - began_s)
         self._start_capability_checks()
-        return _answer(status)
+        return _json_response(status)
 
     async def _get_injections(self, _request: web.Request) -> web.Response:
         # Every fault polls this route. With one read for each request, a slow node's queue would grow until
         # no renewal is served in time. A read that has begun cannot be shared, as it may be out of date.
         read = self._latest_read
         if read is None or read.running() or read.done():
-            read = self._latest_read = self._injection_thread.submit(self._keeper.read)
-        return _answer(await asyncio.shield(asyncio.wrap_future(read)))
+            read = self._latest_read = self._injection_thread.submit(self._manager.read)
+        return _json_response(await asyncio.shield(asyncio.wrap_future(read)))
 
     async def _get_leftovers(self, _request: web.Request) -> web.Response:
-        return _answer(await self._inject(self._keeper.leftovers))
+        return _json_response(await self._run_in_injection_thread(self._manager.leftovers))
 
     async def _open_probes(self, request: web.Request) -> web.Response:
-        return _answer(await self._probes.open(await _body(request, OpenProbes)))
+        return _json_response(await self._probes.open(await _decode_body(request, OpenProbes)))
 
     async def _send_probes(self, request: web.Request) -> web.Response:
-        return _answer(await self._probes.send(await _body(request, SendProbes)))
+        return _json_response(await self._probes.send(await _decode_body(request, SendProbes)))
 
     async def _collect_probes(self, request: web.Request) -> web.Response:
-        return _answer(await self._probes.collect(await _body(request, CollectProbes)))
+        return _json_response(await self._probes.collect(await _decode_body(request, CollectProbes)))
 
     async def _observe(self, request: Observe) -> msgspec.Struct:
         return await asyncio.to_thread(observe, self._finder, request)
@@ -243,32 +255,32 @@ class Agent:
         return await asyncio.to_thread(self._meters.read, request)
 
     async def _read_counters(self, request: ReadCounters) -> msgspec.Struct:
-        return await self._inject(lambda: self._keeper.counters(request.id))
+        return await self._run_in_injection_thread(lambda: self._manager.counters(request.id))
 
     async def _get_capabilities(self, _request: web.Request) -> web.Response:
-        return _answer(await asyncio.shield(self._start_capability_checks()))
+        return _json_response(await asyncio.shield(self._start_capability_checks()))
 
-    async def _inject(self, work: Callable[[], T]) -> T:
+    async def _run_in_injection_thread(self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._injection_thread, work)
 
 
-def _handler(kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]) -> Handler:
+def _make_handler(kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]) -> Handler:
     """Returns a handler that decodes the body as `kind`, calls `serve`, and responds with its result."""
 
     async def handle(request: web.Request) -> web.Response:
-        return _answer(await serve(await _body(request, kind)))
+        return _json_response(await serve(await _decode_body(request, kind)))
 
     return handle
 
 
-async def _body(request: web.Request, kind: type[T]) -> T:
+async def _decode_body(request: web.Request, kind: type[T]) -> T:
     return msgspec.json.decode(await request.read(), type=kind)
 
 
-def _answer(value: Any) -> web.Response:
+def _json_response(value: Any) -> web.Response:
     return web.Response(body=msgspec.json.encode(value), content_type="application/json")
 
 
-def _problem(status: int, message: str) -> web.Response:
+def _problem_response(status: int, message: str) -> web.Response:
     body = msgspec.json.encode(Problem(error=message))
     return web.Response(status=status, body=body, content_type="application/json")

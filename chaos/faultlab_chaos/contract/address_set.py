@@ -7,20 +7,20 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network, summariz
 from typing import Final
 
 
-def _number(packed: bytes) -> int:
+def _to_number(packed: bytes) -> int:
     """Converts a packed address to an integer. A leading byte keeps IPv4 and IPv6 apart on one axis."""
     return int.from_bytes(b"\x01" + packed)
 
 
-def _packed(number: int) -> bytes:
+def _to_packed(number: int) -> bytes:
     return number.to_bytes(5 if number < 2**33 else 17)[1:]
 
 
 @lru_cache(maxsize=4096)
-def _interval(text: str) -> tuple[int, int]:
+def _parse_interval(text: str) -> tuple[int, int]:
     """Returns the first and last address of a network such as `10.0.0.0/8`, as integers."""
     network = ip_network(text, strict=False)
-    return _number(network.network_address.packed), _number(network.broadcast_address.packed)
+    return _to_number(network.network_address.packed), _to_number(network.broadcast_address.packed)
 
 
 class AddressSet:
@@ -45,18 +45,18 @@ class AddressSet:
 
         Raises ValueError for anything else.
         """
-        return cls(map(_interval, networks))
+        return cls(map(_parse_interval, networks))
 
     @classmethod
-    def between(cls, intervals: Iterable[tuple[bytes, bytes]]) -> "AddressSet":
+    def from_intervals(cls, intervals: Iterable[tuple[bytes, bytes]]) -> "AddressSet":
         """Builds a set from (first, last) pairs of packed addresses, as `intervals` yields them."""
-        return cls((_number(first), _number(last)) for first, last in intervals)
+        return cls((_to_number(first), _to_number(last)) for first, last in intervals)
 
     def __bool__(self) -> bool:
         return bool(self._intervals)
 
     def __contains__(self, packed: bytes) -> bool:
-        number = _number(packed)
+        number = _to_number(packed)
         index = bisect_right(self._firsts, number) - 1
         return index >= 0 and number <= self._intervals[index][1]
 
@@ -82,7 +82,7 @@ class AddressSet:
     def intervals(self) -> Iterator[tuple[bytes, bytes]]:
         """Yields the first and the last address of each interval, in order."""
         for first, last in self._intervals:
-            yield _packed(first), _packed(last)
+            yield _to_packed(first), _to_packed(last)
 
     def networks(self) -> list[str]:
         """Returns the shortest list from which `of` makes this set. Single addresses have no prefix."""

@@ -29,7 +29,7 @@ class Loss(_Effect, frozen=True):
     leave_burst: Chance = 1.0
 
     @property
-    def long_run(self) -> float:
+    def long_run_chance(self) -> float:
         """The share of packets that are lost in the long run, in and between bursts."""
         in_burst = self.enter_burst and self.enter_burst / (self.enter_burst + self.leave_burst)
         return in_burst * self.burst_chance + (1 - in_burst) * self.chance

@@ -44,8 +44,8 @@ def separate(cut_off: Collection[str], rest: Collection[str], direction: Directi
     """
     if direction not in _DIRECTIONS:
         raise GrudgeError(f"direction {direction!r} is not known: write both, in or out")
-    _strings("cut_off", cut_off)
-    _strings("rest", rest)
+    _reject_bare_string("cut_off", cut_off)
+    _reject_bare_string("rest", rest)
     both_sides = set(cut_off) & set(rest)
     if both_sides:
         raise GrudgeError(
@@ -62,8 +62,8 @@ def separate(cut_off: Collection[str], rest: Collection[str], direction: Directi
 
 def isolate(nodes: Sequence[str], target: str, direction: Direction = "both") -> Grudge:
     """Cuts one node off from all others."""
-    _members(nodes, at_least=2)
-    _known(nodes, [target], "isolate")
+    _check_members(nodes, at_least=2)
+    _check_known(nodes, [target], "isolate")
     return separate([target], [node for node in nodes if node != target], direction)
 
 
@@ -72,9 +72,9 @@ def halves(nodes: Sequence[str], cut_off: Sequence[str] = (), direction: Directi
 
     `cut_off` names nodes that must be on that side; the first of the other nodes fill it up.
     """
-    _members(nodes, at_least=2)
-    side = _fill(nodes, cut_off, len(nodes) // 2, "halves")
-    return separate(side, _others(nodes, side), direction)
+    _check_members(nodes, at_least=2)
+    side = _fill_side(nodes, cut_off, len(nodes) // 2, "halves")
+    return separate(side, _nodes_outside(nodes, side), direction)
 
 
 def minority(
@@ -84,7 +84,7 @@ def minority(
 
     `cut_off` names nodes that must be among them (the leader, say); the first of the others fill it up.
     """
-    _members(nodes, at_least=3)
+    _check_members(nodes, at_least=3)
     largest = (len(nodes) - 1) // 2
     if size is None:
         size = largest
@@ -93,8 +93,8 @@ def minority(
             f"a minority of {len(nodes)} nodes has 1 to {largest} nodes, not {size}: write a size in that "
             "range, or use the topology halves or groups"
         )
-    side = _fill(nodes, cut_off, size, "minority")
-    return separate(side, _others(nodes, side), direction)
+    side = _fill_side(nodes, cut_off, size, "minority")
+    return separate(side, _nodes_outside(nodes, side), direction)
 
 
 def bridge(nodes: Sequence[str], bridge_node: str | None = None) -> Grudge:
@@ -103,10 +103,10 @@ def bridge(nodes: Sequence[str], bridge_node: str | None = None) -> Grudge:
     `bridge_node` defaults to the middle node, as in Jepsen. There is no `direction`, because neither half is
     the cut-off side.
     """
-    _members(nodes, at_least=3)
+    _check_members(nodes, at_least=3)
     if bridge_node is None:
         bridge_node = nodes[len(nodes) // 2]
-    _known(nodes, [bridge_node], "bridge")
+    _check_known(nodes, [bridge_node], "bridge")
     others = [node for node in nodes if node != bridge_node]
     middle = len(others) // 2
     return separate(others[:middle], others[middle:])
@@ -120,7 +120,7 @@ def majorities_ring(nodes: Sequence[str]) -> Grudge:
     such a ring would cut nothing, so each hears only the node before it. Links are then one-way: a majority
     hears each message, but no reply arrives.
     """
-    _members(nodes, at_least=3)
+    _check_members(nodes, at_least=3)
     count = len(nodes)
     if count == 3:
         return {node: frozenset([nodes[(index + 1) % 3]]) for index, node in enumerate(nodes)}
@@ -128,7 +128,7 @@ def majorities_ring(nodes: Sequence[str]) -> Grudge:
     reachable: dict[str, set[str]] = {}
     for index, node in enumerate(nodes):
         reachable[node] = {nodes[(index + step) % count] for step in range(-radius, radius + 1)}
-    return _normal({node: set(nodes) - reachable[node] for node in nodes})
+    return _normalize({node: set(nodes) - reachable[node] for node in nodes})
 
 
 def one_way(sources: Collection[str], targets: Collection[str]) -> Grudge:
@@ -136,17 +136,17 @@ def one_way(sources: Collection[str], targets: Collection[str]) -> Grudge:
 
     A node may be on both lists (`one_way(nodes, nodes)`: nobody hears anybody): it always hears itself.
     """
-    _strings("sources", sources)
-    _strings("targets", targets)
-    return _normal({target: set(sources) - {target} for target in targets})
+    _reject_bare_string("sources", sources)
+    _reject_bare_string("targets", targets)
+    return _normalize({target: set(sources) - {target} for target in targets})
 
 
 def groups(nodes: Sequence[str], named: Sequence[Collection[str]]) -> Grudge:
     """Returns the grudge that separates the `named` groups. The remaining nodes form one more group."""
-    _members(nodes, at_least=2)
+    _check_members(nodes, at_least=2)
     for group in named:
-        _strings("a group", group)
-        _known(nodes, group, "groups")
+        _reject_bare_string("a group", group)
+        _check_known(nodes, group, "groups")
     listed: set[str] = set().union(*named)
     rest = [node for node in nodes if node not in listed]
     components = [set(group) for group in named if group] + ([set(rest)] if rest else [])
@@ -162,8 +162,8 @@ def complete(nodes: Sequence[str], components: Sequence[Collection[str]]) -> Gru
     """
     assigned: set[str] = set()
     for component in components:
-        _strings("a component", component)
-        _known(nodes, component, "complete")
+        _reject_bare_string("a component", component)
+        _check_known(nodes, component, "complete")
         duplicates = assigned & set(component)
         if duplicates:
             raise GrudgeError(
@@ -175,7 +175,7 @@ def complete(nodes: Sequence[str], components: Sequence[Collection[str]]) -> Gru
     for component in components:
         for node in component:
             grudge[node] = assigned - set(component)
-    return _normal(grudge)
+    return _normalize(grudge)
 
 
 def merge(*grudges: Grudge) -> Grudge:
@@ -184,7 +184,7 @@ def merge(*grudges: Grudge) -> Grudge:
     for grudge in grudges:
         for node, unheard in grudge.items():
             merged.setdefault(node, set()).update(unheard)
-    return _normal(merged)
+    return _normalize(merged)
 
 
 def edges(grudge: Grudge) -> tuple[Edge, ...]:
@@ -213,30 +213,30 @@ def validate(nodes: Sequence[str], grudge: Mapping[str, Iterable[str]]) -> Grudg
     Raises GrudgeError if it names a node that is not among `nodes`, or makes a node drop its own packets.
     """
     checked: dict[str, set[str]] = {}
-    _members(nodes, at_least=1)
+    _check_members(nodes, at_least=1)
     for node, unheard in grudge.items():
-        _known(nodes, [node], "a grudge")
+        _check_known(nodes, [node], "a grudge")
         if isinstance(unheard, str):
             raise GrudgeError(f"what {node} does not hear is a list of nodes: write [{unheard}]")
         checked[node] = set(unheard)
-        _known(nodes, checked[node], f"the grudge of {node}")
+        _check_known(nodes, checked[node], f"the grudge of {node}")
         if node in checked[node]:
             raise GrudgeError(
                 f"{node} always hears itself: take it out of its own list (to stop a node altogether use a "
                 "ProcessFault, to cut it from all others the topology isolate)"
             )
-    return _normal(checked)
+    return _normalize(checked)
 
 
-def _normal(grudge: Mapping[str, Iterable[str]]) -> Grudge:
+def _normalize(grudge: Mapping[str, Iterable[str]]) -> Grudge:
     """Returns the grudge sorted by node, with frozen sets, and without the nodes that hear everybody."""
     frozen = {node: frozenset(unheard) for node, unheard in grudge.items()}
     return {node: frozen[node] for node in sorted(frozen) if frozen[node]}
 
 
-def _members(nodes: Sequence[str], *, at_least: int) -> None:
+def _check_members(nodes: Sequence[str], *, at_least: int) -> None:
     """Raises GrudgeError unless `nodes` is a list of at least `at_least` distinct names."""
-    _strings("nodes", nodes)
+    _reject_bare_string("nodes", nodes)
     if len(set(nodes)) != len(nodes):
         duplicates = {node for node in nodes if list(nodes).count(node) > 1}
         raise GrudgeError(f"{_format_names(duplicates)} more than once among the nodes: name each node once")
@@ -246,35 +246,35 @@ def _members(nodes: Sequence[str], *, at_least: int) -> None:
         )
 
 
-def _known(nodes: Sequence[str], wanted: Iterable[str], where: str) -> None:
+def _check_known(nodes: Sequence[str], names: Iterable[str], context: str) -> None:
     """Raises GrudgeError if any of `names` is not among `nodes`. `context` begins the message."""
-    unknown = set(wanted) - set(nodes)
+    unknown = set(names) - set(nodes)
     if unknown:
         raise GrudgeError(
-            f"{where} names {_format_names(unknown)}, not among the nodes: choose from {_format_names(nodes)}"
+            f"{context} names {_format_names(unknown)}, not among the nodes: choose from {_format_names(nodes)}"
         )
 
 
-def _strings(what: str, given: Collection[str]) -> None:
+def _reject_bare_string(what: str, names: Collection[str]) -> None:
     """Raises GrudgeError if `names` is a single string, which would be read as a collection of letters."""
-    if isinstance(given, str):
-        raise GrudgeError(f"{what} is a list of nodes: write [{given!r}] instead of {given!r}")
+    if isinstance(names, str):
+        raise GrudgeError(f"{what} is a list of nodes: write [{names!r}] instead of {names!r}")
 
 
-def _fill(nodes: Sequence[str], chosen: Sequence[str], size: int, where: str) -> list[str]:
+def _fill_side(nodes: Sequence[str], chosen: Sequence[str], size: int, context: str) -> list[str]:
     """Returns a side of `size` nodes: the `chosen` nodes, and then the first of the others."""
-    _strings("cut_off", chosen)
-    _known(nodes, chosen, where)
+    _reject_bare_string("cut_off", chosen)
+    _check_known(nodes, chosen, context)
     side = list(dict.fromkeys(chosen))
     if len(side) > size:
         raise GrudgeError(
             f"the cut-off side has {size} of {len(nodes)} nodes, but {len(side)} are named for it "
             f"({_format_names(side)}): name fewer, or write a larger size"
         )
-    return side + _others(nodes, side)[: size - len(side)]
+    return side + _nodes_outside(nodes, side)[: size - len(side)]
 
 
-def _others(nodes: Sequence[str], side: Sequence[str]) -> list[str]:
+def _nodes_outside(nodes: Sequence[str], side: Sequence[str]) -> list[str]:
     return [node for node in nodes if node not in side]
 
 

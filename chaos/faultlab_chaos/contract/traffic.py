@@ -22,17 +22,17 @@ from msgspec import Meta
 from faultlab_chaos.contract.effects import Port
 from faultlab_chaos.contract.wire import PodRef
 
-BYPASS: Final = b"faultlab-probe "
+BYPASS_PREFIX: Final = b"faultlab-probe "
 """The prefix of datagrams that network faults leave alone. Partitions drop them like any other."""
-TEST: Final = b"faultlab-test: "
+TEST_PREFIX: Final = b"faultlab-test: "
 """The prefix of datagrams that test one effect.
 
 A fault's tag and a test's name follow; see `make_marking`.
 """
 TAG_BYTES: Final = 8
 TEST_NAME_BYTES: Final = 9
-MARKING_BYTES: Final = len(TEST) + TAG_BYTES + TEST_NAME_BYTES
-COVERED: Final = "covered"
+MARKING_BYTES: Final = len(TEST_PREFIX) + TAG_BYTES + TEST_NAME_BYTES
+COVERAGE_TEST: Final = "covered"
 """The name of the test that is not named after an effect: the fault drops the datagram if it covers the
 datagram's edge and port.
 """
@@ -58,18 +58,18 @@ def is_probe_port(port: int) -> bool:
     return port in PROBE_PORTS or port in LOAD_PROBE_PORTS
 
 
-def tag_of(injection_id: str) -> bytes:
+def make_tag(injection_id: str) -> bytes:
     """Returns the short hash by which test datagrams name an injection."""
     return hashlib.blake2s(injection_id.encode(), digest_size=TAG_BYTES).digest()
 
 
-def marking(injection_id: str, test: str) -> bytes:
+def make_marking(injection_id: str, test: str) -> bytes:
     """Returns the prefix of a probe that tests one effect of one fault.
 
     That effect is applied to it with certainty, and no other. So a few probes prove even a rare effect,
     however many faults overlap.
     """
-    return TEST + tag_of(injection_id) + test.encode().ljust(TEST_NAME_BYTES)
+    return TEST_PREFIX + make_tag(injection_id) + test.encode().ljust(TEST_NAME_BYTES)
 
 
 class _Message(msgspec.Struct, frozen=True, rename="camel"):

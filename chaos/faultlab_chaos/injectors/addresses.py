@@ -4,7 +4,7 @@ import socket
 from ipaddress import IPv6Address, ip_address
 
 
-def why_protected(source: str, *, of_service: bool = False) -> str:
+def explain_protection(source: str, *, is_service: bool = False) -> str:
     """Returns why no fault may touch packets from this address, or an empty string if a fault may.
 
     `is_service` skips the test for the node's own addresses: kube-proxy in IPVS mode gives the node the
@@ -20,7 +20,7 @@ def why_protected(source: str, *, of_service: bool = False) -> str:
         address.is_link_local or address.scope_id or address.ipv4_mapped
     ):
         return f"source {source} is not a pod address: name pods by the addresses in their status"
-    if not of_service and _is_own_address(source):
+    if not is_service and _is_own_address(source):
         return (
             f"source {source} is an address of this node: the fault would hit kubelet's probes and the "
             "lab itself; name pods by their pod address"

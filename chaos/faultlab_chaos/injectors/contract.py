@@ -89,13 +89,13 @@ class Injector(Protocol[InjectionT]):
         """
 
 
-def active_injections(injector: Injector[Any]) -> list[InjectionState]:
+def read_active_injections(injector: Injector[Any]) -> list[InjectionState]:
     """Calls `active`, or `standing` in an injector that was written for an earlier release."""
     read = getattr(injector, "standing", None) or injector.active
     return read()
 
 
-def capability_checks_of(injector: type[Injector[Any]]) -> dict[str, CapabilityCheck]:
+def get_capability_checks(injector: type[Injector[Any]]) -> dict[str, CapabilityCheck]:
     """Returns `capability_checks`, or `trials` of an injector that was written for an earlier release."""
     earlier: dict[str, CapabilityCheck] | None = getattr(injector, "trials", None)
     return injector.capability_checks if earlier is None else earlier

@@ -21,8 +21,8 @@ from faultlab_chaos.netlink import (
     Message,
     Netlink,
     attribute,
-    attributes_of,
     nested,
+    parse_attributes,
 )
 
 PREROUTING: Final = 0
@@ -50,7 +50,7 @@ _HEADER: Final = struct.Struct("!BBH")
 _ACCEPT: Final = 1
 _DROP: Final = 0
 _NETWORK_HEADER: Final = 1
-_COMMENT_MAX_BYTES: Final = 250
+_MAX_COMMENT_BYTES: Final = 250
 _CACHED_ADDRESSES: Final = 4096
 """The size of the address caches. The same addresses go to many pods, every second."""
 _ANY_FAMILY: Final = 0
@@ -107,25 +107,25 @@ class Kernel:
         try:
             self._netlink.request([Message(_BATCH_BEGIN, mark, 0), *messages, Message(_BATCH_END, mark, 0)])
         except OSError as error:
-            raise _refused(error) from error
+            raise _make_refusal_error(error) from error
 
     def tables(self) -> set[Table]:
         """Returns all IPv4 and IPv6 tables."""
         return {table for table, _ in self._dump(_GET_TABLE, _ANY_FAMILY)}
 
-    def set_comments(self, set_name: str) -> dict[Table, bytes]:
+    def read_set_comments(self, set_name: str) -> dict[Table, bytes]:
         """Returns the comment of the set with this name in each table, or empty bytes if the set has no
         comment.
         """
         comments: dict[Table, bytes] = {}
         for table, fields in self._dump(_GET_SET, _ANY_FAMILY):
-            if _text(fields[_SET_NAME]) == set_name:
+            if _decode_text(fields[_SET_NAME]) == set_name:
                 data = fields.get(_SET_USER_DATA, b"")
                 has_comment = len(data) > 2 and data[0] == _COMMENT
                 comments[table] = data[2 : 2 + data[1]].rstrip(b"\0") if has_comment else b""
         return comments
 
-    def elements(self, table: Table, set_name: str) -> dict[str, int]:
+    def read_elements(self, table: Table, set_name: str) -> dict[str, int]:
         """Returns the milliseconds until each address in a set times out.
 
         Raises KernelRefused without such a set.
@@ -133,9 +133,9 @@ class Kernel:
         query = attribute(_TABLE, table.name) + attribute(_SET_NAME, set_name)
         remaining: dict[str, int] = {}
         for _, chunk in self._dump(_GET_ELEMENTS, table.family.protocol, query):
-            for _, element in attributes_of(chunk.get(_ELEMENTS, b"")):
-                fields = dict(attributes_of(element))
-                address = _address(table.family.address_family, fields[_ELEMENT_KEY])
+            for _, element in parse_attributes(chunk.get(_ELEMENTS, b"")):
+                fields = dict(parse_attributes(element))
+                address = _decode_address(table.family.address_family, fields[_ELEMENT_KEY])
                 remaining[address] = int.from_bytes(fields.get(_ELEMENT_EXPIRATION, b""))
         return remaining
 
@@ -147,41 +147,41 @@ class Kernel:
         try:
             entries = self._netlink.dump(_SUBSYSTEM << 8 | kind, _HEADER.pack(protocol, 0, 0) + query)
         except OSError as error:
-            raise _refused(error) from error
+            raise _make_refusal_error(error) from error
         found: list[tuple[Table, dict[int, bytes]]] = []
         for entry in entries:
             if entry[0] in _FAMILIES:
-                fields = dict(attributes_of(entry[_HEADER.size :]))
-                found.append((Table(_FAMILIES[entry[0]], _text(fields[_TABLE])), fields))
+                fields = dict(parse_attributes(entry[_HEADER.size :]))
+                found.append((Table(_FAMILIES[entry[0]], _decode_text(fields[_TABLE])), fields))
         return found
 
 
 @contextmanager
-def kernel() -> Iterator[Kernel]:
+def open_kernel() -> Iterator[Kernel]:
     """Opens nftables of the calling thread's network namespace, and closes it."""
     with closing(Kernel()) as opened:
         yield opened
 
 
 def add_table(table: Table) -> Message:
-    return _message(table, _NEW_TABLE, CREATE)
+    return _make_message(table, _NEW_TABLE, CREATE)
 
 
 def delete_table(table: Table) -> Message:
     """Deletes a table with its chains, sets and rules."""
-    return _message(table, _DELETE_TABLE, 0)
+    return _make_message(table, _DELETE_TABLE, 0)
 
 
 def add_arrival_chain(table: Table, name: str) -> Message:
     """Adds a base chain that sees every packet that arrives in the namespace, before conntrack does."""
-    return _message(
+    return _make_message(
         table,
         _NEW_CHAIN,
         CREATE,
         attribute(_CHAIN_NAME, name),
         attribute(_CHAIN_TYPE, "filter"),
-        nested(_CHAIN_HOOK, _number(1, PREROUTING), _number(2, BEFORE_CONNTRACK)),
-        _number(_CHAIN_POLICY, _ACCEPT),
+        nested(_CHAIN_HOOK, _encode_number(1, PREROUTING), _encode_number(2, BEFORE_CONNTRACK)),
+        _encode_number(_CHAIN_POLICY, _ACCEPT),
     )
 
 
@@ -189,14 +189,14 @@ def add_address_set(table: Table, name: str, comment: bytes) -> Message:
     """Adds a set of addresses, each with its own timeout. A comment that is too long is left out."""
     attributes = [
         attribute(_SET_NAME, name),
-        _number(_SET_ID, 1),
-        _number(_SET_KEY_TYPE, table.family.key_type),
-        _number(_SET_KEY_LENGTH, table.family.address_bytes),
-        _number(_SET_FLAGS, _HAS_TIMEOUTS),
+        _encode_number(_SET_ID, 1),
+        _encode_number(_SET_KEY_TYPE, table.family.key_type),
+        _encode_number(_SET_KEY_LENGTH, table.family.address_bytes),
+        _encode_number(_SET_FLAGS, _HAS_TIMEOUTS),
     ]
-    if comment and len(comment) <= _COMMENT_MAX_BYTES:
+    if comment and len(comment) <= _MAX_COMMENT_BYTES:
         attributes.append(attribute(_SET_USER_DATA, bytes([_COMMENT, len(comment) + 1]) + comment + b"\0"))
-    return _message(table, _NEW_SET, CREATE, *attributes)
+    return _make_message(table, _NEW_SET, CREATE, *attributes)
 
 
 def add_neighbour_rule(table: Table, chain: str) -> Message:
@@ -205,7 +205,7 @@ def add_neighbour_rule(table: Table, chain: str) -> Message:
     IPv4 tables do not see ARP either. Without this rule, a pod that drops a neighbour's packets could not
     send to that neighbour, so a one-way cut would go both ways.
     """
-    return _rule(
+    return _make_rule_message(
         table,
         chain,
         [
@@ -214,7 +214,7 @@ def add_neighbour_rule(table: Table, chain: str) -> Message:
             _load(_ICMPV6_TYPE_OFFSET_BYTES, 1),
             _compare(_AT_LEAST, _NEIGHBOUR_SOLICITATION),
             _compare(_AT_MOST, _NEIGHBOUR_ADVERTISEMENT),
-            _decide(_ACCEPT),
+            _encode_verdict(_ACCEPT),
         ],
     )
 
@@ -222,72 +222,76 @@ def add_neighbour_rule(table: Table, chain: str) -> Message:
 def add_drop_rule(table: Table, chain: str, set_name: str) -> Message:
     """Adds the rule `ip saddr @set drop`, or its `ip6` equivalent."""
     load_source = _load(table.family.source_offset_bytes, table.family.address_bytes)
-    look_up = _expression("lookup", attribute(1, set_name), _number(2, _REGISTER))
-    return _rule(table, chain, [load_source, look_up, _decide(_DROP)])
+    look_up = _encode_expression("lookup", attribute(1, set_name), _encode_number(2, _REGISTER))
+    return _make_rule_message(table, chain, [load_source, look_up, _encode_verdict(_DROP)])
 
 
 def flush_set(table: Table, name: str) -> Message:
     """Removes all elements of a set. An empty set is no error."""
-    return _message(table, _DELETE_ELEMENTS, 0, attribute(_SET_NAME, name))
+    return _make_message(table, _DELETE_ELEMENTS, 0, attribute(_SET_NAME, name))
 
 
 def add_addresses(table: Table, name: str, addresses: Sequence[str], timeout_ms: int) -> Message:
     family = table.family.address_family
-    elements = nested(_ELEMENTS, *(_element(family, address, timeout_ms) for address in addresses))
-    return _message(table, _NEW_ELEMENTS, CREATE, attribute(_SET_NAME, name), elements)
+    elements = nested(_ELEMENTS, *(_encode_element(family, address, timeout_ms) for address in addresses))
+    return _make_message(table, _NEW_ELEMENTS, CREATE, attribute(_SET_NAME, name), elements)
 
 
 @lru_cache(maxsize=_CACHED_ADDRESSES)
-def _element(family: socket.AddressFamily, address: str, timeout_ms: int) -> bytes:
+def _encode_element(family: socket.AddressFamily, address: str, timeout_ms: int) -> bytes:
     key = nested(_ELEMENT_KEY, attribute(_DATA_VALUE, socket.inet_pton(family, address)))
     return nested(_LIST_ITEM, key, attribute(_ELEMENT_TIMEOUT, timeout_ms.to_bytes(8)))
 
 
 @lru_cache(maxsize=_CACHED_ADDRESSES)
-def _address(family: socket.AddressFamily, key: bytes) -> str:
-    return socket.inet_ntop(family, dict(attributes_of(key))[_DATA_VALUE])
+def _decode_address(family: socket.AddressFamily, key: bytes) -> str:
+    return socket.inet_ntop(family, dict(parse_attributes(key))[_DATA_VALUE])
 
 
 def _load(offset_bytes: int, length_bytes: int) -> bytes:
     """Returns an expression that loads bytes of the network header into the register."""
-    location = _number(2, _NETWORK_HEADER), _number(3, offset_bytes), _number(4, length_bytes)
-    return _expression("payload", _number(1, _REGISTER), *location)
+    location = (
+        _encode_number(2, _NETWORK_HEADER),
+        _encode_number(3, offset_bytes),
+        _encode_number(4, length_bytes),
+    )
+    return _encode_expression("payload", _encode_number(1, _REGISTER), *location)
 
 
-def _compare(how: int, byte: int) -> bytes:
+def _compare(operator: int, byte: int) -> bytes:
     """Returns an expression that continues the rule only if comparing the register with `byte` succeeds."""
     with_byte = nested(3, attribute(_DATA_VALUE, bytes([byte])))
-    return _expression("cmp", _number(1, _REGISTER), _number(2, how), with_byte)
+    return _encode_expression("cmp", _encode_number(1, _REGISTER), _encode_number(2, operator), with_byte)
 
 
-def _decide(code: int) -> bytes:
-    verdict = nested(2, nested(_DATA_VERDICT, _number(1, code)))
-    return _expression("immediate", _number(1, _VERDICT_REGISTER), verdict)
+def _encode_verdict(code: int) -> bytes:
+    verdict = nested(2, nested(_DATA_VERDICT, _encode_number(1, code)))
+    return _encode_expression("immediate", _encode_number(1, _VERDICT_REGISTER), verdict)
 
 
-def _expression(name: str, *attributes: bytes) -> bytes:
+def _encode_expression(name: str, *attributes: bytes) -> bytes:
     return nested(_LIST_ITEM, attribute(1, name), nested(2, *attributes))
 
 
-def _rule(table: Table, chain: str, expressions: Sequence[bytes]) -> Message:
+def _make_rule_message(table: Table, chain: str, expressions: Sequence[bytes]) -> Message:
     body = attribute(_RULE_CHAIN, chain), nested(_RULE_EXPRESSIONS, *expressions)
-    return _message(table, _NEW_RULE, CREATE | APPEND, *body)
+    return _make_message(table, _NEW_RULE, CREATE | APPEND, *body)
 
 
-def _number(kind: int, value: int) -> bytes:
+def _encode_number(kind: int, value: int) -> bytes:
     return attribute(kind, value.to_bytes(4, signed=True))
 
 
-def _text(value: bytes) -> str:
+def _decode_text(value: bytes) -> str:
     return value.rstrip(b"\0").decode(errors="replace")
 
 
-def _message(table: Table, kind: int, flags: int, *attributes: bytes) -> Message:
+def _make_message(table: Table, kind: int, flags: int, *attributes: bytes) -> Message:
     body = _HEADER.pack(table.family.protocol, 0, 0) + attribute(_TABLE, table.name) + b"".join(attributes)
     return Message(_SUBSYSTEM << 8 | kind, body, ACK | flags)
 
 
-def _refused(error: OSError) -> KernelRefused:
+def _make_refusal_error(error: OSError) -> KernelRefused:
     code = error.errno or 0
     advice = {
         errno.EPERM: "the agent needs CAP_NET_ADMIN in the pod's network (a privileged container)",

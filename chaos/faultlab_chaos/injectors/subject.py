@@ -11,8 +11,8 @@ from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import MAX_LEASE_MS, MAX_NAME_LENGTH
 from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.errors import ContainerNotFound, KernelRefused
-from faultlab_chaos.injectors.contract import Injector, active_injections
-from faultlab_chaos.tracing.processes import started_ticks
+from faultlab_chaos.injectors.contract import Injector, read_active_injections
+from faultlab_chaos.tracing.processes import read_start_ticks
 
 NAME: Final = "trial".ljust(MAX_NAME_LENGTH, "-")
 """A name of maximum length, so that a check cannot pass only because its names are short."""
@@ -48,15 +48,15 @@ class Subject(ContainerFinder):
     def __init__(self, process: "subprocess.Popen[bytes]") -> None:
         super().__init__(())
         self.process = process
-        self.container = Container("trial", process.pid, started_ticks(process.pid))
+        self.container = Container("trial", process.pid, read_start_ticks(process.pid))
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
         return dict.fromkeys(pods, self.container)
 
-    def running(self) -> Iterator[Container]:
+    def iter_running(self) -> Iterator[Container]:
         yield self.container
 
-    def clock_offset_s(self) -> float:
+    def read_clock_offset_s(self) -> float:
         """Asks the process for the time, and returns how far it is ahead. Raises KernelRefused or OSError."""
         return float(self._call(b"\n")) - time.time()
 
@@ -81,7 +81,7 @@ def running_subject() -> Iterator[Subject]:
     with subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         try:
             subject = Subject(process)
-            subject.clock_offset_s()
+            subject.read_clock_offset_s()
             yield subject
         finally:
             process.kill()
@@ -92,33 +92,38 @@ def injected(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterato
     """Injects and verifies a fault, and heals it afterwards. Raises ChaosError with the injector's reason."""
     injector.check(injection)
     try:
-        _require(injector.apply(NAME, [injection]))
-        _require(injector.apply(NAME, [injection]))  # A renewal takes another path than the first injection.
-        _require(active_injections(injector))
+        _require_applied(injector.apply(NAME, [injection]))
+        _require_applied(
+            injector.apply(NAME, [injection])
+        )  # A renewal takes another path than the first injection.
+        _require_applied(read_active_injections(injector))
         yield
     finally:
         injector.apply(NAME, [])
 
 
 @contextmanager
-def measured(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterator[None]:
+def inject_and_measure(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterator[None]:
     """Injects a fault, runs the block, waits until the fault's effect has been measured, and heals it.
 
     Use it for a fault that shows only in what the process does inside the block. Raises ChaosError.
     """
     injector.check(injection)
     try:
-        _require(injector.apply(NAME, [injection]))
+        _require_applied(injector.apply(NAME, [injection]))
         yield
         deadline = time.monotonic() + TIMEOUT_S
-        while not all(state.applied for state in active_injections(injector)) and time.monotonic() < deadline:
+        while (
+            not all(state.applied for state in read_active_injections(injector))
+            and time.monotonic() < deadline
+        ):
             time.sleep(0.01)
-        _require(active_injections(injector))
+        _require_applied(read_active_injections(injector))
     finally:
         injector.apply(NAME, [])
 
 
-def _require(states: list[InjectionState]) -> None:
+def _require_applied(states: list[InjectionState]) -> None:
     if not states:
         raise KernelRefused("the fault was accepted but has no effect")
     for state in states:

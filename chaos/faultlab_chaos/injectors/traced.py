@@ -19,11 +19,11 @@ from faultlab_chaos.contract.wire import (
     Trigger,
 )
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
-from faultlab_chaos.tracing.holds import Hold, Holder, Report, stray_tracer
+from faultlab_chaos.tracing.holds import Attacher, Attachment, Report, describe_stray_tracer
 
 MAX_PODS: Final = 16
-MAX_MOMENT_LENGTH: Final = 63
-REMEMBERED_S: Final = 30.0
+MAX_FAILPOINT_LENGTH: Final = 63
+KEEP_RESULTS_S: Final = 30.0
 """How long the measurements of an injection are kept after its end."""
 
 InjectionT = TypeVar("InjectionT", bound=TracedInjection)
@@ -38,13 +38,13 @@ def container_only(pod: PodRef) -> PodRef:
 
 def check_trigger(trigger: Trigger | None) -> None:
     """Raises RequestRefused if the trigger's failpoint name or count is invalid."""
-    if trigger is not None and (trigger.nth < 1 or not 0 < len(trigger.moment) <= MAX_MOMENT_LENGTH):
+    if trigger is not None and (trigger.nth < 1 or not 0 < len(trigger.moment) <= MAX_FAILPOINT_LENGTH):
         raise RequestRefused(
-            f"a trigger needs a moment of 1 to {MAX_MOMENT_LENGTH} characters and an nth of 1 or more"
+            f"a trigger needs a moment of 1 to {MAX_FAILPOINT_LENGTH} characters and an nth of 1 or more"
         )
 
 
-def pending(trigger: Trigger | None, pod: PodRef) -> Trigger | None:
+def get_pending_trigger(trigger: Trigger | None, pod: PodRef) -> Trigger | None:
     """Returns the trigger, or None if there is none or the pod has already reached it."""
     return None if trigger is None or pod.name in trigger.reached else trigger
 
@@ -56,7 +56,7 @@ class _Target:
     pod: PodRef
     until: float = 0.0
     ended: bool = False
-    hold: Hold | None = None
+    attachment: Attachment | None = None
     container: Container | None = None
     effect: str = ""
     error: str = ""
@@ -67,9 +67,9 @@ class _Target:
     @property
     def total(self) -> Report:
         """The combined report of all attachments, including the current one."""
-        if self.hold is None:
+        if self.attachment is None:
             return self.earlier
-        earlier, current = self.earlier, self.hold.report
+        earlier, current = self.earlier, self.attachment.report
         counters = Counter(earlier.counters)
         counters.update(current.counters)
         return Report(
@@ -81,9 +81,9 @@ class _Target:
         )
 
     def release(self) -> None:
-        if self.hold is not None:
-            self.hold.end()
-            self.earlier, self.hold = self.total, None
+        if self.attachment is not None:
+            self.attachment.end()
+            self.earlier, self.attachment = self.total, None
 
 
 class TracedInjector(Generic[InjectionT]):
@@ -95,7 +95,7 @@ class TracedInjector(Generic[InjectionT]):
     def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
         """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
-        self._holder = Holder(timeout_s)
+        self._attacher = Attacher(timeout_s)
         self._targets: dict[tuple[str, str, str], _Target] = {}
         """The targets by owner, injection id and pod name."""
 
@@ -111,12 +111,12 @@ class TracedInjector(Generic[InjectionT]):
     def probe(self, injection: InjectionT, container: Container) -> None:
         """Optionally provokes the container into showing an effect that has not been measured yet."""
 
-    def containers_under(self, effect: str) -> list[Container]:
+    def list_containers_with(self, effect: str) -> list[Container]:
         """Returns the containers in which this effect is active or armed."""
         return [
-            target.hold.container
+            target.attachment.container
             for target in self._targets.values()
-            if target.hold and target.effect == effect
+            if target.attachment and target.effect == effect
         ]
 
     def check(self, injection: InjectionT) -> None:
@@ -155,27 +155,29 @@ class TracedInjector(Generic[InjectionT]):
         for key, target in self._targets.items():
             if target.until > now:
                 is_tracer_lost = (
-                    target.hold is not None and target.hold.ended and not target.hold.report.ended
+                    target.attachment is not None
+                    and target.attachment.ended
+                    and not target.attachment.report.ended
                 )
                 problem = target.error or (
                     "its tracer was killed" if is_tracer_lost else target.total.problem
                 )
-                states.append(_state(key, target, problem, int((target.until - now) * 1000)))
+                states.append(_make_state(key, target, problem, int((target.until - now) * 1000)))
         return states
 
     def ended(self) -> list[InjectionState]:
         self._release_expired()
         return [
-            _state(key, target, stray_tracer(target.container) if target.container else "", 0)
+            _make_state(key, target, describe_stray_tracer(target.container) if target.container else "", 0)
             for key, target in self._targets.items()
             if target.ended
         ]
 
     def tidy(self) -> None:
         self._release_expired()
-        oldest = time.monotonic() - REMEMBERED_S
+        oldest = time.monotonic() - KEEP_RESULTS_S
         self._targets = {key: target for key, target in self._targets.items() if target.until > oldest}
-        self._holder.warm()
+        self._attacher.prestart()
 
     def undo(self) -> None:
         for owner in {key[0] for key in self._targets}:
@@ -183,7 +185,7 @@ class TracedInjector(Generic[InjectionT]):
 
     def close(self) -> None:
         self.undo()
-        self._holder.close()
+        self._attacher.close()
 
     def _release_expired(self) -> None:
         for target in self._targets.values():
@@ -199,24 +201,30 @@ class TracedInjector(Generic[InjectionT]):
             # The fault itself may have crashed the container. The attachment ends once its worker has handled
             # the exit.
             return "" if target.container else str(container)
-        if target.hold is not None and (target.hold.ended or target.hold.container != container):
+        if target.attachment is not None and (
+            target.attachment.ended or target.attachment.container != container
+        ):
             target.release()
-        if target.hold is None:
-            trigger = None if target.earlier.reached_unix_ns else pending(injection.trigger, target.pod)
+        if target.attachment is None:
+            trigger = (
+                None if target.earlier.reached_unix_ns else get_pending_trigger(injection.trigger, target.pod)
+            )
             try:
                 name, settings = self.effect(injection, target.pod, container, target.earlier)
-                target.hold = self._holder.hold(container, injection.lease_ms, name, settings, trigger)
+                target.attachment = self._attacher.attach(
+                    container, injection.lease_ms, name, settings, trigger
+                )
             except ChaosError as error:
                 return str(error)
             target.container, target.effect = container, name
         else:
-            target.hold.renew(injection.lease_ms)
+            target.attachment.renew(injection.lease_ms)
         if target.total.problem:
             self.probe(injection, container)
         return ""
 
 
-def _state(key: tuple[str, str, str], target: _Target, problem: str, lease_ms: int) -> InjectionState:
+def _make_state(key: tuple[str, str, str], target: _Target, problem: str, lease_ms: int) -> InjectionState:
     owner, injection, _ = key
     total = target.total
     return InjectionState(

@@ -16,7 +16,7 @@ from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.metering import CONNECT, MAX_SIZES, OTHER_SIZE, SCRAPE
 from faultlab_chaos.metering.tap import SYN, Packet
 
-ONE_GO_S: Final = 0.1
+MESSAGE_WINDOW_S: Final = 0.1
 """Segments within this time are one message, unless the other side speaks in between. Headers and body often
 travel apart, by as much as a delayed acknowledgement."""
 MAX_CONNECTIONS: Final = 1024
@@ -47,7 +47,7 @@ class FlowCounts:
 @dataclass(slots=True, eq=False)
 class _Connection:
     flow: FlowKey
-    ends: dict[bool, int] = field(default_factory=dict)
+    next_sequence: dict[bool, int] = field(default_factory=dict)
     """The sequence number after the last counted byte, by whether the pod sent it."""
     sent: bool = False
     began_s: float = 0.0
@@ -71,14 +71,14 @@ class MessageCounter:
         """Returns the messages that have become complete since the last call."""
         for packet in packets:
             with suppress(struct.error, IndexError):  # A packet that is shorter than its own headers.
-                self._add(packet)
+                self._add_packet(packet)
         for connection in self._connections.values():
-            if connection.size and abs(now_s - connection.began_s) > ONE_GO_S:
-                self._complete(connection)
+            if connection.size and abs(now_s - connection.began_s) > MESSAGE_WINDOW_S:
+                self._finish_message(connection)
         flows, self._flows = self._flows, defaultdict(FlowCounts)
         return flows
 
-    def _add(self, packet: Packet) -> None:
+    def _add_packet(self, packet: Packet) -> None:
         head = packet.head
         if head[0] >> 4 == 6:
             protocol, start, address = head[6], 40, head[24:40] if packet.sent else head[8:24]
@@ -91,14 +91,16 @@ class MessageCounter:
                 head[16:20] if packet.sent else head[12:16],
             )
         if protocol not in (socket.IPPROTO_TCP, socket.IPPROTO_UDP):
-            self._note(FlowKey(address, 0, False), packet.sent, max(packet.length - start, 1))
+            self._count_message(FlowKey(address, 0, False), packet.sent, max(packet.length - start, 1))
             return
         source, target = _PORTS.unpack_from(head, start)
         own_port, peer_port = (source, target) if packet.sent else (target, source)
         if peer_port == _DNS:
             return  # A lookup only accompanies other traffic.
         if protocol == socket.IPPROTO_UDP:
-            self._note(_flow_of(address, own_port, peer_port), packet.sent, max(packet.length - start - 8, 1))
+            self._count_message(
+                _make_flow_key(address, own_port, peer_port), packet.sent, max(packet.length - start - 8, 1)
+            )
         elif not (traffic.is_probe_port(own_port) or traffic.is_probe_port(peer_port)):
             self._add_segment(packet, start, (address, own_port, peer_port))
 
@@ -106,20 +108,20 @@ class MessageCounter:
         """Adds a TCP segment to its connection's current message. `start` is the offset of the TCP header."""
         sequence, header_words, flags = _TCP.unpack_from(packet.head, start)
         payload_at = start + (header_words >> 4) * 4
-        connection = self._connection(endpoints)
+        connection = self._get_connection(endpoints)
         if flags & SYN:
-            connection.ends.pop(packet.sent, None)  # The same ports may be used again.
+            connection.next_sequence.pop(packet.sent, None)  # The same ports may be used again.
             if not flags & _ACK:
-                self._note(connection.flow, packet.sent, CONNECT)
+                self._count_message(connection.flow, packet.sent, CONNECT)
             return
         size = packet.length - payload_at
         end = (sequence + size) % 2**32
-        new_bytes = (end - connection.ends.get(packet.sent, sequence)) % 2**32
+        new_bytes = (end - connection.next_sequence.get(packet.sent, sequence)) % 2**32
         if size <= 0 or not 0 < new_bytes < 2**31:
             return  # A retransmission.
-        connection.ends[packet.sent] = end
-        if connection.sent != packet.sent or packet.time_s - connection.began_s > ONE_GO_S:
-            self._complete(connection)
+        connection.next_sequence[packet.sent] = end
+        if connection.sent != packet.sent or packet.time_s - connection.began_s > MESSAGE_WINDOW_S:
+            self._finish_message(connection)
         if not connection.size:
             connection.sent, connection.began_s = packet.sent, packet.time_s
             if _SCRAPE_REQUEST.match(packet.head, payload_at):
@@ -128,28 +130,28 @@ class MessageCounter:
                 connection.scraper = None
         connection.size += min(size, new_bytes)
 
-    def _connection(self, endpoints: tuple[bytes, int, int]) -> _Connection:
+    def _get_connection(self, endpoints: tuple[bytes, int, int]) -> _Connection:
         """Returns the connection for a (peer address, own port, peer port), and marks it as recently used."""
-        connection = self._connections.pop(endpoints, None) or _Connection(_flow_of(*endpoints))
+        connection = self._connections.pop(endpoints, None) or _Connection(_make_flow_key(*endpoints))
         self._connections[endpoints] = connection
         if len(self._connections) > MAX_CONNECTIONS:
-            self._complete(self._connections.pop(next(iter(self._connections))))
+            self._finish_message(self._connections.pop(next(iter(self._connections))))
         return connection
 
-    def _complete(self, connection: _Connection) -> None:
+    def _finish_message(self, connection: _Connection) -> None:
         if connection.size:
             size = connection.size if connection.scraper is None else SCRAPE
-            self._note(connection.flow, connection.sent, size)
+            self._count_message(connection.flow, connection.sent, size)
             self._flows[connection.flow].connections.add(connection)
             connection.size = 0
 
-    def _note(self, flow: FlowKey, sent: bool, size: int) -> None:
+    def _count_message(self, flow: FlowKey, sent: bool, size: int) -> None:
         sizes = self._flows[flow].sizes
         has_room = size <= 0 or (sent, size) in sizes or len(sizes) < MAX_SIZES
         sizes[sent, size if has_room else OTHER_SIZE] += 1
 
 
-def _flow_of(address: bytes, own: int, other: int) -> FlowKey:
+def _make_flow_key(address: bytes, own_port: int, peer_port: int) -> FlowKey:
     """Returns the flow of a packet. The lower port is taken to be the server's, unless both are ephemeral."""
-    port = min(own, other)
-    return FlowKey(address, 0, False) if port in _EPHEMERAL else FlowKey(address, port, port != own)
+    port = min(own_port, peer_port)
+    return FlowKey(address, 0, False) if port in _EPHEMERAL else FlowKey(address, port, port != own_port)

@@ -17,7 +17,7 @@ from faultlab_chaos.metering.tap import Tap
 
 MAX_METERS: Final = 256
 """The maximum number of meters of all readers together. Each takes two descriptors and 64 KiB."""
-STARTING_S: Final = 0.5
+START_BUDGET_S: Final = 0.5
 """The time that one request may spend on starting meters: the kernel needs some milliseconds for each."""
 
 
@@ -29,7 +29,7 @@ class _Meter:
 
 @dataclass
 class _Reader:
-    asked_s: float = 0.0
+    last_read_s: float = 0.0
     meters: dict[tuple[str, str, str], _Meter] = field(default_factory=dict)
 
 
@@ -48,13 +48,13 @@ class Meters:
         """
         with self._lock:
             reader = self._readers[request.reader]
-            reader.asked_s = time.monotonic()
+            reader.last_read_s = time.monotonic()
             # A pod keeps its network when a container is restarted, so the container is no part of the key.
             wanted = {(pod.namespace, pod.name, pod.uid): pod for pod in request.pods}
             for key in reader.meters.keys() - wanted.keys():
                 _close(reader.meters.pop(key))
-            readings = {wanted[key].name: _reading(meter) for key, meter in reader.meters.items()}
-            deadline_s = time.monotonic() + STARTING_S
+            readings = {wanted[key].name: _take_reading(meter) for key, meter in reader.meters.items()}
+            deadline_s = time.monotonic() + START_BUDGET_S
             for key, pod in wanted.items():
                 if key not in reader.meters and time.monotonic() < deadline_s:
                     try:
@@ -68,7 +68,7 @@ class Meters:
         """Ends the meters that nobody has read for `lease_s`, as each keeps its pod's namespace alive."""
         with self._lock:
             for name, reader in list(self._readers.items()):
-                if time.monotonic() - reader.asked_s >= lease_s:
+                if time.monotonic() - reader.last_read_s >= lease_s:
                     for meter in self._readers.pop(name).meters.values():
                         _close(meter)
 
@@ -87,19 +87,21 @@ def _close(meter: _Meter) -> None:
     threading.Thread(target=meter.tap.close, name="closing a tap", daemon=True).start()
 
 
-def _reading(meter: _Meter) -> MeterReading:
+def _take_reading(meter: _Meter) -> MeterReading:
     packets, missed = meter.tap.read()
     # Scale the counts up for the packets that did not fit into the ring.
     scale = 1 + missed / max(len(packets), 1)
     flows: list[Flow] = []
     for key, flow in meter.counter.count(packets, time.time()).items():
         counts = tuple(Count(sent, size, round(count * scale)) for (sent, size), count in flow.sizes.items())
-        flows.append(Flow(_peer(key.address), key.port, key.is_client, counts, len(flow.connections) or 1))
+        flows.append(
+            Flow(_format_peer(key.address), key.port, key.is_client, counts, len(flow.connections) or 1)
+        )
     return MeterReading(tuple(flows), is_sample=missed > 0)
 
 
 @functools.lru_cache(maxsize=4096)
-def _peer(address: bytes) -> str:
+def _format_peer(address: bytes) -> str:
     """Returns the address as text, or an empty string if it is one of the node's own."""
     family = socket.AF_INET6 if len(address) == 16 else socket.AF_INET
     text = socket.inet_ntop(family, address)

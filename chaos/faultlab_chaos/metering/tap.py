@@ -10,7 +10,7 @@ import socket
 import struct
 from typing import Final, NamedTuple
 
-from faultlab_chaos.contract.traffic import BYPASS, TEST
+from faultlab_chaos.contract.traffic import BYPASS_PREFIX, TEST_PREFIX
 
 FRAMES: Final = 256
 _FRAME_BYTES: Final = 256
@@ -33,7 +33,7 @@ _ETHERTYPE, _DEVICE_TYPE, _LOOPBACK = 0xFFFFF000, 0xFFFFF01C, 772
 SYN: Final = 0x02
 
 
-class _Step(NamedTuple):
+class _Instruction(NamedTuple):
     opcode: int
     operand: int = 0
     then: str = ""
@@ -41,57 +41,57 @@ class _Step(NamedTuple):
     """The labels to jump to if a comparison is true (`then`) or false. Empty means the next instruction."""
 
 
-def _word(text: bytes, offset: int) -> int:
+def _read_word(text: bytes, offset: int) -> int:
     return int.from_bytes(text[offset : offset + 4])
 
 
 _FILTER: Final = (
-    _Step(_WORD, _DEVICE_TYPE),
-    _Step(_IF_EQUAL, _LOOPBACK, then="drop"),
-    _Step(_WORD, _ETHERTYPE),
-    _Step(_IF_EQUAL, 0x86DD, otherwise="ipv4"),
-    _Step(_SET_X, 40),
-    _Step(_BYTE_AT, 6),
-    _Step(_IF_EQUAL, socket.IPPROTO_HOPOPTS, then="drop"),  # Reports of multicast listeners.
-    _Step(_IF_EQUAL, socket.IPPROTO_ICMPV6, then="drop", otherwise="transport"),
+    _Instruction(_WORD, _DEVICE_TYPE),
+    _Instruction(_IF_EQUAL, _LOOPBACK, then="drop"),
+    _Instruction(_WORD, _ETHERTYPE),
+    _Instruction(_IF_EQUAL, 0x86DD, otherwise="ipv4"),
+    _Instruction(_SET_X, 40),
+    _Instruction(_BYTE_AT, 6),
+    _Instruction(_IF_EQUAL, socket.IPPROTO_HOPOPTS, then="drop"),  # Reports of multicast listeners.
+    _Instruction(_IF_EQUAL, socket.IPPROTO_ICMPV6, then="drop", otherwise="transport"),
     "ipv4",
-    _Step(_IF_EQUAL, 0x0800, otherwise="drop"),
-    _Step(_SET_X_TO_IPV4_HEADER),
-    _Step(_BYTE_AT, 9),
-    _Step(_IF_EQUAL, socket.IPPROTO_ICMP, then="drop"),
-    _Step(_IF_EQUAL, socket.IPPROTO_IGMP, then="drop"),
+    _Instruction(_IF_EQUAL, 0x0800, otherwise="drop"),
+    _Instruction(_SET_X_TO_IPV4_HEADER),
+    _Instruction(_BYTE_AT, 9),
+    _Instruction(_IF_EQUAL, socket.IPPROTO_ICMP, then="drop"),
+    _Instruction(_IF_EQUAL, socket.IPPROTO_IGMP, then="drop"),
     "transport",
-    _Step(_IF_EQUAL, socket.IPPROTO_TCP, then="tcp"),
-    _Step(_IF_EQUAL, socket.IPPROTO_UDP, otherwise="keep"),
+    _Instruction(_IF_EQUAL, socket.IPPROTO_TCP, then="tcp"),
+    _Instruction(_IF_EQUAL, socket.IPPROTO_UDP, otherwise="keep"),
     # The agents' own datagrams come in trains that would fill the ring.
-    _Step(_HALF_AFTER_X, 4),
-    _Step(_IF_AT_LEAST, 8 + 12, otherwise="keep"),
-    _Step(_WORD_AFTER_X, 8),
-    _Step(_IF_EQUAL, _word(TEST, 0), otherwise="keep"),
-    _Step(_WORD_AFTER_X, 16),
-    _Step(_IF_EQUAL, _word(TEST, 8), then="drop"),
-    _Step(_IF_EQUAL, _word(BYPASS, 8), then="drop", otherwise="keep"),
+    _Instruction(_HALF_AFTER_X, 4),
+    _Instruction(_IF_AT_LEAST, 8 + 12, otherwise="keep"),
+    _Instruction(_WORD_AFTER_X, 8),
+    _Instruction(_IF_EQUAL, _read_word(TEST_PREFIX, 0), otherwise="keep"),
+    _Instruction(_WORD_AFTER_X, 16),
+    _Instruction(_IF_EQUAL, _read_word(TEST_PREFIX, 8), then="drop"),
+    _Instruction(_IF_EQUAL, _read_word(BYPASS_PREFIX, 8), then="drop", otherwise="keep"),
     "tcp",
     # Segments without payload are acknowledgements, resets, or TCP's own keep-alive.
-    _Step(_BYTE_AFTER_X, 13),
-    _Step(_IF_ANY_BIT, SYN, then="keep"),
-    _Step(_BYTE_AFTER_X, 12),
-    _Step(_SHIFT_RIGHT, 2),
-    _Step(_AND, 0x3C),
-    _Step(_ADD_X),
-    _Step(_COPY_TO_X),
-    _Step(_LENGTH),
-    _Step(_IF_ABOVE_X, otherwise="drop"),
+    _Instruction(_BYTE_AFTER_X, 13),
+    _Instruction(_IF_ANY_BIT, SYN, then="keep"),
+    _Instruction(_BYTE_AFTER_X, 12),
+    _Instruction(_SHIFT_RIGHT, 2),
+    _Instruction(_AND, 0x3C),
+    _Instruction(_ADD_X),
+    _Instruction(_COPY_TO_X),
+    _Instruction(_LENGTH),
+    _Instruction(_IF_ABOVE_X, otherwise="drop"),
     "keep",
-    _Step(_RETURN, _FRAME_BYTES),
+    _Instruction(_RETURN, _FRAME_BYTES),
     "drop",
-    _Step(_RETURN, 0),
+    _Instruction(_RETURN, 0),
 )
 
 
 def _assemble() -> bytes:
     """Compiles `_FILTER` into classic BPF, resolving its labels to relative jumps."""
-    steps: list[_Step] = []
+    steps: list[_Instruction] = []
     labels: dict[str, int] = {}
     for step_or_label in _FILTER:
         if isinstance(step_or_label, str):
@@ -161,8 +161,8 @@ class Tap:
         self._socket.close()
 
 
-def _bind_to_all_devices(packets: socket.socket) -> None:
+def _bind_to_all_devices(packet_socket: socket.socket) -> None:
     """Binds the socket to all devices through libc, as Python's `bind` requires a device name."""
     address = struct.pack("=HHi12x", socket.AF_PACKET, socket.htons(_ALL_PROTOCOLS), 0)
-    if ctypes.CDLL(None, use_errno=True).bind(packets.fileno(), address, len(address)):
+    if ctypes.CDLL(None, use_errno=True).bind(packet_socket.fileno(), address, len(address)):
         raise OSError(ctypes.get_errno(), "cannot bind a packet socket")

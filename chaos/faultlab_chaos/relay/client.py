@@ -5,10 +5,10 @@ import socket
 from collections.abc import Sequence
 from typing import Final
 
-from faultlab_chaos.helper_process import GIVE_UP_S, HelperProcess
+from faultlab_chaos.helper_process import STUCK_AFTER_S, HelperProcess
 from faultlab_chaos.relay.messages import Reply, Request, Settings
 
-_INHERITED: Final = ("PYTHONPATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "LD_LIBRARY_PATH", "HOME")
+_INHERITED_VARIABLES: Final = ("PYTHONPATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "LD_LIBRARY_PATH", "HOME")
 """The relay gets only the variables that Python needs to start, and so none of the agent's secrets."""
 
 
@@ -25,8 +25,8 @@ class RelayClient(HelperProcess[Request, Reply]):
             Reply,
             closing_s=1.0,
             descriptors=[listener.fileno() for listener in listeners],
-            environment={name: os.environ[name] for name in _INHERITED if name in os.environ},
+            environment={name: os.environ[name] for name in _INHERITED_VARIABLES if name in os.environ},
         )
         for listener in listeners:
             listener.close()
-        self.send(settings, GIVE_UP_S)
+        self.send(settings, STUCK_AFTER_S)

@@ -10,16 +10,16 @@ from typing import Any, Final
 
 from faultlab_chaos.contract.http import RELAY_HOP_LIMIT
 from faultlab_chaos.relay.endpoint import Endpoint
-from faultlab_chaos.relay.link import PATIENCE_S, Close, Link, Reset, Session, Timer
-from faultlab_chaos.relay.opening import Opening
+from faultlab_chaos.relay.link import MAX_HOLDBACK_S, Close, Link, Reset, Session, Timer
+from faultlab_chaos.relay.opening import ProtocolDetector
 from faultlab_chaos.relay.rules import Rules
 
-MAX_BUFFERED: Final = 256 * 1024 * 1024
+MAX_BUFFERED_BYTES: Final = 256 * 1024 * 1024
 """The maximum that all connections may buffer together. A connection that needs more is reset."""
 _MAX_LOGGED_ERRORS: Final = 10
 
 
-class Connections:
+class SharedState:
     """The state that all connections of a relay share."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, rules: Rules) -> None:
@@ -32,7 +32,7 @@ class Connections:
 class Connection(Link):
     """Connects a caller's socket to a new socket to the server, and runs a `Session` between the two."""
 
-    def __init__(self, shared: Connections, accepted: socket.socket, address: str, destination: Any) -> None:
+    def __init__(self, shared: SharedState, accepted: socket.socket, address: str, destination: Any) -> None:
         """Raises OSError if the relay lacks the descriptors or ports to connect to `destination`."""
         super().__init__(shared.rules, address)
         self._shared = shared
@@ -40,7 +40,7 @@ class Connection(Link):
         self._destination = destination
         self._caller_end = Endpoint(self._loop, accepted, self.caller, self.step)
         self._server_end = self._connect()
-        self._session: Session | None = Opening(self)
+        self._session: Session | None = ProtocolDetector(self)
         """None once the session has asked for the end."""
         self._reset_by: float | None = None
         self._buffered = 0
@@ -71,26 +71,26 @@ class Connection(Link):
         try:
             self._last_event = self.now()
             self._advance()
-            self._settle()
+            self._close_or_watch()
         except Exception as error:
             self.abort()
-            self._report(error)
+            self._log_error(error)
 
     def close_if_idle(self, quiet_s: float) -> None:
         """Closes the connection if it is idle and has had no event for `quiet_s`.
 
         A caller that has just used the connection may already be sending its next request.
         """
-        if self.now() - self._last_event >= quiet_s and self.idle():
+        if self.now() - self._last_event >= quiet_s and self.is_idle():
             self._end_session()
             self._caller_end.flush()
             self._release(with_reset=False)
 
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         """Returns whether closing the connection would interrupt nothing."""
         if self.caller.outbox or self._reset_by is not None:
             return False
-        return self._session is None or self._session.idle()
+        return self._session is None or self._session.is_idle()
 
     def abort(self) -> None:
         self._release(with_reset=True)
@@ -133,7 +133,7 @@ class Connection(Link):
             if not self._server_end.flush() | self._caller_end.flush():
                 return
 
-    def _settle(self) -> None:
+    def _close_or_watch(self) -> None:
         """Resets or closes the connection if that is due, and otherwise waits for the next socket events."""
         caller, server = self._caller_end, self._server_end
         if caller.error and not (self._session is not None and self._session.has_delayed_request()):
@@ -158,7 +158,7 @@ class Connection(Link):
             buffered += self._session.buffered
         growth, self._buffered = buffered - self._buffered, buffered
         self._shared.buffered += growth
-        if growth > 0 and self._shared.buffered > MAX_BUFFERED:
+        if growth > 0 and self._shared.buffered > MAX_BUFFERED_BYTES:
             self.rules.counts.refused_connections += 1
             self.abort()
             return
@@ -169,7 +169,7 @@ class Connection(Link):
         """Ends the session and schedules a reset, waiting briefly because a reset discards unsent bytes."""
         self._end_session()
         if self._reset_by is None:
-            self._reset_by = self.now() + PATIENCE_S
+            self._reset_by = self.now() + MAX_HOLDBACK_S
 
     def _end_session(self) -> None:
         session, self._session = self._session, None
@@ -191,7 +191,7 @@ class Connection(Link):
         self.caller.outbox.clear()
         self.server.outbox.clear()
 
-    def _report(self, error: Exception) -> None:
+    def _log_error(self, error: Exception) -> None:
         """Counts and logs an error, without its message, which might quote a body or a header."""
         self.rules.counts.errors += 1
         if self.rules.counts.errors <= _MAX_LOGGED_ERRORS:

@@ -20,7 +20,7 @@ _SIOCOUTQNSD: Final = 0x894B
 _NO_LINGER: Final = struct.pack("ii", 1, 0)
 
 
-def reset(connected: socket.socket) -> None:
+def close_with_reset(connected: socket.socket) -> None:
     with suppress(OSError):
         connected.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
     connected.close()
@@ -30,23 +30,23 @@ class Endpoint:
     """One non-blocking socket of a connection, which fills its `Peer`'s inbox and empties the outbox."""
 
     def __init__(
-        self, loop: asyncio.AbstractEventLoop, own: socket.socket, peer: Peer, changed: Callable[[], None]
+        self, loop: asyncio.AbstractEventLoop, sock: socket.socket, peer: Peer, on_change: Callable[[], None]
     ) -> None:
         """`sock` may still be connecting.
 
         `on_change` is called after each read, and when there is room to write.
         """
-        self.socket = own
+        self.socket = sock
         self.error = 0
         """The errno of the first call that failed."""
         self.shut_down = False
         self._loop = loop
-        self._descriptor = own.fileno()
+        self._descriptor = sock.fileno()
         self._peer = peer
-        self._changed = changed
+        self._changed = on_change
         self._reading = self._writing = False
-        own.setblocking(False)
-        own.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        sock.setblocking(False)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def flush(self) -> bool:
         """Sends as much of the outbox as possible. Returns whether that made room in a full outbox."""
@@ -106,7 +106,7 @@ class Endpoint:
     def close(self, *, with_reset: bool = False) -> None:
         self.pause()
         if with_reset:
-            reset(self.socket)
+            close_with_reset(self.socket)
         else:
             self.socket.close()
 

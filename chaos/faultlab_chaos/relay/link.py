@@ -9,9 +9,9 @@ from faultlab_chaos.relay.rules import Rules
 
 BUFFER_BYTES: Final = 64 * 1024
 """Nothing more is read into an inbox of this size, and no body is moved into an outbox of this size."""
-MAX_HEAD: Final = 128 * 1024
+MAX_HEAD_BYTES: Final = 128 * 1024
 """The maximum size of a message's headers."""
-PATIENCE_S: Final = 1.0
+MAX_HOLDBACK_S: Final = 1.0
 """How long the relay holds something back while it waits for the rest, which may never come."""
 
 Steps: TypeAlias = Generator[None, None, None]
@@ -93,7 +93,7 @@ class Session(ABC):
         """
 
     @abstractmethod
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         """Returns whether closing the connection would interrupt nothing."""
 
     def has_delayed_request(self) -> bool:
@@ -116,7 +116,7 @@ class Alarm:
         self._timer: Timer | None = None
         self._when = 0.0
 
-    def reached(self, when: float) -> bool:
+    def is_due(self, when: float) -> bool:
         """Returns whether the time `when` has come.
 
         If it has not, schedules a step of the session for then.
@@ -133,7 +133,7 @@ class Alarm:
         """Waits for the plan's delay, which shortens if a rule ends meanwhile."""
         began = self._link.now()
         plan.begin_delay()
-        while not self.reached(began + plan.delay_s()):
+        while not self.is_due(began + plan.delay_s()):
             yield
 
     def cancel(self) -> None:
@@ -177,8 +177,8 @@ class RequestDelay:
         """
         if self._cancelled_at is None or self._released_at is None:
             return False
-        earliest = self._released_at + min(self._cancelled_at - self._arrived_at, PATIENCE_S)
-        return self._alarm.reached(max(earliest, self._cancelled_at + self._plan.delay_s()))
+        earliest = self._released_at + min(self._cancelled_at - self._arrived_at, MAX_HOLDBACK_S)
+        return self._alarm.is_due(max(earliest, self._cancelled_at + self._plan.delay_s()))
 
 
 def pass_on(source: Peer, sink: Peer) -> None:

@@ -42,9 +42,9 @@ async def _serve(listeners: list[socket.socket]) -> None:
     with suppress(ConnectionError):
         while (line := await requests.readline()).endswith(b"\n"):
             request = msgspec.json.decode(line, type=Request)
-            replies.write(msgspec.json.encode(Reply(request.number, relay.answer(request))) + b"\n")
+            replies.write(msgspec.json.encode(Reply(request.number, relay.handle_request(request))) + b"\n")
             await replies.drain()
-    relay.answer(Request(leases=(), drain_until=loop.time() + _LAST_DRAIN_S))
+    relay.handle_request(Request(leases=(), drain_until=loop.time() + _LAST_DRAIN_S))
     await relay.drained
 
 

@@ -11,7 +11,7 @@ Fields: TypeAlias = dict[bytes, bytes]
 """Headers by their names in lower case. The values of a repeated header are joined by commas."""
 
 
-def fields_of(headers: Headers) -> Fields:
+def to_fields(headers: Headers) -> Fields:
     fields = {name.lower(): value.strip() for name, value in headers}
     if len(fields) < len(headers):
         values: dict[bytes, list[bytes]] = {}
@@ -21,7 +21,7 @@ def fields_of(headers: Headers) -> Fields:
     return fields
 
 
-def origin_form(target: bytes) -> bytes:
+def to_origin_form(target: bytes) -> bytes:
     """Returns the path and query of a request target, which may be absolute, such as `http://host/path`."""
     if target.startswith(b"/") or b"://" not in target:
         return target
@@ -32,12 +32,12 @@ class Glob:
     """A pattern in which `*` stands for any bytes. Unlike a regular expression, it never backtracks."""
 
     def __init__(self, pattern: str) -> None:
-        self._parts = pattern.encode().split(b"*")
+        self._literals = pattern.encode().split(b"*")
 
     def matches(self, text: bytes) -> bool:
-        if len(self._parts) == 1:
-            return text == self._parts[0]
-        first, *middle, last = self._parts
+        if len(self._literals) == 1:
+            return text == self._literals[0]
+        first, *middle, last = self._literals
         if not text.startswith(first):
             return False
         position = len(first)
@@ -57,7 +57,7 @@ class Matcher:
         self._path = Glob(match.path) if match.path else None
         self._with_query = "?" in (match.path or "")
         self._headers = [(name.lower().encode(), Glob(value)) for name, value in match.headers.items()]
-        self._everybody = match.callers is None
+        self._matches_all_callers = match.callers is None
         self._networks = [ip_network(caller, strict=False) for caller in match.callers or ()]
         self._known_callers: dict[str, bool] = {}
 
@@ -65,7 +65,7 @@ class Matcher:
         if self._method is not None and method != self._method:
             return False
         if self._path is not None:
-            path = origin_form(target)
+            path = to_origin_form(target)
             if not self._with_query:
                 path = path.partition(b"?")[0]
             if not self._path.matches(path) and not self._path.matches(unquote_to_bytes(path)):
@@ -76,7 +76,7 @@ class Matcher:
         return self.includes_caller(address)
 
     def includes_caller(self, address: str) -> bool:
-        if self._everybody:
+        if self._matches_all_callers:
             return True
         if address not in self._known_callers:
             if len(self._known_callers) >= 4096:

@@ -4,16 +4,16 @@ import re
 from typing import Final
 
 from faultlab_chaos.relay.http1.session import Http1
-from faultlab_chaos.relay.http2.leg import FRAME_HEADER, PREFACE, starts_with_settings
+from faultlab_chaos.relay.http2.leg import FRAME_HEADER_BYTES, PREFACE, starts_with_settings
 from faultlab_chaos.relay.http2.session import Http2
-from faultlab_chaos.relay.link import PATIENCE_S, Alarm, Link, Session
+from faultlab_chaos.relay.link import MAX_HOLDBACK_S, Alarm, Link, Session
 from faultlab_chaos.relay.tunnel import Tunnel
 
 _TLS_HANDSHAKE: Final = b"\x16"
-_PART_OF_A_METHOD: Final = re.compile(rb"[A-Z_-]{0,16}")
+_METHOD_PREFIX: Final = re.compile(rb"[A-Z_-]{0,16}")
 
 
-class Opening(Session):
+class ProtocolDetector(Session):
     """The first session of a connection, which hands over to HTTP/1, HTTP/2 or a tunnel."""
 
     def __init__(self, link: Link) -> None:
@@ -31,18 +31,18 @@ class Opening(Session):
         # An HTTP/2 server may speak first, too. A server of HTTP/1 does so only to say that it gives up.
         if not starts_with_settings(greeting):
             return Http1(link) if greeting.startswith(b"HTTP/1.") else Tunnel(link, "other")
-        if not PREFACE.startswith(request) and not _PART_OF_A_METHOD.fullmatch(request):
+        if not PREFACE.startswith(request) and not _METHOD_PREFIX.fullmatch(request):
             return Http1(link)
         if link.caller.ended or link.server.ended:
             return Http1(link)  # It passes on what there is, and then the end.
-        if request or 0 < len(greeting) < FRAME_HEADER:
+        if request or 0 < len(greeting) < FRAME_HEADER_BYTES:
             # These few bytes may be a whole message of another protocol, whose sender now waits.
-            self._deadline = self._deadline or link.now() + PATIENCE_S
-            if self._alarm.reached(self._deadline):
+            self._deadline = self._deadline or link.now() + MAX_HOLDBACK_S
+            if self._alarm.is_due(self._deadline):
                 return Tunnel(link, "other")
         return None
 
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         return not self._link.caller.inbox
 
     def close(self) -> None:

@@ -17,9 +17,9 @@ class CannotPatch(Exception):
         """A key of the contract's `SKIPPED`."""
 
 
-def patched(body: bytes, content_encoding: bytes, patch: str) -> bytes:
+def patch_body(body: bytes, content_encoding: bytes, patch: str) -> bytes:
     """Applies a JSON merge patch, and returns the uncompressed result. Raises CannotPatch."""
-    body = _decompressed(body, content_encoding.lower())
+    body = _decompress(body, content_encoding.lower())
     try:
         before = msgspec.json.encode(msgspec.json.decode(body))
         result = _merge(body, patch.encode())
@@ -51,7 +51,7 @@ def _is_object(text: bytes) -> bool:
     return text.lstrip().startswith(b"{")
 
 
-def _decompressed(body: bytes, encoding: bytes) -> bytes:
+def _decompress(body: bytes, encoding: bytes) -> bytes:
     if encoding in (b"gzip", b"x-gzip", b"deflate"):
         try:
             body = zlib.decompressobj(_GZIP_OR_ZLIB).decompress(body, MAX_PATCHED_BODY + 1)

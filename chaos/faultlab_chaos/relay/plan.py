@@ -13,13 +13,13 @@ from urllib.parse import quote
 from faultlab_chaos.contract.http import HttpEffects, HttpRule, RuleCounts
 from faultlab_chaos.relay.matching import Headers, Matcher
 from faultlab_chaos.relay.messages import Lease
-from faultlab_chaos.relay.patching import CannotPatch, patched
+from faultlab_chaos.relay.patching import CannotPatch, patch_body
 
-_ABOUT_THE_OLD_BODY: Final = frozenset(
+_BODY_HEADERS: Final = frozenset(
     b"content-length transfer-encoding content-encoding trailer expect "
     b"content-md5 digest content-digest repr-digest".split()
 )
-_GRPC_STATUS_OF: Final = {400: 13, 401: 16, 403: 7, 404: 12, 429: 14, 502: 14, 503: 14, 504: 14}
+_GRPC_STATUS_BY_HTTP_STATUS: Final = {400: 13, 401: 16, 403: 7, 404: 12, 429: 14, 502: 14, 503: 14, 504: 14}
 """How gRPC clients interpret an HTTP status. Any other status means 2, UNKNOWN."""
 _MAX_GRPC_MESSAGE: Final = 1024
 """The maximum size of `grpc-message` in bytes. Clients reject trailers of more than 8 KB."""
@@ -49,7 +49,7 @@ class Rule:
 
 
 @dataclass(frozen=True)
-class Answer:
+class InjectedResponse:
     status: int
     headers: Headers
     body: bytes = b""
@@ -65,16 +65,16 @@ class Choice:
         self.delay_s = max(self.effects.delay_ms + jitter_ms, 0) / 1000
         self._counted = False
 
-    def happened(self) -> None:
+    def record_affected(self) -> None:
         """Counts the request as affected by the rule, at most once."""
         if not self._counted:
             self._counted = True
             self.counts.affected += 1
 
-    def skipped(self, reason: str) -> None:
+    def record_skipped(self, reason: str) -> None:
         self.counts.skipped[reason] = self.counts.skipped.get(reason, 0) + 1
 
-    def headers(self) -> Headers:
+    def encode_headers(self) -> Headers:
         return [(name.encode(), value.strip().encode()) for name, value in self.effects.headers.items()]
 
 
@@ -92,33 +92,35 @@ class Plan:
 
     def begin_delay(self) -> None:
         """Counts the request as affected for each rule that delays it."""
-        for choice in self._active():
+        for choice in self._get_active_choices():
             if choice.delay_s > 0:
-                choice.happened()
+                choice.record_affected()
 
     def delay_s(self) -> float:
         """Returns the sum of the active rules' delays, which shrinks when a rule ends."""
-        return sum(choice.delay_s for choice in self._active())
+        return sum(choice.delay_s for choice in self._get_active_choices())
 
-    def ending(self) -> Choice | None:
+    def find_ending(self) -> Choice | None:
         """Returns the first choice that resets or answers the request.
 
         The caller must call its `record_affected`.
         """
-        for choice in self._active():
+        for choice in self._get_active_choices():
             effects = choice.effects
             if effects.reset or effects.status_code is not None:
                 return choice
             if effects.grpc_status is not None:
                 if self.is_grpc:
                     return choice
-                choice.skipped("notGrpc")
+                choice.record_skipped("notGrpc")
         return None
 
-    def answer(self, choice: Choice) -> Answer:
+    def make_response(self, choice: Choice) -> InjectedResponse:
         effects = choice.effects
         if effects.status_code is None or (self.is_grpc and effects.grpc_status is not None):
-            return Answer(200, _overlay([(b"content-type", self._content_type)], self.grpc_trailers(choice)))
+            return InjectedResponse(
+                200, _overlay([(b"content-type", self._content_type)], self.make_grpc_trailers(choice))
+            )
         body = (effects.body or "").encode()
         headers: Headers = []
         if effects.status_code not in (204, 304):
@@ -130,88 +132,88 @@ class Plan:
             headers.append((b"content-length", b"%d" % len(body)))
         if not may_have_body(self._method, effects.status_code):
             body = b""
-        return Answer(effects.status_code, _overlay(headers, choice.headers()), body)
+        return InjectedResponse(effects.status_code, _overlay(headers, choice.encode_headers()), body)
 
-    def grpc_trailers(self, choice: Choice) -> Headers:
+    def make_grpc_trailers(self, choice: Choice) -> Headers:
         status = choice.effects.grpc_status
         if status is None:
-            status = _GRPC_STATUS_OF.get(choice.effects.status_code or 0, 2)
+            status = _GRPC_STATUS_BY_HTTP_STATUS.get(choice.effects.status_code or 0, 2)
         trailers = [(b"grpc-status", b"%d" % status)]
         if choice.effects.body:
             message = choice.effects.body.encode()[:_MAX_GRPC_MESSAGE].decode(errors="ignore")
             trailers.append((b"grpc-message", quote(message).encode()))
-        return _overlay(trailers, choice.headers())
+        return _overlay(trailers, choice.encode_headers())
 
     def changes_body(self) -> bool:
-        return bool(self._changing_body())
+        return bool(self._get_body_choices())
 
-    def body_change(self, possible: bool) -> Literal["replace", "patch"] | None:
+    def decide_body_change(self, possible: bool) -> Literal["replace", "patch"] | None:
         """Returns how the body is to change, or None if it stays. Only "patch" needs the old body.
 
         `possible` says whether the message may have a body. Rules that cannot apply count the request as
         skipped.
         """
-        choices = self._changing_body()
+        choices = self._get_body_choices()
         if self.is_grpc or not possible:
             for choice in choices:
-                choice.skipped("grpcBody" if self.is_grpc else "noBody")
+                choice.record_skipped("grpcBody" if self.is_grpc else "noBody")
             return None
         if any(choice.effects.body is not None for choice in choices):
             return "replace"
         return "patch" if choices else None
 
-    def new_body(self, old: bytes | None, content_encoding: bytes) -> bytes | None:
+    def make_new_body(self, old: bytes | None, content_encoding: bytes) -> bytes | None:
         """Returns the replaced or patched body, or None if it stays.
 
         `old` is None if it was not collected.
         """
         new = None
-        for choice in self._changing_body():
+        for choice in self._get_body_choices():
             if choice.effects.body is not None:
                 old = new = choice.effects.body.encode()
             elif old is None:
-                choice.skipped("tooLong")
+                choice.record_skipped("tooLong")
                 continue
             elif choice.effects.patch is not None:
                 try:
-                    old = new = patched(old, content_encoding, choice.effects.patch)
+                    old = new = patch_body(old, content_encoding, choice.effects.patch)
                 except CannotPatch as error:
-                    choice.skipped(error.reason)
+                    choice.record_skipped(error.reason)
                     continue
             content_encoding = b""
-            choice.happened()
+            choice.record_affected()
         return new
 
-    def new_headers(self, headers: Headers, new_body: bytes | None) -> Headers:
+    def make_new_headers(self, headers: Headers, new_body: bytes | None) -> Headers:
         """Returns the headers with the rules' changes and the new body's length, or the same list if nothing
         changes.
         """
         if new_body is not None:
-            headers = [(name, value) for name, value in headers if name.lower() not in _ABOUT_THE_OLD_BODY]
+            headers = [(name, value) for name, value in headers if name.lower() not in _BODY_HEADERS]
             headers.append((b"content-length", b"%d" % len(new_body)))
-        for choice in self._changing():
+        for choice in self._get_changing_choices():
             if choice.effects.headers:
-                headers = _overlay(headers, choice.headers())
-                choice.happened()
+                headers = _overlay(headers, choice.encode_headers())
+                choice.record_affected()
         return headers
 
-    def _active(self) -> list[Choice]:
+    def _get_active_choices(self) -> list[Choice]:
         return [choice for choice in self._choices if choice.counts.active]
 
-    def _changing(self) -> list[Choice]:
+    def _get_changing_choices(self) -> list[Choice]:
         """Returns the active choices that have no status of their own, and so may change the original
         message.
         """
         return [
             choice
-            for choice in self._active()
+            for choice in self._get_active_choices()
             if choice.effects.status_code is None and choice.effects.grpc_status is None
         ]
 
-    def _changing_body(self) -> list[Choice]:
+    def _get_body_choices(self) -> list[Choice]:
         return [
             choice
-            for choice in self._changing()
+            for choice in self._get_changing_choices()
             if choice.effects.body is not None or choice.effects.patch is not None
         ]
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final, Literal
 
 from faultlab_chaos.contract.http import MAX_CALLERS, OTHER_CALLERS, RelayCounts, RuleCounts
-from faultlab_chaos.relay.matching import Fields, origin_form
+from faultlab_chaos.relay.matching import Fields, to_origin_form
 from faultlab_chaos.relay.messages import Lease, Settings
 from faultlab_chaos.relay.plan import Plan, Rule
 
@@ -77,7 +77,7 @@ class Rules:
     def _is_probe(self, target: bytes, user_agent: bytes) -> bool:
         if user_agent.startswith(b"kube-probe/"):
             return True
-        return bool(self._probes) and (origin_form(target), user_agent) in self._probes
+        return bool(self._probes) and (to_origin_form(target), user_agent) in self._probes
 
     def _count_arrival(self, address: str, is_probe: bool) -> None:
         totals = self.counts
@@ -90,7 +90,7 @@ class Rules:
         totals.callers[address] = totals.callers.get(address, 0) + 1
 
 
-class Unreadable:
+class UnreadableCounter:
     """Counts a connection that the relay cannot parse: once in the totals, and once for each rule."""
 
     def __init__(self, rules: Rules, address: str, kind: Literal["tls", "other"]) -> None:
@@ -99,7 +99,7 @@ class Unreadable:
         self._kind = kind
         self._generation = -1
 
-    def carried_bytes(self) -> None:
+    def record_traffic(self) -> None:
         if self._generation == self._rules.generation:
             return
         counters: list[RelayCounts | RuleCounts] = [self._rules.counts] if self._generation < 0 else []

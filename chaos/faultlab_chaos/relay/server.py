@@ -10,8 +10,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from faultlab_chaos.contract.http import RelayCounts
-from faultlab_chaos.relay.connection import Connection, Connections
-from faultlab_chaos.relay.endpoint import reset
+from faultlab_chaos.relay.connection import Connection, SharedState
+from faultlab_chaos.relay.endpoint import close_with_reset
 from faultlab_chaos.relay.messages import Request, Settings
 from faultlab_chaos.relay.rules import Rules
 
@@ -31,7 +31,7 @@ class Relay:
         self._listeners = list(listeners)
         self._settings = settings
         self._rules = Rules(settings)
-        self._connections = Connections(loop, self._rules)
+        self._connections = SharedState(loop, self._rules)
         self._expiry: asyncio.TimerHandle | None = None
         self._drain_until: float | None = None
         self.drained: asyncio.Future[None] = loop.create_future()
@@ -39,7 +39,7 @@ class Relay:
             listener.setblocking(False)
             loop.add_reader(listener, self._accept, listener, _ACCEPTS_AT_ONCE)
 
-    def answer(self, request: Request) -> RelayCounts:
+    def handle_request(self, request: Request) -> RelayCounts:
         """Carries out a request of the agent, and returns the current counters."""
         rules = self._rules
         if request.leases is not None:
@@ -87,7 +87,7 @@ class Relay:
                 Connection(self._connections, accepted, address, destination).step()
             except OSError:
                 counts.refused_connections += 1
-                reset(accepted)
+                close_with_reset(accepted)
 
     def _drain(self, until: float) -> None:
         was_draining, self._drain_until = self._drain_until is not None, until
@@ -100,18 +100,18 @@ class Relay:
         for connection in list(self._connections.open):
             connection.draining = True
             connection.step()
-        self._go_on_draining()
+        self._continue_draining()
 
-    def _go_on_draining(self) -> None:
+    def _continue_draining(self) -> None:
         assert self._drain_until is not None
         overdue = self._loop.time() >= self._drain_until
         for connection in list(self._connections.open):
-            if overdue and not connection.idle():
+            if overdue and not connection.is_idle():
                 self._rules.counts.cut_connections += 1
                 connection.abort()
             else:
                 connection.close_if_idle(0 if overdue else _QUIET_S)
         if self._connections.open:
-            self._loop.call_later(_DRAIN_TICK_S, self._go_on_draining)
+            self._loop.call_later(_DRAIN_TICK_S, self._continue_draining)
         else:
             self.drained.set_result(None)

@@ -3,7 +3,7 @@
 from typing import Literal
 
 from faultlab_chaos.relay.link import Link, Session, pass_on
-from faultlab_chaos.relay.rules import Unreadable
+from faultlab_chaos.relay.rules import UnreadableCounter
 
 
 class Tunnel(Session):
@@ -11,16 +11,16 @@ class Tunnel(Session):
 
     def __init__(self, link: Link, kind: Literal["tls", "other"]) -> None:
         self._link = link
-        self._unreadable = Unreadable(link.rules, link.address, kind)
+        self._unreadable = UnreadableCounter(link.rules, link.address, kind)
 
     def step(self) -> None:
         caller, server = self._link.caller, self._link.server
         if caller.inbox or server.inbox:
-            self._unreadable.carried_bytes()
+            self._unreadable.record_traffic()
         pass_on(caller, server)
         pass_on(server, caller)
 
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         return self._link.caller.finished
 
     def close(self) -> None:

@@ -47,7 +47,7 @@ class Detour:
         self.name = NAME_PREFIX + secrets.token_hex(3)
         """The name of both interfaces and of the table."""
         with ExitStack() as undo:
-            _route(_add_pair(self.name, pod.descriptor))
+            _send_route_messages(_make_add_pair_message(self.name, pod.descriptor))
             undo.callback(self._delete_pair)
             self.index = socket.if_nametoindex(self.name)
             _bring_up(self.name)
@@ -56,7 +56,7 @@ class Detour:
             self.close = undo.pop_all().close
 
     @property
-    def intact(self) -> bool:
+    def is_intact(self) -> bool:
         """False if somebody has deleted the interface in the pod."""
         try:
             return socket.if_nametoindex(self.name) == self.index
@@ -74,14 +74,14 @@ class Detour:
             devices = [
                 ruleset.Device(name, number, mac)
                 for number, name in socket.if_nameindex()
-                if not name.startswith(NAME_PREFIX) and (mac := _ethernet_address(control, name))
+                if not name.startswith(NAME_PREFIX) and (mac := _read_ethernet_address(control, name))
             ]
         if not devices:
             raise OSError(errno.ENODEV, "the pod has no Ethernet interface")
-        loose = nested(socket.AF_INET, nested(_IFLA_INET_CONF, _number(_RP_FILTER, _LOOSE)))
+        loose = nested(socket.AF_INET, nested(_IFLA_INET_CONF, _encode_number(_RP_FILTER, _LOOSE)))
         address = struct.pack("=4BI", socket.AF_INET, 32, 0, _SCOPE_HOST, index)
-        _route(
-            Message(_RTM_NEWLINK, _link(self.name) + nested(_IFLA_AF_SPEC, loose)),
+        _send_route_messages(
+            Message(_RTM_NEWLINK, _encode_link(self.name) + nested(_IFLA_AF_SPEC, loose)),
             Message(_RTM_NEWADDR, address + attribute(_IFA_LOCAL, _POD_END_ADDRESS), ACK | CREATE),
         )
         _bring_up(self.name)
@@ -91,14 +91,14 @@ class Detour:
 
     def _delete_pair(self) -> None:
         with suppress(OSError):  # Somebody else has deleted it.
-            _route(Message(_RTM_DELLINK, _link(self.name)))
+            _send_route_messages(Message(_RTM_DELLINK, _encode_link(self.name)))
 
 
-def _add_pair(name: str, pod_descriptor: int) -> Message:
+def _make_add_pair_message(name: str, pod_descriptor: int) -> Message:
     # Without a number of queues the kernel makes one per core, then waits for a grace period to remove them.
-    end = _link(name) + _number(_IFLA_MTU, _MAX_MTU)
-    end += _number(_IFLA_NUM_TX_QUEUES, 1) + _number(_IFLA_NUM_RX_QUEUES, 1)
-    peer = end + attribute(_IFLA_ADDRESS, POD_END_MAC) + _number(_IFLA_NET_NS_FD, pod_descriptor)
+    end = _encode_link(name) + _encode_number(_IFLA_MTU, _MAX_MTU)
+    end += _encode_number(_IFLA_NUM_TX_QUEUES, 1) + _encode_number(_IFLA_NUM_RX_QUEUES, 1)
+    peer = end + attribute(_IFLA_ADDRESS, POD_END_MAC) + _encode_number(_IFLA_NET_NS_FD, pod_descriptor)
     veth = attribute(_IFLA_INFO_KIND, "veth") + nested(_IFLA_INFO_DATA, attribute(_VETH_INFO_PEER, peer))
     return Message(_RTM_NEWLINK, end + nested(_IFLA_LINKINFO, veth), ACK | CREATE)
 
@@ -106,8 +106,8 @@ def _add_pair(name: str, pod_descriptor: int) -> Message:
 def _bring_up(name: str) -> None:
     no_address = nested(socket.AF_INET6, attribute(_IFLA_INET6_ADDR_GEN_MODE, _GENERATE_NONE))
     with suppress(OSError):  # A kernel without IPv6.
-        _route(Message(_RTM_NEWLINK, _link(name) + nested(_IFLA_AF_SPEC, no_address)))
-    _route(Message(_RTM_NEWLINK, _link(name, up=True)))
+        _send_route_messages(Message(_RTM_NEWLINK, _encode_link(name) + nested(_IFLA_AF_SPEC, no_address)))
+    _send_route_messages(Message(_RTM_NEWLINK, _encode_link(name, up=True)))
 
 
 def _disable_offloads(control: socket.socket, name: str) -> None:
@@ -119,20 +119,20 @@ def _disable_offloads(control: socket.socket, name: str) -> None:
     fcntl.ioctl(control, _SIOCETHTOOL, struct.pack("16sP16x", name.encode(), command.buffer_info()[0]))
 
 
-def _ethernet_address(control: socket.socket, name: str) -> bytes:
+def _read_ethernet_address(control: socket.socket, name: str) -> bytes:
     """Returns the interface's MAC address, or empty bytes if it is not an Ethernet interface."""
     reply = fcntl.ioctl(control, _SIOCGIFHWADDR, struct.pack("16s24x", name.encode()))
     return reply[18:24] if struct.unpack_from("H", reply, 16)[0] == _ARPHRD_ETHER else b""
 
 
-def _link(name: str, *, up: bool = False) -> bytes:
+def _encode_link(name: str, *, up: bool = False) -> bytes:
     return struct.pack("=8xII", up, up) + attribute(_IFLA_IFNAME, name)
 
 
-def _number(kind: int, value: int) -> bytes:
+def _encode_number(kind: int, value: int) -> bytes:
     return attribute(kind, struct.pack("=I", value))
 
 
-def _route(*messages: Message) -> None:
+def _send_route_messages(*messages: Message) -> None:
     with closing(Netlink(netlink.ROUTE)) as route:
         route.request(messages)

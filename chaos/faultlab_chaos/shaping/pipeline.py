@@ -18,7 +18,7 @@ from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_chaos.contract.wire import Counter
 from faultlab_chaos.shaping.messages import Rule
 from faultlab_chaos.traffic import dns, packets
-from faultlab_chaos.traffic.stages import STAGES, Stage, certain
+from faultlab_chaos.traffic.stages import STAGES, Stage, make_certain
 
 MAX_HELD_BYTES: Final = 64 << 20
 """The memory for delayed packets on the whole node.
@@ -40,16 +40,18 @@ class Edge:
     """The stages of one fault for the packets from one peer."""
 
     def __init__(
-        self, applied: Sequence[effects.Effect], counters: Mapping[str, Counter], rng: random.Random
+        self, fault_effects: Sequence[effects.Effect], counters: Mapping[str, Counter], rng: random.Random
     ) -> None:
         self.route: Route = tuple(
-            STAGES[type(effect)](effect, counters[effect.name], rng) for effect in applied
+            STAGES[type(effect)](effect, counters[effect.name], rng) for effect in fault_effects
         )
         self.uncounted: Route = tuple(
-            STAGES[type(effect)](effect, Counter(), random.Random(0)) for effect in applied
+            STAGES[type(effect)](effect, Counter(), random.Random(0)) for effect in fault_effects
         )
         """The same stages for the packets of probes, which must not show in the counters."""
-        tests = {effect.name: certain(effect) for effect in applied} | {traffic.COVERED: effects.Loss(1)}
+        tests = {effect.name: make_certain(effect) for effect in fault_effects} | {
+            traffic.COVERAGE_TEST: effects.Loss(1)
+        }
         self.tests: dict[bytes, Route] = {
             name.encode(): (STAGES[type(effect)](effect, Counter(), random.Random(0)),)
             for name, effect in tests.items()
@@ -63,23 +65,23 @@ class Filter:
     def __init__(self, rule: Rule, counters: Mapping[str, Counter]) -> None:
         self.rule = rule
         self.counters = counters
-        self._tag = traffic.tag_of(rule.id)
+        self._tag = traffic.make_tag(rule.id)
         self._ports = frozenset(rule.ports)
         dns_effects = [effect for effect in rule.effects if isinstance(effect, effects.Dns)]
-        self._on_peers = [effect for effect in rule.effects if effect not in dns_effects]
+        self._peer_effects = [effect for effect in rule.effects if effect not in dns_effects]
         self._seed = f"{rule.seed} {rule.pod.name}" + " out" * rule.outgoing
         self.name_server = Edge(dns_effects, counters, random.Random(self._seed)) if dns_effects else None
         self.peers: dict[bytes, int] = {}
         """The number of each peer, by its addresses."""
         for index, peer in enumerate(rule.peers):
             for address in peer:
-                self.peers[_packed(address)] = index
-        self.ranges = AddressSet.between(rule.ranges)
-        self._far_end = packets.destination_of if rule.outgoing else packets.source_of
+                self.peers[_pack_address(address)] = index
+        self.ranges = AddressSet.from_intervals(rule.ranges)
+        self._far_end = packets.get_destination if rule.outgoing else packets.get_source
         self._edges: dict[int, Edge] = {}
         self._healed = False
 
-    def takes(self, rule: Rule) -> bool:
+    def try_update(self, rule: Rule) -> bool:
         """Adopts `rule` if it differs from the current one at most in its ranges, and returns whether it did.
 
         That is better than a new filter, which would release all delayed packets.
@@ -87,15 +89,15 @@ class Filter:
         if replace(rule, ranges=self.rule.ranges) != self.rule:
             return False
         if rule.ranges != self.rule.ranges:
-            self.rule, self.ranges = rule, AddressSet.between(rule.ranges)
+            self.rule, self.ranges = rule, AddressSet.from_intervals(rule.ranges)
         return True
 
-    def route(self, packet: bytes, layout: packets.Layout) -> Route:
+    def select_route(self, packet: bytes, layout: packets.Layout) -> Route:
         """Returns the stages that this fault applies to a packet, which are none if it does not cover the
         packet.
         """
-        if self.name_server and packets.ports_of(packet, layout)[:1] == (dns.PORT,):
-            if packets.ports_of(packet, layout)[1] in traffic.PROBE_PORTS:
+        if self.name_server and packets.get_ports(packet, layout)[:1] == (dns.PORT,):
+            if packets.get_ports(packet, layout)[1] in traffic.PROBE_PORTS:
                 return ()  # The agent looks up the hosts of another fault.
             response = dns.parse_response(packet[layout.payload :])
             if response is None or response.type != traffic.TEST_QUERY_TYPE:
@@ -108,12 +110,12 @@ class Filter:
                 return ()
             peer = _EXTERNAL
         edge = self._edges.get(peer) or self._add_edge(peer)
-        covered = not self._ports or not self._ports.isdisjoint(packets.ports_of(packet, layout))
-        if not packet.startswith(traffic.TEST, layout.payload):
+        covered = not self._ports or not self._ports.isdisjoint(packets.get_ports(packet, layout))
+        if not packet.startswith(traffic.TEST_PREFIX, layout.payload):
             if not covered:
                 return ()
-            return edge.uncounted if _belongs_to_a_probe(packet, layout) else edge.route
-        marking = packet[layout.payload + len(traffic.TEST) : layout.payload + traffic.MARKING_BYTES]
+            return edge.uncounted if _is_probe_packet(packet, layout) else edge.route
+        marking = packet[layout.payload + len(traffic.TEST_PREFIX) : layout.payload + traffic.MARKING_BYTES]
         # A TCP probe cannot use a port on which the pod's program listens.
         if marking.startswith(self._tag) and (covered or layout.protocol == packets.TCP):
             return edge.tests.get(marking[traffic.TAG_BYTES :].rstrip(), ())
@@ -129,25 +131,27 @@ class Filter:
         """Creates a peer's edge on first use: an edge takes about 15 kB, and in a large system most are never
         used.
         """
-        edge = self._edges[peer] = Edge(self._on_peers, self.counters, random.Random(f"{self._seed} {peer}"))
+        edge = self._edges[peer] = Edge(
+            self._peer_effects, self.counters, random.Random(f"{self._seed} {peer}")
+        )
         if self._healed:  # By the other thread, meanwhile.
             self.heal()
         return edge
 
 
 @lru_cache(maxsize=4096)
-def _packed(address: str) -> bytes:
+def _pack_address(address: str) -> bytes:
     return ip_address(address).packed
 
 
-def _belongs_to_a_probe(packet: bytes, layout: packets.Layout) -> bool:
+def _is_probe_packet(packet: bytes, layout: packets.Layout) -> bool:
     """Returns whether the packet is a segment of a probe's connection, or an ICMP error about a probe
     datagram.
     """
     if layout.protocol == packets.TCP:
-        source, target = packets.ports_of(packet, layout)
+        source, target = packets.get_ports(packet, layout)
         return traffic.is_probe_port(source) or traffic.is_probe_port(target)
-    return not layout.protocol and (traffic.TEST in packet or traffic.BYPASS in packet)
+    return not layout.protocol and (traffic.TEST_PREFIX in packet or traffic.BYPASS_PREFIX in packet)
 
 
 class Pipeline:
@@ -169,10 +173,10 @@ class Pipeline:
         """Sends a packet that arrived at time `at` through the stages that the filters select, and then to
         `deliver`.
         """
-        layout = packets.layout_of(packet)
+        layout = packets.parse_layout(packet)
         route: Route = ()
         for packet_filter in filters:
-            route += packet_filter.route(packet, layout)
+            route += packet_filter.select_route(packet, layout)
         self._advance(packet, at, route, deliver)
 
     def release(self, clock: Callable[[], float], at_most: int) -> None:
@@ -183,7 +187,7 @@ class Pipeline:
                 return
             due, _, entered, packet, route, deliver = heapq.heappop(held)
             self._free_bytes += len(packet) + _OVERHEAD_BYTES
-            route[0].released(packet, entered, due, now)
+            route[0].on_release(packet, entered, due, now)
             self._advance(packet, due, route[1:], deliver)
 
     def release_healed(self, now: float) -> None:

@@ -38,7 +38,7 @@ from typing import Final, NamedTuple
 
 from faultlab_chaos import nft_encoding as nft
 from faultlab_chaos.contract.address_set import AddressSet
-from faultlab_chaos.contract.traffic import BYPASS
+from faultlab_chaos.contract.traffic import BYPASS_PREFIX
 from faultlab_chaos.netlink import APPEND, CREATE, Message, attribute, nested
 
 _SETS: Final = {4: ("ipv4", 7), 16: ("ipv6", 8), 2: ("ports", 13)}
@@ -75,13 +75,13 @@ def create(detour: Device, devices: Iterable[Device], *, outgoing: bool) -> list
     return_rules: list[bytes] = []
     for device in devices:
         if outgoing:
-            messages += _chain(table, device.name, _EGRESS, _rules_for_leaving(detour))
+            messages += _build_chain(table, device.name, _EGRESS, _build_egress_rules(detour))
             is_from_device = nft.load(_LINK_HEADER, 6, 6) + nft.compare(device.mac)
             return_rules.append(is_from_device + _set_mark(_RETURNED) + _forward(device))
         else:
-            messages += _chain(table, device.name, _INGRESS, _rules_for_arriving(detour))
+            messages += _build_chain(table, device.name, _INGRESS, _build_ingress_rules(detour))
     if return_rules:
-        messages += _chain(table, detour.name, _INGRESS, return_rules)
+        messages += _build_chain(table, detour.name, _INGRESS, return_rules)
     return nft.transaction(messages)
 
 
@@ -93,14 +93,14 @@ def fill(table: str, timeouts_ms: Mapping[bytes, int], ranges: AddressSet, range
     messages: list[Message] = []
     for length, (name, _) in _SETS.items():
         elements = [
-            _element_before_timeout(key) + timeout_ms.to_bytes(8)
+            _encode_element_prefix(key) + timeout_ms.to_bytes(8)
             for key, timeout_ms in timeouts_ms.items()
             if len(key) == length and timeout_ms > 0
         ]
         messages += _replace_elements(table, name, elements)
     for length, (name, _) in _RANGE_SETS.items():
         elements = [
-            _element_before_timeout(first) + ranges_ms.to_bytes(8) + _end_after(last)
+            _encode_element_prefix(first) + ranges_ms.to_bytes(8) + _encode_interval_end(last)
             for first, last in ranges.intervals()
             if len(first) == length and ranges_ms > 0
         ]
@@ -117,7 +117,7 @@ def _replace_elements(table: str, name: str, elements: list[bytes]) -> list[Mess
 
 
 @lru_cache(maxsize=4096)
-def _end_after(last: bytes) -> bytes:
+def _encode_interval_end(last: bytes) -> bytes:
     """Encodes the set element that ends an interval.
 
     An interval that reaches the highest address has none.
@@ -129,7 +129,7 @@ def _end_after(last: bytes) -> bytes:
 
 
 @lru_cache(maxsize=4096)
-def _element_before_timeout(key: bytes) -> bytes:
+def _encode_element_prefix(key: bytes) -> bytes:
     """Encodes a set element without its eight-byte timeout.
 
     Cached, as packets wait while renewals are encoded.
@@ -137,7 +137,7 @@ def _element_before_timeout(key: bytes) -> bytes:
     return nested(1, nft.value(1, key), attribute(4, bytes(8)))[:-8]
 
 
-def _chain(table: str, device: str, hook: int, rules: Iterable[bytes]) -> list[Message]:
+def _build_chain(table: str, device: str, hook: int, rules: Iterable[bytes]) -> list[Message]:
     """Returns the messages that add a chain with these rules to a device. The chain has the device's name."""
     attached = nested(4, nft.number(1, hook), nft.number(2, 0), attribute(3, device))
     messages = [_build_message(nft.NEW_CHAIN, table, attribute(3, device), attached, attribute(7, "filter"))]
@@ -147,44 +147,47 @@ def _chain(table: str, device: str, hook: int, rules: Iterable[bytes]) -> list[M
     ]
 
 
-def _rules_for_arriving(detour: Device) -> list[bytes]:
-    forward, ipv4, ipv6 = _forward(detour), _ethertype(0x0800), _ethertype(0x86DD)
-    tcp, udp = _protocol(socket.IPPROTO_TCP), _protocol(socket.IPPROTO_UDP)
+def _build_ingress_rules(detour: Device) -> list[bytes]:
+    forward, ipv4, ipv6 = _forward(detour), _match_ethertype(0x0800), _match_ethertype(0x86DD)
+    tcp, udp = _match_protocol(socket.IPPROTO_TCP), _match_protocol(socket.IPPROTO_UDP)
     return [
         nft.meta(_META_PKTTYPE) + nft.compare(bytes([socket.PACKET_HOST]), nft.NOT_EQUAL) + nft.accept(),
-        _neighbour_discovery() + nft.accept(),
-        udp + nft.load(nft.TRANSPORT_HEADER, 8, len(BYPASS)) + nft.compare(BYPASS) + nft.accept(),
-        ipv4 + _in_set(nft.NETWORK_HEADER, 12, 4, _SETS) + forward,
-        ipv6 + _in_set(nft.NETWORK_HEADER, 8, 16, _SETS) + forward,
-        ipv4 + _in_set(nft.NETWORK_HEADER, 12, 4, _RANGE_SETS) + forward,
-        ipv6 + _in_set(nft.NETWORK_HEADER, 8, 16, _RANGE_SETS) + forward,
-        udp + _in_set(nft.TRANSPORT_HEADER, 0, 2, _SETS) + forward,
-        tcp + _in_set(nft.TRANSPORT_HEADER, 0, 2, _SETS) + forward,
+        _match_neighbour_discovery() + nft.accept(),
+        udp
+        + nft.load(nft.TRANSPORT_HEADER, 8, len(BYPASS_PREFIX))
+        + nft.compare(BYPASS_PREFIX)
+        + nft.accept(),
+        ipv4 + _match_set(nft.NETWORK_HEADER, 12, 4, _SETS) + forward,
+        ipv6 + _match_set(nft.NETWORK_HEADER, 8, 16, _SETS) + forward,
+        ipv4 + _match_set(nft.NETWORK_HEADER, 12, 4, _RANGE_SETS) + forward,
+        ipv6 + _match_set(nft.NETWORK_HEADER, 8, 16, _RANGE_SETS) + forward,
+        udp + _match_set(nft.TRANSPORT_HEADER, 0, 2, _SETS) + forward,
+        tcp + _match_set(nft.TRANSPORT_HEADER, 0, 2, _SETS) + forward,
     ]
 
 
-def _rules_for_leaving(detour: Device) -> list[bytes]:
+def _build_egress_rules(detour: Device) -> list[bytes]:
     return [
         nft.meta(_META_MARK) + nft.compare(_RETURNED) + _set_mark(bytes(4)) + nft.accept(),
-        _neighbour_discovery() + nft.accept(),
-        _ethertype(0x0800) + _in_set(nft.NETWORK_HEADER, 16, 4, _RANGE_SETS) + _forward(detour),
-        _ethertype(0x86DD) + _in_set(nft.NETWORK_HEADER, 24, 16, _RANGE_SETS) + _forward(detour),
+        _match_neighbour_discovery() + nft.accept(),
+        _match_ethertype(0x0800) + _match_set(nft.NETWORK_HEADER, 16, 4, _RANGE_SETS) + _forward(detour),
+        _match_ethertype(0x86DD) + _match_set(nft.NETWORK_HEADER, 24, 16, _RANGE_SETS) + _forward(detour),
     ]
 
 
-def _ethertype(number: int) -> bytes:
+def _match_ethertype(number: int) -> bytes:
     return nft.meta(_META_PROTOCOL) + nft.compare(number.to_bytes(2))
 
 
-def _protocol(number: int) -> bytes:
+def _match_protocol(number: int) -> bytes:
     return nft.meta(_META_L4PROTO) + nft.compare(bytes([number]))
 
 
-def _neighbour_discovery() -> bytes:
+def _match_neighbour_discovery() -> bytes:
     link_local = nft.load(nft.TRANSPORT_HEADER, 0, 1) + nft.compare(
         bytes([_FIRST_LINK_LOCAL_ICMPV6_TYPE]), nft.AT_LEAST
     )
-    return _protocol(socket.IPPROTO_ICMPV6) + link_local
+    return _match_protocol(socket.IPPROTO_ICMPV6) + link_local
 
 
 def _forward(device: Device) -> bytes:
@@ -199,7 +202,7 @@ def _set_mark(mark: bytes) -> bytes:
     )
 
 
-def _in_set(header: int, offset: int, length: int, sets: Mapping[int, tuple[str, int]]) -> bytes:
+def _match_set(header: int, offset: int, length: int, sets: Mapping[int, tuple[str, int]]) -> bytes:
     return nft.load(header, offset, length) + nft.look_up(sets[length][0])
 
 

@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab_chaos.agent.namespaces import NetworkNamespace, leave_for_new_network
+from faultlab_chaos.agent.namespaces import NetworkNamespace, enter_new_network
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_chaos.contract.wire import Counter, Counters, InjectionState
 from faultlab_chaos.errors import ChaosError, NamespaceRefused
@@ -35,25 +35,25 @@ _LINGER_S: Final = 0.2
 """How long an unused detour stays, for the packets that are still on it."""
 _REMOVAL_S: Final = 1.5
 """An interface that is still there this long after its removal began is a leftover."""
-_SETUP_S: Final = 0.4
+_SETUP_BUDGET_S: Final = 0.4
 """The time that one request may spend on new detours.
 
 The agent waits for the reply, and so do its other leases.
 """
 _MIN_NEW_PODS: Final = 16
 """The number of pods that get their detour in one request, even if that exceeds the time budget."""
-_KEPT_COUNTERS: Final = 256
+_MAX_KEPT_COUNTERS: Final = 256
 """Counters outlive their faults, so the final numbers can be read. The least recently renewed go first."""
 
 
-class _Place(NamedTuple):
+class _DetourKey(NamedTuple):
     """Identifies a detour by its network namespace and direction. A pod has a detour for each direction."""
 
     inode: int
     outgoing: bool
 
     @classmethod
-    def of(cls, lease: Lease) -> "_Place":
+    def of(cls, lease: Lease) -> "_DetourKey":
         return cls(lease.inode, lease.rule.outgoing)
 
 
@@ -73,15 +73,15 @@ class Shaper:
 
     def __init__(self, forwarder: Forwarder) -> None:
         self._forwarder = forwarder
-        self._pods: dict[_Place, _Pod] = {}
+        self._pods: dict[_DetourKey, _Pod] = {}
         self._counters: dict[str, Counters] = {}
         self._removed: dict[str, float] = {}
 
     @property
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         return not self._pods
 
-    def answer(self, request: Request) -> Reply:
+    def handle_request(self, request: Request) -> Reply:
         """Carries out a request of the agent, and returns the requested states or counters."""
         self._count_dropped()
         self._removed = {name: at for name, at in self._removed.items() if time.monotonic() - at < _REMOVAL_S}
@@ -116,14 +116,14 @@ class Shaper:
     def _replace(self, owner: str, leases: tuple[Lease, ...]) -> list[InjectionState]:
         """Replaces one owner's leases, and returns the states of those that could not be applied."""
         # A detour on which the owner has no lease any more keeps an empty list, which removes its old leases.
-        wanted: dict[_Place, list[Lease]] = {}
+        wanted: dict[_DetourKey, list[Lease]] = {}
         for detour_key, pod in self._pods.items():
             if any(key[0] == owner for key in pod.leases):
                 wanted[detour_key] = []
         for lease in leases:
-            wanted.setdefault(_Place.of(lease), []).append(lease)
+            wanted.setdefault(_DetourKey.of(lease), []).append(lease)
         failures: list[InjectionState] = []
-        deadline, pods_before = time.monotonic() + _SETUP_S, len(self._pods)
+        deadline, pods_before = time.monotonic() + _SETUP_BUDGET_S, len(self._pods)
         # Renewals go first.
         for detour_key in sorted(wanted, key=lambda candidate: candidate not in self._pods):
             own_leases, is_new = wanted[detour_key], detour_key not in self._pods
@@ -132,7 +132,7 @@ class Shaper:
                 failures += _make_failed_states(owner, own_leases, waiting)
                 continue
             try:
-                pod = self._pod_for(own_leases[0]) if own_leases else self._pods[detour_key]
+                pod = self._ensure_detour(own_leases[0]) if own_leases else self._pods[detour_key]
                 others = {key: lease for key, lease in pod.leases.items() if key[0] != owner}
                 try:
                     self._update(pod, others | {(owner, lease.rule.id): lease for lease in own_leases})
@@ -140,17 +140,17 @@ class Shaper:
                     self._update(pod, others)
                     raise
             except (ChaosError, OSError) as error:
-                failures += _make_failed_states(owner, own_leases, _why(error))
+                failures += _make_failed_states(owner, own_leases, _describe_error(error))
         return failures
 
-    def _pod_for(self, lease: Lease) -> _Pod:
+    def _ensure_detour(self, lease: Lease) -> _Pod:
         """Returns the pod of a lease, creating its detour if it is missing or broken.
 
         Raises ChaosError or OSError.
         """
-        key = _Place.of(lease)
+        key = _DetourKey.of(lease)
         pod = self._pods.get(key)
-        if pod is not None and pod.detour.intact:
+        if pod is not None and pod.detour.is_intact:
             return pod
         if pod is not None:
             self._forwarder.detach(self._pods.pop(key).detour.index)
@@ -166,9 +166,9 @@ class Shaper:
         """Makes `leases` the pod's only leases, and updates its filters and nftables sets. Raises OSError."""
         filters: dict[tuple[str, str], Filter] = {}
         for key, lease in leases.items():
-            counters, existing = self._counters_for(lease), pod.filters.get(key)
+            counters, existing = self._get_counters(lease), pod.filters.get(key)
             filters[key] = (
-                existing if existing and existing.takes(lease.rule) else Filter(lease.rule, counters)
+                existing if existing and existing.try_update(lease.rule) else Filter(lease.rule, counters)
             )
         if filters != pod.filters:
             for ended in set(pod.filters.values()) - set(filters.values()):
@@ -186,11 +186,11 @@ class Shaper:
                 ranges, ranges_ms = ranges | filters[key].ranges, left_ms
         pod.detour.divert(timeouts_ms, ranges, ranges_ms)
 
-    def _counters_for(self, lease: Lease) -> dict[str, Counter]:
+    def _get_counters(self, lease: Lease) -> dict[str, Counter]:
         rule = lease.rule
         counters = self._counters.pop(rule.id, None) or Counters(secrets.token_hex(4), {})
         self._counters[rule.id] = counters
-        if len(self._counters) > _KEPT_COUNTERS:
+        if len(self._counters) > _MAX_KEPT_COUNTERS:
             del self._counters[next(iter(self._counters))]
         return {effect.name: counters.effects.setdefault(effect.name, Counter()) for effect in rule.effects}
 
@@ -209,7 +209,7 @@ def _make_failed_states(owner: str, leases: list[Lease], message: str) -> list[I
     return [InjectionState(lease.rule.id, owner, lease.rule.pod, False, message) for lease in leases]
 
 
-def _why(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     if not isinstance(error, OSError):
         return str(error)
     return (
@@ -221,13 +221,13 @@ def _why(error: Exception) -> str:
 def _serve(agent: socket.socket, shaper: Shaper) -> None:
     pending = b""
     while True:
-        if select.select([agent], [], [], None if shaper.idle else _TICK_S)[0]:
+        if select.select([agent], [], [], None if shaper.is_idle else _TICK_S)[0]:
             received = agent.recv(1 << 18)
             if not received:
                 return
             *lines, pending = (pending + received).split(b"\n")
             for line in lines:
-                reply = shaper.answer(msgspec.json.decode(line, type=Request))
+                reply = shaper.handle_request(msgspec.json.decode(line, type=Request))
                 agent.sendall(msgspec.json.encode(reply) + b"\n")
         shaper.expire(time.monotonic())
         shaper.remove_unused()
@@ -249,7 +249,7 @@ def main() -> None:
     gc.freeze()
     sys.setswitchinterval(0.0005)
     try:
-        leave_for_new_network()
+        enter_new_network()
         forwarder = Forwarder()
     except OSError as error:
         sys.exit(f"the shaper cannot open a packet socket in a network of its own: {error.strerror}")

@@ -17,16 +17,16 @@ import msgspec
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import MAX_DAMAGE, Damage, Trigger, UnfollowedFile
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.tracing.processes import status_of, tree_of
+from faultlab_chaos.tracing.processes import read_process_tree, read_status
 
-_WORKER: Final = (
+_WORKER_PROGRAM: Final = (
     "import sys; sys.path.append(sys.argv[1]); import faultlab_chaos.tracing.worker as w; w.main()"
 )
 """The worker's program. It runs without site-packages, which would take longer than the rest of its start."""
-ANSWER_S: Final = 0.8
+REPLY_TIMEOUT_S: Final = 0.8
 """The timeout for a worker's reply. A container with thousands of threads is stopped within a tenth of it."""
 
-MOMENT_MS: Final = 1000
+BRIEF_LEASE_MS: Final = 1000
 """The lease of a brief pause, which limits the pause if the agent is stopped meanwhile."""
 
 _numbers: Final = itertools.count(1)
@@ -69,7 +69,7 @@ class _Worker:
             if not self.gone:
                 self._input.write(json.dumps(request).encode() + b"\n")
 
-    def ask(self, timeout_s: float, **request: object) -> str:
+    def call(self, timeout_s: float, **request: object) -> str:
         """Sends a request and waits for its reply. Returns why it failed, or an empty string on success."""
         number, deadline = next(_numbers), time.monotonic() + timeout_s
         with self.lock:
@@ -117,21 +117,21 @@ class _Worker:
         return message
 
 
-class Hold:
+class Attachment:
     """The agent's handle on one leased effect of a container's tracer."""
 
     def __init__(self, worker: _Worker, container: Container, timeout_s: float) -> None:
         self.container = container
         self._worker = worker
         self._timeout_s = timeout_s
-        self._name = next(_numbers)
+        self._id = next(_numbers)
         self._final: Report | None = None
 
     @property
     def report(self) -> Report:
         with self._worker.lock:
             self._worker.read_reports()
-            return self._final or self._worker.reports[self._name]
+            return self._final or self._worker.reports[self._id]
 
     @property
     def ended(self) -> bool:
@@ -141,14 +141,14 @@ class Hold:
     def begin(self, request: Mapping[str, object]) -> None:
         """Starts the effect. On failure it cleans up and raises KernelRefused."""
         with self._worker.lock:
-            self._worker.reports[self._name] = Report()
-            if error := self._worker.ask(self._timeout_s, start=self._name, **request):
+            self._worker.reports[self._id] = Report()
+            if error := self._worker.call(self._timeout_s, start=self._id, **request):
                 self.end()
                 raise KernelRefused(error)
 
     def renew(self, lease_ms: int) -> None:
         """Extends the lease, counting from now. Does nothing if the effect has ended."""
-        self._worker.send(renew=self._name, lease=lease_ms / 1000)
+        self._worker.send(renew=self._id, lease=lease_ms / 1000)
 
     def write(self, process: int, contents: Mapping[int, bytes]) -> None:
         """Writes at these addresses of a stopped process, in order, even into code. Raises KernelRefused."""
@@ -165,16 +165,16 @@ class Hold:
             raise KernelRefused(f"cannot map an executable page into process {process}: {error}")
 
     def _edit(self, **request: object) -> str:
-        self.renew(_momentary_lease_ms(self._timeout_s))
-        return self._worker.ask(self._timeout_s, **request)
+        self.renew(_get_brief_lease_ms(self._timeout_s))
+        return self._worker.call(self._timeout_s, **request)
 
     def end(self) -> None:
         """Ends the effect, and waits until it is over and `report` is final. Kills a worker that hangs."""
         worker = self._worker
         with worker.lock:
             if self._final is None:
-                failed = not self.ended and worker.ask(self._timeout_s, end=self._name)
-                self._final = msgspec.structs.replace(worker.reports.pop(self._name), ended=True)
+                failed = not self.ended and worker.call(self._timeout_s, end=self._id)
+                self._final = msgspec.structs.replace(worker.reports.pop(self._id), ended=True)
                 if failed:
                     worker.close()
                 elif all(report.ended for report in worker.reports.values()):
@@ -182,28 +182,28 @@ class Hold:
                     worker.close(self._timeout_s)
 
 
-class Holder:
+class Attacher:
     """Attaches tracers to containers and starts effects in them. Not thread-safe."""
 
     def __init__(self, timeout_s: float | None = None) -> None:
-        self._timeout_s = timeout_s or ANSWER_S
+        self._timeout_s = timeout_s or REPLY_TIMEOUT_S
         self._spare: subprocess.Popen[bytes] | None = None
         self._late_spare: subprocess.Popen[bytes] | None = None
 
-    def warm(self) -> None:
+    def prestart(self) -> None:
         """Starts a spare worker unless one is running, because starting takes longer than attaching."""
         if self._spare is None or self._spare.poll() is not None:
             self.close()
-            self._spare = _start()
+            self._spare = _start_worker()
 
-    def split(self) -> "Holder":
+    def split(self) -> "Attacher":
         """Returns a new attacher for another thread, which takes over the spare worker."""
-        other = Holder(self._timeout_s)
+        other = Attacher(self._timeout_s)
         other._spare, self._spare = self._spare, None
-        other.warm()
+        other.prestart()
         return other
 
-    def wait_until_warm(self, deadline: float) -> bool:
+    def wait_until_ready(self, deadline: float) -> bool:
         """Waits for the spare worker to start up. Returns whether it did so by the monotonic deadline."""
         if self._spare is None or self._spare.stdout is None:
             return False
@@ -211,14 +211,14 @@ class Holder:
         ready.register(self._spare.stdout, select.POLLIN)
         return bool(ready.poll(max(0.0, deadline - time.monotonic()) * 1000))
 
-    def hold(
+    def attach(
         self,
         container: Container,
         lease_ms: int,
         effect: str = "pause",
         settings: Mapping[str, object] | None = None,
         trigger: Trigger | None = None,
-    ) -> Hold:
+    ) -> Attachment:
         """Starts one of `effects.table.EFFECTS` in the container, or arms it if there is a trigger.
 
         Raises KernelRefused.
@@ -236,10 +236,10 @@ class Holder:
             except KernelRefused:
                 if not worker.gone:  # Else its last lease has just expired.
                     raise
-        self.warm()
+        self.prestart()
         # Many faults may need the same slow worker. If each waited for it, the active leases would expire.
         wait_s = 0.0 if self._spare is self._late_spare else self._timeout_s
-        if not self.wait_until_warm(time.monotonic() + wait_s):
+        if not self.wait_until_ready(time.monotonic() + wait_s):
             self._late_spare = self._spare
             # The worker is kept for the next attempt, because a new worker would start just as slowly.
             raise KernelRefused("the container's tracer is still starting")
@@ -251,18 +251,18 @@ class Holder:
                 self._spare = None
         return self._begin(worker, container, request)
 
-    def _begin(self, worker: _Worker, container: Container, request: Mapping[str, object]) -> Hold:
-        attachment = Hold(worker, container, self._timeout_s)
+    def _begin(self, worker: _Worker, container: Container, request: Mapping[str, object]) -> Attachment:
+        attachment = Attachment(worker, container, self._timeout_s)
         attachment.begin(request)
         return attachment
 
     @contextmanager
-    def still(self, container: Container) -> Iterator[Hold]:
+    def pause_briefly(self, container: Container) -> Iterator[Attachment]:
         """Pauses the container for the duration of the block.
 
         Its other effects continue. Raises KernelRefused.
         """
-        attachment = self.hold(container, _momentary_lease_ms(self._timeout_s))
+        attachment = self.attach(container, _get_brief_lease_ms(self._timeout_s))
         try:
             yield attachment
         finally:
@@ -276,7 +276,7 @@ class Holder:
             self._spare = None
 
 
-def stray_tracer(container: Container) -> str:
+def describe_stray_tracer(container: Container) -> str:
     """Describes a worker that still traces the container although no fault needs it.
 
     Empty if there is none.
@@ -286,27 +286,27 @@ def stray_tracer(container: Container) -> str:
             worker.read_reports()
             if not worker.gone and not all(report.ended for report in worker.reports.values()):
                 return ""
-    for process in tree_of(container.pid):
-        tracer = status_of(process).get("TracerPid", "0")
+    for process in read_process_tree(container.pid):
+        tracer = read_status(process).get("TracerPid", "0")
         with suppress(OSError):
-            if _WORKER.encode() in Path(f"/proc/{tracer}/cmdline").read_bytes():
+            if _WORKER_PROGRAM.encode() in Path(f"/proc/{tracer}/cmdline").read_bytes():
                 return f"process {process} is still traced by worker {tracer}"
     return ""
 
 
-def _momentary_lease_ms(timeout_s: float) -> int:
-    return max(MOMENT_MS, int(timeout_s * 1000))
+def _get_brief_lease_ms(timeout_s: float) -> int:
+    return max(BRIEF_LEASE_MS, int(timeout_s * 1000))
 
 
-def _start() -> "subprocess.Popen[bytes]":
-    command = [sys.executable, "-ISc", _WORKER, str(Path(__file__).parents[2])]
+def _start_worker() -> "subprocess.Popen[bytes]":
+    command = [sys.executable, "-ISc", _WORKER_PROGRAM, str(Path(__file__).parents[2])]
     return subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 
-def state_of(process: int) -> str:
+def read_process_state(pid: int) -> str:
     """Returns the state letter of a process, such as `t` if a tracer has stopped it. Empty if it is gone."""
     try:
-        stat = Path(f"/proc/{process}/stat").read_text(encoding="utf-8", errors="replace")
+        stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:
         return ""
     return stat.rpartition(")")[2].split()[0]

@@ -19,9 +19,9 @@ class Region(NamedTuple):
     """Empty for anonymous memory."""
 
 
-def regions(process: int) -> list[Region]:
+def read_regions(process: int) -> list[Region]:
     """Lists memory regions in address order."""
-    with _refusing(process):
+    with _convert_os_errors(process):
         lines = Path(f"/proc/{process}/maps").read_bytes().splitlines()
     found: list[Region] = []
     for line in lines:
@@ -32,7 +32,7 @@ def regions(process: int) -> list[Region]:
 
 
 def read(process: int, address: int, length: int) -> bytes:
-    with _refusing(process), open(f"/proc/{process}/mem", "rb", buffering=0) as memory:
+    with _convert_os_errors(process), open(f"/proc/{process}/mem", "rb", buffering=0) as memory:
         content = os.pread(memory.fileno(), length, address)
     if len(content) < length:
         raise KernelRefused(f"cannot read the memory of process {process}: it has ended or unmapped it")
@@ -44,12 +44,12 @@ def write(process: int, address: int, content: bytes) -> None:
 
     Some kernels refuse this for read-only pages: see `vdso.is_writable`.
     """
-    with _refusing(process), open(f"/proc/{process}/mem", "r+b", buffering=0) as memory:
+    with _convert_os_errors(process), open(f"/proc/{process}/mem", "r+b", buffering=0) as memory:
         os.pwrite(memory.fileno(), content, address)
 
 
 @contextmanager
-def _refusing(process: int) -> Iterator[None]:
+def _convert_os_errors(process: int) -> Iterator[None]:
     try:
         yield
     except OSError as error:

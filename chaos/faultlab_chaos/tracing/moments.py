@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Collection
 from contextlib import suppress
 
-from faultlab_chaos.tracing.processes import tree_of
+from faultlab_chaos.tracing.processes import read_process_tree
 from faultlab_chaos.tracing.tracee import Tracee
 
 UNNAMED = "beforeWrite"
@@ -19,18 +19,18 @@ _FLAG_BYTES = 4096
 _SI_QUEUE = -1
 
 
-def code_of(name: str) -> int:
+def to_code(name: str) -> int:
     """Returns the number by which a signal names this failpoint."""
     return zlib.crc32(name.encode())
 
 
-def reported_by(tracee: Tracee) -> int:
+def read_reported_code(tracee: Tracee) -> int:
     """Returns the code of the failpoint at which a thread has stopped with SIGWINCH."""
     origin, value = tracee.signal_info()
-    return value if origin == _SI_QUEUE else code_of(UNNAMED)
+    return value if origin == _SI_QUEUE else to_code(UNNAMED)
 
 
-class Flags:
+class FlagPages:
     """The flag pages of a container's processes."""
 
     def __init__(self, process: int) -> None:
@@ -40,7 +40,7 @@ class Flags:
 
     def discover(self) -> None:
         """Looks for the pages of new processes, and of those that were still starting."""
-        processes = tree_of(self._process).keys()
+        processes = read_process_tree(self._process).keys()
         for process in self._pages.keys() - processes:
             os.close(self._pages.pop(process))
         for process in processes - self._pages.keys():

@@ -9,7 +9,7 @@ _FORKED_WITHOUT_EXEC = 0x40
 """The kernel's PF_FORKNOEXEC."""
 
 
-def started_ticks(process: int) -> int:
+def read_start_ticks(process: int) -> int:
     """Returns the process's start time, which detects PID reuse. Raises OSError."""
     with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
         fields = stat.read().rpartition(")")[2].split()
@@ -22,7 +22,7 @@ def awaits_exec(process: int) -> bool:
         return bool(int(stat.read().rpartition(")")[2].split()[6]) & _FORKED_WITHOUT_EXEC)
 
 
-def ancestors() -> set[int]:
+def find_ancestors() -> set[int]:
     """Returns this process and its ancestors, which must never be traced."""
     found: set[int] = set()
     process = os.getpid()
@@ -33,12 +33,12 @@ def ancestors() -> set[int]:
     return found
 
 
-def threads_of(process: int) -> set[int]:
+def list_threads(process: int) -> set[int]:
     """Returns the current thread ids of the process and of its descendants."""
-    return set(chain.from_iterable(tree_of(process).values()))
+    return set(chain.from_iterable(read_process_tree(process).values()))
 
 
-def tree_of(process: int) -> dict[int, list[int]]:
+def read_process_tree(process: int) -> dict[int, list[int]]:
     """Returns the thread ids of the process and of each of its descendants, by pid."""
     found: dict[int, list[int]] = {}
     processes = [process]
@@ -58,7 +58,7 @@ def tree_of(process: int) -> dict[int, list[int]]:
     return found
 
 
-def status_of(thread: int) -> dict[str, str]:
+def read_status(thread: int) -> dict[str, str]:
     """Returns the fields of /proc/PID/status, or an empty dict if the thread is gone."""
     try:
         with open(f"/proc/{thread}/status", encoding="utf-8", errors="replace") as lines:
@@ -68,7 +68,7 @@ def status_of(thread: int) -> dict[str, str]:
         return {}
 
 
-def cpu_seconds(process: int) -> float:
+def read_cpu_seconds(process: int) -> float:
     """Returns the CPU time of all threads of a process. Raises OSError."""
     return time.clock_gettime(~process << 3 | 2)  # The clock id that clock_getcpuclockid(3) computes.
 
@@ -83,7 +83,7 @@ class CpuMeter:
     def read_s(self) -> float:
         """Returns the CPU time used since the last call."""
         before, self._before = self._before, {}
-        for process in tree_of(self._process):
+        for process in read_process_tree(self._process):
             with suppress(OSError):
-                self._before[process] = cpu_seconds(process)
+                self._before[process] = read_cpu_seconds(process)
         return sum(max(0.0, total - before.get(process, 0.0)) for process, total in self._before.items())

@@ -12,26 +12,26 @@ from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.tracee import ptrace
 
 
-def numbers(*names: str) -> frozenset[int]:
+def look_up_numbers(*names: str) -> frozenset[int]:
     """Returns the numbers of the named system calls, without those that this architecture lacks."""
     return frozenset(NATIVE.calls[name] for name in names if name in NATIVE.calls)
 
 
-READS = numbers("read", "pread64", "readv", "preadv", "preadv2")
+READS = look_up_numbers("read", "pread64", "readv", "preadv", "preadv2")
 WRITE, PWRITE, WRITEV = NATIVE.calls["write"], NATIVE.calls["pwrite64"], NATIVE.calls["writev"]
 PWRITEV2, FCNTL = NATIVE.calls["pwritev2"], NATIVE.calls["fcntl"]
-WRITES = numbers("write", "pwrite64", "writev", "pwritev", "pwritev2")
-OTHER_WRITES = numbers("sendfile", "splice", "copy_file_range", "fallocate")
-SYNCS = numbers("fsync", "fdatasync")
-OPENS = numbers("open", "creat", "openat", "openat2")
+WRITES = look_up_numbers("write", "pwrite64", "writev", "pwritev", "pwritev2")
+OTHER_WRITES = look_up_numbers("sendfile", "splice", "copy_file_range", "fallocate")
+SYNCS = look_up_numbers("fsync", "fdatasync")
+OPENS = look_up_numbers("open", "creat", "openat", "openat2")
 NEW_DESCRIPTORS = (
     OPENS
-    | numbers("socket", "accept", "socketpair", "accept4")
-    | numbers("pipe", "dup", "pipe2", "memfd_create", "pidfd_open")
-    | numbers("epoll_create", "epoll_create1", "inotify_init", "inotify_init1")
-    | numbers("timerfd_create", "eventfd", "eventfd2")
+    | look_up_numbers("socket", "accept", "socketpair", "accept4")
+    | look_up_numbers("pipe", "dup", "pipe2", "memfd_create", "pidfd_open")
+    | look_up_numbers("epoll_create", "epoll_create1", "inotify_init", "inotify_init1")
+    | look_up_numbers("timerfd_create", "eventfd", "eventfd2")
 )
-_WRITE_TO_THIRD = numbers("splice", "copy_file_range")
+_WRITE_TO_THIRD = look_up_numbers("splice", "copy_file_range")
 
 _GET_SYSCALL_INFO = 0x420E  # Linux 5.3
 _ENTRY = 1
@@ -45,13 +45,13 @@ Inode = tuple[int, int]
 """A file's device and inode number."""
 
 
-def inode_of(file: str | int) -> Inode:
+def read_inode(file: str | int) -> Inode:
     """Returns the device and inode number of a path or descriptor. Raises OSError."""
     status = os.stat(file)
     return status.st_dev, status.st_ino
 
 
-def untagged(address: int) -> int:
+def strip_tag(address: int) -> int:
     """Returns the address without its top byte, which may be a pointer tag on arm64."""
     return address & (2**56 - 1)
 
@@ -93,7 +93,7 @@ class OpenFile:
         return int(position), int(flags, 8)
 
 
-def open_files(process: int) -> list[OpenFile]:
+def list_open_files(process: int) -> list[OpenFile]:
     """Returns a process's file descriptors. The list is empty if it has ended or may not be inspected."""
     try:
         return [OpenFile(process, int(name)) for name in os.listdir(f"/proc/{process}/fd")]

@@ -118,9 +118,9 @@ class Tracee:
         """Makes one system call. The steps are ordered so that the tracer may be killed after any of them."""
         if NATIVE.hides_registers and self.status >> 8 == SYSCALL_STOP:
             self._run_to_interrupt()
-        saved, other_sets, mask = self.registers(), NATIVE.lost_in_calls(self), ctypes.c_long()
+        saved, other_sets, mask = self.registers(), NATIVE.read_volatile_sets(self), ctypes.c_long()
         ptrace(GET_MASK, self.thread, ctypes.addressof(mask), address=_WORD)
-        code, call_registers = NATIVE.calling(self, mask.value, scratch, NATIVE.calls[name], arguments)
+        code, call_registers = NATIVE.prepare_call(self, mask.value, scratch, NATIVE.calls[name], arguments)
         borrowed = self.write(scratch, code)
         self.set_registers(call_registers)
         self._set_mask(-1)  # Signals stay pending: no handler may run in a process that is paused.

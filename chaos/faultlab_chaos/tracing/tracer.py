@@ -11,8 +11,14 @@ from itertools import chain
 from typing import Any
 
 from faultlab_chaos.tracing import moments, tracee
-from faultlab_chaos.tracing.effects.base import Effect, Refused
-from faultlab_chaos.tracing.processes import ancestors, started_ticks, status_of, threads_of, tree_of
+from faultlab_chaos.tracing.effects.base import Effect, EffectRefused
+from faultlab_chaos.tracing.processes import (
+    find_ancestors,
+    list_threads,
+    read_process_tree,
+    read_start_ticks,
+    read_status,
+)
 from faultlab_chaos.tracing.syscalls import Call, read_stop
 from faultlab_chaos.tracing.tracee import ALL_THREADS, EVENT_STOP, SYSCALL_STOP, Tracee, ptrace
 
@@ -26,15 +32,15 @@ _HARDWARE_FAULTS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
 class Tracer:
     """Traces one container with ptrace. Only one thread may use it, as ptrace requires."""
 
-    def __init__(self, process: int, started: int, on_failpoint: Callable[[int], None]) -> None:
+    def __init__(self, process: int, start_ticks: int, on_failpoint: Callable[[int], None]) -> None:
         """Attaches to the process and its descendants without stopping them. Raises Refused."""
         try:
-            if process in ancestors() or process <= 1:
-                raise Refused(f"process {process} is the agent itself, or the node")
-            if started_ticks(process) != started:
-                raise Refused("the container has ended")
+            if process in find_ancestors() or process <= 1:
+                raise EffectRefused(f"process {process} is the agent itself, or the node")
+            if read_start_ticks(process) != start_ticks:
+                raise EffectRefused("the container has ended")
         except (FileNotFoundError, ProcessLookupError) as error:
-            raise Refused("the container has ended") from error
+            raise EffectRefused("the container has ended") from error
         self.process = process
         self.exit_code: int | None = None
         """The container's exit code, negative for a signal.
@@ -43,7 +49,7 @@ class Tracer:
         """
         self.wake_at = math.inf
         """When the next delayed call is due."""
-        self._on_moment = on_failpoint
+        self._on_failpoint = on_failpoint
         self._effects: list[Effect] = []
         self._holding = False
         self._intercepted: frozenset[int] = frozenset()
@@ -87,7 +93,9 @@ class Tracer:
 
     def edit(self, request: dict[str, Any]) -> None:
         """Writes or maps memory in a stopped process. Raises Refused or OSError."""
-        stopped_threads = self._stopped.keys() & tree_of(request["process"]).get(request["process"], [])
+        stopped_threads = self._stopped.keys() & read_process_tree(request["process"]).get(
+            request["process"], []
+        )
         # A thread that is stopped inside fork or clone cannot start another system call.
         usable = [
             Tracee(thread, self._stopped[thread])
@@ -95,7 +103,7 @@ class Tracer:
             if self._stopped[thread] >> 16 in (0, EVENT_STOP)
         ]
         if not usable:
-            raise Refused("it has ended, or is just forking")
+            raise EffectRefused("it has ended, or is just forking")
         chosen = usable[0]
         try:
             if "map" in request:
@@ -114,13 +122,13 @@ class Tracer:
         """Seizes all threads of the container, repeating until no new ones appear. Raises EffectRefused."""
         seen: set[int] = set()
         for _ in range(_MAX_ROUNDS):
-            new = threads_of(self.process) - seen
+            new = list_threads(self.process) - seen
             if not new:
                 break
             seen |= new
             self._threads.update(filter(_seize, new))
         if not self._threads:
-            raise Refused("the container has ended")
+            raise EffectRefused("the container has ended")
 
     def _collect(self) -> None:
         """Handles all pending stops and exits of threads, without blocking."""
@@ -157,7 +165,7 @@ class Tracer:
             if reason == SYSCALL_STOP:
                 self._on_system_call(thread)
             elif reason == signal.SIGWINCH:
-                self._on_moment(moments.reported_by(Tracee(thread, 0)))
+                self._on_failpoint(moments.read_reported_code(Tracee(thread, 0)))
             elif reason >> 8 == _EVENT_EXEC:
                 self._on_exec(thread)
             elif reason in _HARDWARE_FAULTS:
@@ -219,7 +227,7 @@ class Tracer:
 
         The kernel does not kill a traced PID 1 for such a fault, so it would repeat the instruction forever.
         """
-        status = status_of(thread)
+        status = read_status(thread)
         is_init = status.get("NStgid", "").split()[-1:] == ["1"]
         if is_init and not int(status["SigCgt"], 16) >> (number - 1) & 1:
             origin, _ = Tracee(thread, 0).signal_info()
@@ -265,11 +273,11 @@ def _seize(thread: int) -> bool:
     try:
         ptrace(tracee.SEIZE, thread, _OPTIONS)
     except OSError as error:
-        status = status_of(thread)
+        status = read_status(thread)
         if status.get("State", "X")[0] in "ZX":
             return False
         if int(status["TracerPid"]) != os.getpid():  # Else a thread that is already traced has started it.
-            raise Refused(
+            raise EffectRefused(
                 f"thread {thread} cannot be stopped: {error.strerror} (another tracer has it, or see sysctl "
                 "kernel.yama.ptrace_scope)"
             ) from error

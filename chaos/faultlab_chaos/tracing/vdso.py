@@ -27,9 +27,9 @@ class Vdso(NamedTuple):
     image: bytes
 
 
-def vdso_of(process: int) -> Vdso:
+def read_vdso(process: int) -> Vdso:
     """Reads a process's vDSO. Raises KernelRefused if it has none, has ended, or may not be inspected."""
-    found = next((region for region in memory.regions(process) if region.name == "[vdso]"), None)
+    found = next((region for region in memory.read_regions(process) if region.name == "[vdso]"), None)
     if found is None:
         raise KernelRefused(f"process {process} has no vDSO")
     return Vdso(process, found.start, memory.read(process, found.start, found.end - found.start))
@@ -41,7 +41,7 @@ def is_writable() -> bool:
 
     Not with CONFIG_PROC_MEM_FORCE_PTRACE, CONFIG_PROC_MEM_NO_FORCE or the matching `proc_mem.force_override`.
     """
-    own = vdso_of(os.getpid())
+    own = read_vdso(os.getpid())
     try:
         memory.write(own.process, own.address, own.image[:1])
     except KernelRefused:
@@ -49,25 +49,25 @@ def is_writable() -> bool:
     return True
 
 
-def scratch_in(image: bytes) -> int:
+def find_scratch(image: bytes) -> int:
     """Returns the offset of `NATIVE.scratch_bytes` executable bytes that only debuggers read.
 
     They are the section headers, with as much of their surroundings as is needed. Raises KernelRefused.
     """
     (sections,) = struct.unpack_from("<Q", image, 40)
     offset = min(int(sections), len(image) - NATIVE.scratch_bytes)
-    if any(offset < start + size for _, start, size in _segments(image)):
+    if any(offset < start + size for _, start, size in _parse_segments(image)):
         raise KernelRefused(f"the vDSO has no {NATIVE.scratch_bytes} bytes to spare")
     return offset
 
 
-def _segments(image: bytes) -> list[tuple[int, int, int]]:
+def _parse_segments(image: bytes) -> list[tuple[int, int, int]]:
     """Returns the type, offset and size of each ELF segment."""
     headers, count = struct.unpack_from("<Q", image, 32)[0], struct.unpack_from("<H", image, 56)[0]
     return [struct.unpack_from("<I4xQ16xQ", image, at) for at in range(headers, headers + 56 * count, 56)]
 
 
-def functions(image: bytes) -> dict[str, int]:
+def parse_functions(image: bytes) -> dict[str, int]:
     """Returns the offset of each symbol in a vDSO image, by name.
 
     Raises KernelRefused for an unknown layout.
@@ -75,7 +75,7 @@ def functions(image: bytes) -> dict[str, int]:
     if not image.startswith(_ELF_64):
         raise KernelRefused("the vDSO is not that of a 64-bit process")
     tables: dict[int, int] = {}
-    for kind, offset, size in _segments(image):
+    for kind, offset, size in _parse_segments(image):
         if kind == _DYNAMIC:
             tables = dict(struct.iter_unpack("<QQ", image[offset : offset + size]))
     symbols, strings = tables.get(_SYMBOLS, 0), tables.get(_STRINGS, 0)

@@ -26,7 +26,7 @@ from typing import Any
 
 from faultlab_chaos.tracing import moments
 from faultlab_chaos.tracing.architectures import UNSUPPORTED
-from faultlab_chaos.tracing.effects.base import Effect, Refused
+from faultlab_chaos.tracing.effects.base import Effect, EffectRefused
 from faultlab_chaos.tracing.effects.table import EFFECTS
 from faultlab_chaos.tracing.tracer import Tracer
 
@@ -64,7 +64,7 @@ class _Watchdog:
         self._timer = ctypes.c_void_p()
         event = struct.pack("8xi52x", signal.SIGKILL)
         if self._library.timer_create(time.CLOCK_MONOTONIC, event, ctypes.byref(self._timer)):
-            raise Refused("the tracer cannot create the timer that limits its life")
+            raise EffectRefused("the tracer cannot create the timer that limits its life")
 
     def set(self, deadline: float) -> None:
         absolute = 1
@@ -75,12 +75,12 @@ class _Watchdog:
 class Worker:
     """Runs the effects of one container, and handles the agent's requests for them."""
 
-    def __init__(self, process: int, started: int) -> None:
+    def __init__(self, process: int, start_ticks: int) -> None:
         """Attaches to the process and its descendants. Raises EffectRefused."""
         self._watchdog = _Watchdog()
         self._watchdog.set(time.monotonic() + 3 * GRACE_S)
-        self._tracer = Tracer(process, started, self._on_moment)
-        self._flags = moments.Flags(process)
+        self._tracer = Tracer(process, start_ticks, self._on_failpoint)
+        self._flags = moments.FlagPages(process)
         self._leases: dict[int, _Lease] = {}
         self._pausing: list[int] = []
         """Requests that are answered once every thread has stopped."""
@@ -128,7 +128,7 @@ class Worker:
                 self._tracer.step()
             elif "process" in request:
                 self._tracer.edit(request)
-        except (Refused, OSError) as refusal:
+        except (EffectRefused, OSError) as refusal:
             error = _describe(refusal)
         last = max((lease.until for lease in self._leases.values()), default=0.0)
         self._watchdog.set(max(last, time.monotonic()) + GRACE_S)
@@ -138,11 +138,11 @@ class Worker:
 
     def _start(self, request: dict[str, Any]) -> Effect:
         if self._exit_seen:
-            raise Refused("the container has ended")
+            raise EffectRefused("the container has ended")
         self._watchdog.set(time.monotonic() + request["lease"] + GRACE_S)
         lease = _Lease(EFFECTS[request["effect"]](self._tracer.process, **request["settings"]), request)
         if lease.effect.intercepts and UNSUPPORTED:
-            raise Refused(f"system calls can only be intercepted {UNSUPPORTED}")
+            raise EffectRefused(f"system calls can only be intercepted {UNSUPPORTED}")
         if lease.failpoint:
             self._flags.discover()
         else:
@@ -164,18 +164,18 @@ class Worker:
         """Passes the active effects to the tracer, and the awaited failpoints to the program."""
         leases = self._leases.values()
         self._tracer.configure([lease.effect for lease in leases if lease.active])
-        self._flags.write([moments.code_of(lease.failpoint) for lease in leases if not lease.active])
+        self._flags.write([moments.to_code(lease.failpoint) for lease in leases if not lease.active])
 
-    def _on_moment(self, code: int) -> None:
+    def _on_failpoint(self, code: int) -> None:
         for name, lease in self._leases.items():
-            if lease.active or moments.code_of(lease.failpoint) != code:
+            if lease.active or moments.to_code(lease.failpoint) != code:
                 continue
             lease.reached += 1
             if lease.reached == lease.nth:
                 lease.active, lease.reached_unix_ns, self._due_at = True, time.time_ns(), 0.0
                 try:
                     lease.effect.begin()
-                except (Refused, OSError) as refusal:
+                except (EffectRefused, OSError) as refusal:
                     lease.effect.problem = _describe(refusal)
                 self._report(name, lease)
         self._configure()
@@ -252,7 +252,7 @@ class _Input:
         self._unread += received
 
 
-def _describe(error: Refused | OSError) -> str:
+def _describe(error: EffectRefused | OSError) -> str:
     return str(getattr(error, "strerror", None) or error)
 
 
@@ -268,6 +268,6 @@ def main() -> None:
     if target := requests.wait_for_target():
         try:
             Worker(target["pid"], target["started"]).run(requests)
-        except Refused as refusal:
+        except EffectRefused as refusal:
             _send(answer=requests.read()[0]["request"], error=str(refusal))
     os._exit(0)  # Tracees would have to wait for the interpreter's shutdown.

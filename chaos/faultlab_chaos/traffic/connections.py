@@ -7,13 +7,13 @@ from typing import Final, NamedTuple
 
 from faultlab_chaos.contract.traffic import SeenConnection
 from faultlab_chaos.netlink import Netlink
-from faultlab_chaos.sock_diag import ESTABLISHED, LISTEN, SYN_SENT, tcp_sockets
+from faultlab_chaos.sock_diag import ESTABLISHED, LISTEN, SYN_SENT, iter_tcp_sockets
 
-_INFO: Final = struct.Struct("=24xI40xI48xQ")
+_TCP_INFO: Final = struct.Struct("=24xI40xI48xQ")
 """Unpacks from `tcp_info` the unacknowledged segments, the smoothed round trip in µs, and the acknowledged
 bytes.
 """
-_EVERY_S: Final = 0.02
+_SAMPLE_INTERVAL_S: Final = 0.02
 """The sampling interval. A connection that lives for less may be missed."""
 _UNANSWERED_S: Final = 0.5
 _MAX_CONNECTIONS: Final = 4096
@@ -35,12 +35,12 @@ async def watch(diagnostics: Netlink, window_s: float) -> list[SeenConnection]:
     `diagnostics` is a SOCK_DIAG socket in the pod. Raises OSError.
     """
     deadline = time.monotonic() + window_s
-    older = await asyncio.to_thread(_sample, diagnostics)
+    older = await asyncio.to_thread(_sample_connections, diagnostics)
     latest = dict(older)
     waiting_since = {socket_id: sample.at_s for socket_id, sample in older.items() if sample.waiting}
     while time.monotonic() < deadline:
-        await asyncio.sleep(_EVERY_S)
-        for socket_id, sample in (await asyncio.to_thread(_sample, diagnostics)).items():
+        await asyncio.sleep(_SAMPLE_INTERVAL_S)
+        for socket_id, sample in (await asyncio.to_thread(_sample_connections, diagnostics)).items():
             if socket_id in latest or len(latest) < _MAX_CONNECTIONS:
                 latest[socket_id] = sample
                 if sample.waiting:
@@ -58,18 +58,18 @@ async def watch(diagnostics: Netlink, window_s: float) -> list[SeenConnection]:
     return connections
 
 
-def _sample(diagnostics: Netlink) -> dict[bytes, _Sample]:
+def _sample_connections(diagnostics: Netlink) -> dict[bytes, _Sample]:
     """Returns a sample of each connection that the pod opened, by socket id."""
-    sockets, now = list(tcp_sockets(diagnostics, (ESTABLISHED, SYN_SENT, LISTEN))), time.monotonic()
+    sockets, now = list(iter_tcp_sockets(diagnostics, (ESTABLISHED, SYN_SENT, LISTEN))), time.monotonic()
     listening = {tcp_socket.own_port for tcp_socket in sockets if tcp_socket.state == LISTEN}
     found: dict[bytes, _Sample] = {}
     for tcp_socket in sockets:
         if (
             tcp_socket.own_port not in listening
-            and len(tcp_socket.tcp_info) >= _INFO.size
+            and len(tcp_socket.tcp_info) >= _TCP_INFO.size
             and len(found) < _MAX_CONNECTIONS
         ):
-            waiting, round_trip_us, acknowledged = _INFO.unpack_from(tcp_socket.tcp_info)
+            waiting, round_trip_us, acknowledged = _TCP_INFO.unpack_from(tcp_socket.tcp_info)
             found[tcp_socket.id] = _Sample(
                 str(tcp_socket.peer),
                 tcp_socket.peer_port,

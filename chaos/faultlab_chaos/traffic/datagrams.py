@@ -26,7 +26,7 @@ _BUFFER_BYTES: Final = 4 << 20
 
 
 def encode(train: Train, sequence: int, sent_ns: int) -> bytes:
-    record = _sealed(_RECORD.pack(train.number, sequence, sent_ns))
+    record = _append_crc(_RECORD.pack(train.number, sequence, sent_ns))
     body = (train.marking.ljust(MARKING_BYTES) + record * 2).ljust(train.size_bytes - 4)
     return body + zlib.crc32(body).to_bytes(4)
 
@@ -35,18 +35,18 @@ def decode(datagram: bytes, received_ns: int) -> tuple[int, Arrival] | None:
     """Returns the train's number and the arrival, or None for a stray datagram."""
     for start in (MARKING_BYTES, MARKING_BYTES + _SEALED_BYTES):
         record = datagram[start : start + _SEALED_BYTES]
-        if len(record) == _SEALED_BYTES and _sealed(record[: _RECORD.size]) == record:
+        if len(record) == _SEALED_BYTES and _append_crc(record[: _RECORD.size]) == record:
             number, sequence, sent_ns = _RECORD.unpack_from(record)
             intact = zlib.crc32(datagram[:-4]).to_bytes(4) == datagram[-4:]
             return number, Arrival(sequence, sent_ns, received_ns, intact)
     return None
 
 
-def _sealed(record: bytes) -> bytes:
+def _append_crc(record: bytes) -> bytes:
     return record + zlib.crc32(record).to_bytes(4)[:2]
 
 
-def family_of(address: str) -> socket.AddressFamily:
+def get_family(address: str) -> socket.AddressFamily:
     """Returns an IP address's family. Raises OSError for anything else, so that no name is ever looked up."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     socket.inet_pton(family, address)
@@ -59,7 +59,7 @@ def send(trains: list[Train]) -> None:
     Raw sockets let a train use a source port that is taken.
     """
     with ExitStack() as stack:
-        families = {family_of(train.address) for train in trains}
+        families = {get_family(train.address) for train in trains}
         senders = {
             family: stack.enter_context(socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_UDP))
             for family in families
@@ -68,7 +68,7 @@ def send(trains: list[Train]) -> None:
             sender.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _BUFFER_BYTES)
             sender.settimeout(1)
         for train in trains:
-            sender = senders[family_of(train.address)]
+            sender = senders[get_family(train.address)]
             header = _UDP.pack(train.source_port or train.port, train.port, _UDP.size + train.size_bytes, 0)
             for sequence in range(train.count):
                 sender.sendto(header + encode(train, sequence, time.time_ns()), (train.address, 0))
@@ -80,7 +80,7 @@ class Inbox:
     """A non-blocking UDP socket for both families in the calling thread's network, and what it received."""
 
     def __init__(self) -> None:
-        self.socket = bound(socket.SOCK_DGRAM)
+        self.socket = open_bound_socket(socket.SOCK_DGRAM)
         self.socket.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
         self.socket.setsockopt(socket.IPPROTO_UDP, _UDP_NO_CHECK6_RX, 1)
@@ -100,7 +100,7 @@ class Inbox:
                 self.trains[decoded[0]].append(decoded[1])
 
 
-def bound(kind: socket.SocketKind) -> socket.socket:
+def open_bound_socket(kind: socket.SocketKind) -> socket.socket:
     """Returns a non-blocking socket on a free port, for both families if the kernel has IPv6."""
     is_dual_stack = socket.has_dualstack_ipv6()
     new_socket = socket.socket(

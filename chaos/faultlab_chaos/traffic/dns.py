@@ -54,7 +54,7 @@ def read_lines(pid: int | str, name: str, max_bytes: int) -> list[str]:
         return []
 
 
-def resolver_of(pid: int | str) -> Resolver:
+def read_resolver(pid: int | str) -> Resolver:
     """Reads a process's resolv.conf."""
     servers: list[str] = []
     search: list[str] = []
@@ -71,19 +71,19 @@ def resolver_of(pid: int | str) -> Resolver:
     return Resolver(tuple(servers), tuple(search), int(ndots[-1]))
 
 
-def can_be_asked(name: str) -> bool:
+def is_valid_name(name: str) -> bool:
     encoded = name.removesuffix(".").encode(errors="replace")
     labels = encoded.split(b".")
     return len(encoded) <= _MAX_NAME_BYTES and all(0 < len(label) <= _MAX_LABEL_BYTES for label in labels)
 
 
-def query(identifier: bytes, name: str, record_type: int) -> bytes:
+def encode_query(identifier: bytes, name: str, record_type: int) -> bytes:
     labels = b"".join(bytes([len(label)]) + label for label in name.strip(".").encode().split(b"."))
     header = _HEADER.pack(int.from_bytes(identifier), _RECURSION_DESIRED, 1, 0, 0, 0)
     return header + labels + struct.pack("!BHH", 0, record_type, 1)
 
 
-def with_large_answers(message: bytes) -> bytes:
+def add_edns(message: bytes) -> bytes:
     """Adds the record of EDNS (RFC 6891) to a query. Without it, a response has at most 512 bytes."""
     header = message[: _HEADER.size - 2] + (1).to_bytes(2)
     return header + message[_HEADER.size :] + b"\0" + _RECORD.pack(_TYPE_OPT, _MAX_ANSWER_BYTES, 0, 0)
@@ -93,7 +93,7 @@ def parse_response(message: bytes) -> Response | None:
     """Parses a response's header and question. Returns None for anything but a response with one question."""
     try:
         _, flags, questions, *_ = _HEADER.unpack_from(message)
-        labels, offset = _name(message, _HEADER.size)
+        labels, offset = _parse_name(message, _HEADER.size)
         record_type, _ = struct.unpack_from("!HH", message, offset)
     except (struct.error, IndexError):
         return None
@@ -104,17 +104,17 @@ def parse_response(message: bytes) -> Response | None:
     return Response(message[:2], name, record_type, outcomes.get(flags & 0xF, "refused"), offset + 4)
 
 
-def first_address(message: bytes, response: Response) -> str:
+def find_first_ipv4(message: bytes, response: Response) -> str:
     """Returns the first IPv4 address among the answers, or an empty string."""
-    return next((address for address in addresses(message, response) if ":" not in address), "")
+    return next((address for address in iter_addresses(message, response) if ":" not in address), "")
 
 
-def addresses(message: bytes, response: Response) -> Iterator[str]:
+def iter_addresses(message: bytes, response: Response) -> Iterator[str]:
     """Yields the IPv4 and IPv6 addresses among the answers."""
     offset = response.question_end
     try:
         for _ in range(_HEADER.unpack_from(message)[3]):
-            _, offset = _name(message, offset)
+            _, offset = _parse_name(message, offset)
             record_type, _, _, length = _RECORD.unpack_from(message, offset)
             offset += _RECORD.size + length
             if record_type in _FAMILIES:
@@ -123,14 +123,14 @@ def addresses(message: bytes, response: Response) -> Iterator[str]:
         pass  # A truncated message has no further answers.
 
 
-def failed(message: bytes, response: Response, outcome: ProbeOutcome) -> bytes:
+def make_error_response(message: bytes, response: Response, outcome: ProbeOutcome) -> bytes:
     """Returns a response to the same question with an error code and no records."""
     flags = _RESPONSE | _RECURSION_DESIRED | _RECURSION_AVAILABLE | _CODES[outcome]
     header = _HEADER.pack(int.from_bytes(response.id), flags, 1, 0, 0, 0)
     return header + message[_HEADER.size : response.question_end]
 
 
-def _name(message: bytes, offset: int) -> tuple[list[bytes], int]:
+def _parse_name(message: bytes, offset: int) -> tuple[list[bytes], int]:
     """Returns the labels before any compression pointer, and the offset after the name."""
     labels: list[bytes] = []
     while 0 < (length := message[offset]) <= _MAX_LABEL_BYTES:

@@ -18,7 +18,7 @@ Exchange: TypeAlias = Callable[[str, bytes], Awaitable[tuple[ProbeOutcome, bytes
 """Sends a query to a name server from inside the pod, and returns the response."""
 
 
-def hosts_of(pid: int) -> dict[str, list[str]]:
+def read_hosts(pid: int) -> dict[str, list[str]]:
     """Returns the addresses in a process's /etc/hosts, by name."""
     found: dict[str, list[str]] = {}
     for line in dns.read_lines(pid, "/etc/hosts", _MAX_HOSTS_BYTES):
@@ -30,25 +30,27 @@ def hosts_of(pid: int) -> dict[str, list[str]]:
     return found
 
 
-async def look_up(name: str, hosts: dict[str, list[str]], resolver: dns.Resolver, ask: Exchange) -> Found:
+async def look_up(
+    name: str, hosts: dict[str, list[str]], resolver: dns.Resolver, exchange: Exchange
+) -> Found:
     """Resolves a name from `hosts`, or else tries each name server until one gives a definite answer."""
     if known := hosts.get(name.lower().rstrip(".")):
         return Found("ok", tuple(known))
     servers = [server for server in resolver.servers[:_MAX_SERVERS] if _is_address(server)]
     outcome: ProbeOutcome = "nxdomain"
     for server in servers:
-        found = await _search(name, resolver, server, ask)
+        found = await _search(name, resolver, server, exchange)
         if found.outcome in ("ok", "nxdomain"):
             return found
         outcome = found.outcome
     return Found(outcome)
 
 
-async def _search(name: str, resolver: dns.Resolver, server: str, ask: Exchange) -> Found:
+async def _search(name: str, resolver: dns.Resolver, server: str, exchange: Exchange) -> Found:
     """Queries one server for each candidate of the name, until one has addresses."""
     failure: ProbeOutcome = "nxdomain"
-    for candidate in _candidates(name, resolver):
-        queries = (_query(candidate, kind, server, ask) for kind in (dns.TYPE_A, dns.TYPE_AAAA))
+    for candidate in _list_candidates(name, resolver):
+        queries = (_query(candidate, kind, server, exchange) for kind in (dns.TYPE_A, dns.TYPE_AAAA))
         ipv4, ipv6 = await asyncio.gather(*queries)
         if addresses := ipv4.addresses + ipv6.addresses:
             return Found("ok", addresses)
@@ -59,25 +61,25 @@ async def _search(name: str, resolver: dns.Resolver, server: str, ask: Exchange)
     return Found(failure)
 
 
-def _candidates(name: str, resolver: dns.Resolver) -> Iterator[str]:
+def _list_candidates(name: str, resolver: dns.Resolver) -> Iterator[str]:
     """Returns the full names to try, in the order of resolv.conf(5).
 
     A name with fewer dots than `ndots` tries the search domains first.
     """
     searched = [] if name.endswith(".") else [f"{name}.{domain}" for domain in resolver.search if domain]
     ordered = [name, *searched] if name.count(".") >= resolver.ndots else [*searched, name]
-    return filter(dns.can_be_asked, ordered)
+    return filter(dns.is_valid_name, ordered)
 
 
-async def _query(name: str, record_type: int, server: str, ask: Exchange) -> Found:
+async def _query(name: str, record_type: int, server: str, exchange: Exchange) -> Found:
     identifier = secrets.token_bytes(2)
-    outcome, reply = await ask(server, dns.with_large_answers(dns.query(identifier, name, record_type)))
+    outcome, reply = await exchange(server, dns.add_edns(dns.encode_query(identifier, name, record_type)))
     if outcome != "ok":
         return Found(outcome)
     response = dns.parse_response(reply)
     if response is None or response.id != identifier:
         return Found("refused")
-    return Found(response.outcome, tuple(dns.addresses(reply, response)))
+    return Found(response.outcome, tuple(dns.iter_addresses(reply, response)))
 
 
 def _is_address(text: str) -> bool:

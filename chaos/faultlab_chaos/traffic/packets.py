@@ -29,15 +29,15 @@ def is_ipv4(packet: bytes) -> bool:
     return packet[0] >> 4 == 4
 
 
-def source_of(packet: bytes) -> bytes:
+def get_source(packet: bytes) -> bytes:
     return packet[12:16] if is_ipv4(packet) else packet[8:24]
 
 
-def destination_of(packet: bytes) -> bytes:
+def get_destination(packet: bytes) -> bytes:
     return packet[16:20] if is_ipv4(packet) else packet[24:40]
 
 
-def layout_of(packet: bytes) -> Layout:
+def parse_layout(packet: bytes) -> Layout:
     if len(packet) < _IPV4_HEADER_BYTES:
         return Layout(0, len(packet), len(packet), len(packet))
     if is_ipv4(packet):
@@ -58,12 +58,12 @@ def layout_of(packet: bytes) -> Layout:
     return Layout(0, start, start, end)
 
 
-def ports_of(packet: bytes, layout: Layout) -> tuple[int, ...]:
+def get_ports(packet: bytes, layout: Layout) -> tuple[int, ...]:
     """Returns the source and the destination port, if the packet has any."""
     return _PORTS.unpack_from(packet, layout.transport) if layout.protocol else ()
 
 
-def reset_for(segment: bytes, layout: Layout) -> bytes:
+def make_reset(segment: bytes, layout: Layout) -> bytes:
     """Returns the TCP reset that the segment's sender could have sent instead of the segment."""
     ports_and_numbers = segment[layout.transport : layout.transport + 12]
     header = ports_and_numbers + struct.pack("!BBHHH", _TCP_HEADER_BYTES << 2, _RST_ACK, 0, 0, 0)
@@ -71,7 +71,7 @@ def reset_for(segment: bytes, layout: Layout) -> bytes:
 
 
 def with_udp_payload(datagram: bytes, layout: Layout, payload: bytes) -> bytes:
-    header = struct.pack("!4H", *ports_of(datagram, layout), _UDP_HEADER_BYTES + len(payload), 0)
+    header = struct.pack("!4H", *get_ports(datagram, layout), _UDP_HEADER_BYTES + len(payload), 0)
     return _with_transport(datagram, layout, header + payload, checksum_at=6)
 
 

@@ -10,7 +10,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Final, Literal
 
-from faultlab_chaos.tracing.processes import tree_of
+from faultlab_chaos.tracing.processes import read_process_tree
 
 SILENCE_S: Final = 0.2
 """A TCP proxy whose backend is gone hangs up within this time, without waiting for a request."""
@@ -25,16 +25,16 @@ _TCP_LISTEN: Final = "0A"
 _UNIX_LISTEN: Final = "00010000"
 
 
-def listeners(process: int) -> dict[int, int | None]:
+def read_listeners(process: int) -> dict[int, int | None]:
     """Returns the TCP port of each listening socket in a process's network, by inode.
 
     None for Unix sockets.
     """
     found: dict[int, int | None] = {}
-    for row in (*_rows(process, "tcp"), *_rows(process, "tcp6")):
+    for row in (*_read_table(process, "tcp"), *_read_table(process, "tcp6")):
         if row[3] == _TCP_LISTEN:
             found[int(row[9])] = int(row[1].rpartition(":")[2], 16)
-    return found | {int(row[6]): None for row in _rows(process, "unix") if row[3] == _UNIX_LISTEN}
+    return found | {int(row[6]): None for row in _read_table(process, "unix") if row[3] == _UNIX_LISTEN}
 
 
 def has_local_peer(client: socket.socket) -> bool:
@@ -43,7 +43,7 @@ def has_local_peer(client: socket.socket) -> bool:
     After a redirect, the client still sees the dialled address, so this looks for the server's socket.
     """
     host, port = client.getsockname()[:2]
-    for row in (*_rows("thread-self", "tcp"), *_rows("thread-self", "tcp6")):
+    for row in (*_read_table("thread-self", "tcp"), *_read_table("thread-self", "tcp6")):
         remote_host, _, remote_port = row[2].partition(":")
         if int(remote_port, 16) == port and _parse_address(remote_host) == ip_address(host):
             return True
@@ -59,10 +59,10 @@ def _parse_address(text: str) -> IPv4Address | IPv6Address:
     return address
 
 
-def sockets_of(process: int) -> set[int]:
+def list_socket_inodes(process: int) -> set[int]:
     """Returns the inodes of the sockets that a process and its descendants have open."""
     found: set[int] = set()
-    for member in tree_of(process):
+    for member in read_process_tree(process):
         with suppress(OSError), os.scandir(f"/proc/{member}/fd") as descriptors:
             for descriptor in descriptors:
                 with suppress(OSError):
@@ -71,7 +71,7 @@ def sockets_of(process: int) -> set[int]:
     return found
 
 
-async def answers(client: socket.socket, address: str, port: int, wait_s: float) -> bool:
+async def is_responsive(client: socket.socket, address: str, port: int, wait_s: float) -> bool:
     """Returns whether a server sends a greeting or reacts to a request, in whatever protocol.
 
     A successful connection alone shows nothing, because the kernel accepts it for a paused process too.
@@ -81,18 +81,18 @@ async def answers(client: socket.socket, address: str, port: int, wait_s: float)
     try:
         async with asyncio.timeout(wait_s):
             await loop.sock_connect(client, (address, port))
-        greeting = await _received(client, SILENCE_S)
+        greeting = await _receive_first_bytes(client, SILENCE_S)
         if greeting is not None:
             return bool(greeting) and not _FROM_A_PROXY.match(greeting)
         client.send(_REQUEST)
         # An empty reply counts: PostgreSQL and TLS servers reject the request by hanging up.
-        reply = await _received(client, wait_s - SILENCE_S)
+        reply = await _receive_first_bytes(client, wait_s - SILENCE_S)
     except OSError:
         return False
     return reply is not None and not _FROM_A_PROXY.match(reply)
 
 
-async def _received(client: socket.socket, wait_s: float) -> bytes | None:
+async def _receive_first_bytes(client: socket.socket, wait_s: float) -> bytes | None:
     """Returns the first bytes that the server sends: empty if it hangs up, and None if it stays silent."""
     # Wait without reading: the data of a read would be lost if its timeout expired in the same loop
     # iteration.
@@ -112,7 +112,7 @@ async def _received(client: socket.socket, wait_s: float) -> bytes | None:
         return b""
 
 
-def _rows(process: int | Literal["thread-self"], table: str) -> list[list[str]]:
+def _read_table(process: int | Literal["thread-self"], table: str) -> list[list[str]]:
     try:
         lines = Path(f"/proc/{process}/net/{table}").read_text(errors="replace").split("\n")
     except OSError:

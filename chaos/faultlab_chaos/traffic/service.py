@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count
-from faultlab_chaos.agent.namespaces import host_namespaces
+from faultlab_chaos.agent.namespaces import read_host_inodes
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.traffic import ProbeOutcome
 from faultlab_chaos.contract.wire import PodRef
@@ -52,7 +52,7 @@ class _Receiver:
 
     def __init__(self) -> None:
         self.inbox = datagrams.Inbox()
-        self.listener = datagrams.bound(socket.SOCK_STREAM)
+        self.listener = datagrams.open_bound_socket(socket.SOCK_STREAM)
         self.listener.listen(_MAX_CONNECTIONS)
         self.arrived = asyncio.Event()
         self._open = {self.inbox.socket, self.listener}
@@ -79,15 +79,15 @@ class _Receiver:
             self._open.add(connection)
             asyncio.get_running_loop().add_reader(connection, self._close, connection)
 
-    def _close(self, which: socket.socket) -> None:
-        asyncio.get_running_loop().remove_reader(which)
+    def _close(self, open_socket: socket.socket) -> None:
+        asyncio.get_running_loop().remove_reader(open_socket)
         with suppress(OSError):
-            which.recv(1024, socket.MSG_DONTWAIT)  # Closing with unread data would send a reset.
-        which.close()
-        self._open.discard(which)
+            open_socket.recv(1024, socket.MSG_DONTWAIT)  # Closing with unread data would send a reset.
+        open_socket.close()
+        self._open.discard(open_socket)
 
 
-class Traffic:
+class TrafficService:
     """Sends and receives the measurement traffic of one node.
 
     Its methods belong to one event loop, and raise RequestRefused.
@@ -95,7 +95,7 @@ class Traffic:
 
     def __init__(self, finder: ContainerFinder) -> None:
         self._finder = finder
-        self._host = host_namespaces()
+        self._host_inodes = read_host_inodes()
         self._threads = ThreadPoolExecutor(_THREADS, "traffic")
         self._receivers: dict[str, _Receiver] = {}
 
@@ -106,7 +106,7 @@ class Traffic:
         with ExitStack() as on_failure:
             for pod in request.pods:
                 name = secrets.token_hex(8)
-                receiver = self._receivers[name] = await self._inside(pod, _Receiver)
+                receiver = self._receivers[name] = await self._run_in_pod(pod, _Receiver)
                 on_failure.callback(self._discard, name)
                 asyncio.get_running_loop().call_later(RECEIVER_LIFETIME_S, self._discard, name)
                 receiver.start()
@@ -123,7 +123,7 @@ class Traffic:
         check_count("datagrams", sum(train.count for train in trains), MAX_DATAGRAMS)
         check_count("ms of gaps", sum(train.count * train.gap_us for train in trains) // 1000, MAX_SENDING_MS)
         for source, source_trains in itertools.groupby(trains, lambda train: train.source):
-            await self._inside(source, partial(datagrams.send, list(source_trains)))
+            await self._run_in_pod(source, partial(datagrams.send, list(source_trains)))
         return traffic.Done()
 
     async def collect(self, request: traffic.CollectTrains) -> traffic.Arrivals:
@@ -163,8 +163,8 @@ class Traffic:
         """Opens one TCP connection from a pod, and returns the outcome and how long the handshake took."""
         loop = asyncio.get_running_loop()
         outcome: ProbeOutcome = "ok"
-        with await self._inside(
-            request.source, lambda: socket.socket(datagrams.family_of(request.address))
+        with await self._run_in_pod(
+            request.source, lambda: socket.socket(datagrams.get_family(request.address))
         ) as client:
             client.setblocking(False)
             _bind_as_probe(client)
@@ -179,23 +179,25 @@ class Traffic:
             took_ms = (loop.time() - began) * 1000
             if outcome != "ok":
                 return traffic.Opened(outcome, took_ms)
-            is_local = await self._inside(request.source, partial(servers.has_local_peer, client))
+            is_local = await self._run_in_pod(request.source, partial(servers.has_local_peer, client))
             return traffic.Opened(outcome, took_ms, is_local)
 
-    async def ask(self, request: traffic.Ask) -> traffic.Answered:
+    async def find_responding_ports(self, request: traffic.Ask) -> traffic.Answered:
         """Returns the requested ports on which one of the pod's containers listens and responds."""
         loop = asyncio.get_running_loop()
-        owners, _ = await loop.run_in_executor(self._threads, self._listening, request.containers)
+        owners, _ = await loop.run_in_executor(self._threads, self._find_listeners, request.containers)
         ports = [port for port in request.ports if port in owners]
 
         async def responds(port: int) -> bool:
-            family = datagrams.family_of(request.address)
-            with await self._inside(owners[port], lambda: socket.socket(family)) as client:
-                return await servers.answers(client, request.address, port, request.wait_ms / 1000)
+            family = datagrams.get_family(request.address)
+            with await self._run_in_pod(owners[port], lambda: socket.socket(family)) as client:
+                return await servers.is_responsive(client, request.address, port, request.wait_ms / 1000)
 
         answered = list(itertools.compress(ports, await asyncio.gather(*map(responds, ports))))
         if answered and request.successor_may_run:
-            _, others_listen = await loop.run_in_executor(self._threads, self._listening, request.containers)
+            _, others_listen = await loop.run_in_executor(
+                self._threads, self._find_listeners, request.containers
+            )
             if others_listen:
                 return traffic.Answered({})
         return traffic.Answered({port: owners[port] for port in answered})
@@ -206,8 +208,8 @@ class Traffic:
         return traffic.Outcomes(outcomes, tuple(address for _, address in results))
 
     async def look_up(self, request: traffic.LookUp) -> traffic.LookedUp:
-        pid = (await asyncio.to_thread(self._container, request.pod)).pid
-        hosts, resolver = await asyncio.to_thread(lambda: (lookups.hosts_of(pid), dns.resolver_of(pid)))
+        pid = (await asyncio.to_thread(self._find_container, request.pod)).pid
+        hosts, resolver = await asyncio.to_thread(lambda: (lookups.read_hosts(pid), dns.read_resolver(pid)))
 
         async def send_query(server: str, query: bytes) -> tuple[ProbeOutcome, bytes]:
             destination, wait_ms = (server, dns.PORT), request.wait_ms // 2
@@ -223,11 +225,11 @@ class Traffic:
 
         return traffic.LookedUp(tuple(await asyncio.gather(*map(find, request.names))))
 
-    async def detours(self, request: traffic.FindDetours) -> traffic.Detours:
+    async def find_detours(self, request: traffic.FindDetours) -> traffic.Detours:
         """Returns the pods that have a shaper's interface."""
         found: list[str] = []
         for pod in request.pods:
-            interfaces = await self._inside(pod, socket.if_nameindex)
+            interfaces = await self._run_in_pod(pod, socket.if_nameindex)
             if any(name.startswith(NAME_PREFIX) for _, name in interfaces):
                 found.append(pod.name)
         return traffic.Detours(tuple(found))
@@ -237,12 +239,12 @@ class Traffic:
             ip_address(request.address)  # A name would be resolved in the node's network.
         except ValueError as error:
             raise RequestRefused(str(error)) from error
-        family = datagrams.family_of(request.address)
-        with await self._inside(request.source, lambda: socket.socket(family)) as client:
+        family = datagrams.get_family(request.address)
+        with await self._run_in_pod(request.source, lambda: socket.socket(family)) as client:
             return await fetch.fetch(client, request)
 
     async def watch(self, request: traffic.WatchConnections) -> traffic.SeenConnections:
-        with closing(await self._inside(request.pod, lambda: Netlink(SOCK_DIAG))) as diagnostics:
+        with closing(await self._run_in_pod(request.pod, lambda: Netlink(SOCK_DIAG))) as diagnostics:
             try:
                 observed = await connections.watch(diagnostics, request.window_ms / 1000)
             except OSError as error:
@@ -267,7 +269,7 @@ class Traffic:
         return (await sent)[0]
 
     async def _resolve(self, query: traffic.Query, wait_ms: int) -> tuple[ProbeOutcome, str]:
-        resolver = await asyncio.to_thread(lambda: dns.resolver_of(self._container(query.pod).pid))
+        resolver = await asyncio.to_thread(lambda: dns.read_resolver(self._find_container(query.pod).pid))
         if not resolver.servers:
             raise RequestRefused(f"pod {query.pod.name} has no name server in its /etc/resolv.conf")
         services = next(
@@ -275,21 +277,21 @@ class Traffic:
         )
         name = query.name or f"kubernetes.default.{services}"
         if query.tests:
-            message = dns.query(traffic.tag_of(query.tests)[:2], name, traffic.TEST_QUERY_TYPE)
+            message = dns.encode_query(traffic.make_tag(query.tests)[:2], name, traffic.TEST_QUERY_TYPE)
         else:
-            message = dns.query(secrets.token_bytes(2), name, dns.TYPE_A)
+            message = dns.encode_query(secrets.token_bytes(2), name, dns.TYPE_A)
         server = (resolver.servers[0], dns.PORT)
         outcome, reply = await self._exchange(query.pod, socket.SOCK_DGRAM, server, message, wait_ms)
         if outcome != "ok":
             return outcome, ""
         response = dns.parse_response(reply)
-        return (response.outcome, dns.first_address(reply, response)) if response else ("refused", "")
+        return (response.outcome, dns.find_first_ipv4(reply, response)) if response else ("refused", "")
 
     async def _exchange(
         self,
         pod: PodRef,
         kind: socket.SocketKind,
-        to: tuple[str, int],
+        destination: tuple[str, int],
         message: bytes,
         wait_ms: int,
         *,
@@ -300,13 +302,15 @@ class Traffic:
         Returns the outcome and the reply, which is empty at end of stream.
         """
         loop = asyncio.get_running_loop()
-        with await self._inside(pod, lambda: socket.socket(datagrams.family_of(to[0]), kind)) as client:
+        with await self._run_in_pod(
+            pod, lambda: socket.socket(datagrams.get_family(destination[0]), kind)
+        ) as client:
             client.setblocking(False)
             if as_probe:
                 _bind_as_probe(client)
             try:
                 async with asyncio.timeout(wait_ms / 1000):
-                    await loop.sock_connect(client, to)
+                    await loop.sock_connect(client, destination)
                     await loop.sock_sendall(client, message)
                     return "ok", await loop.sock_recv(client, 4096)
             except TimeoutError:
@@ -316,7 +320,7 @@ class Traffic:
             except OSError:
                 return "unreachable", b""
 
-    def _listening(self, containers: tuple[PodRef, ...]) -> tuple[dict[int, PodRef], bool]:
+    def _find_listeners(self, containers: tuple[PodRef, ...]) -> tuple[dict[int, PodRef], bool]:
         """Returns which of a pod's containers listens on each TCP port, and whether any other process
         listens.
         """
@@ -326,8 +330,8 @@ class Traffic:
             # Without the pod's uid, a container that has ended does not lead to the pod's sandbox.
             (container,) = self._finder.find([replace(ref, uid="")]).values()
             if isinstance(container, Container):
-                listeners = listeners or servers.listeners(container.pid)
-                container_by_socket |= dict.fromkeys(servers.sockets_of(container.pid), ref)
+                listeners = listeners or servers.read_listeners(container.pid)
+                container_by_socket |= dict.fromkeys(servers.list_socket_inodes(container.pid), ref)
         owners = {
             port: container_by_socket[inode]
             for inode, port in listeners.items()
@@ -335,18 +339,18 @@ class Traffic:
         }
         return owners, bool(listeners.keys() - container_by_socket.keys())
 
-    def _container(self, pod: PodRef) -> Container:
+    def _find_container(self, pod: PodRef) -> Container:
         container = self._finder.find([pod])[pod]
         if isinstance(container, ChaosError):
             raise RequestRefused(str(container))
         return container
 
-    async def _inside(self, pod: PodRef, work: Callable[[], T]) -> T:
+    async def _run_in_pod(self, pod: PodRef, work: Callable[[], T]) -> T:
         """Runs `work` in the pod's network namespace, on a worker thread. Raises RequestRefused."""
 
         def enter() -> T:
-            with self._finder.open(self._container(pod)) as namespace:
-                if namespace.inode in self._host:
+            with self._finder.open(self._find_container(pod)) as namespace:
+                if namespace.inode in self._host_inodes:
                     raise RequestRefused("it uses the node's own network (hostNetwork)")
                 return namespace.run(work)
 

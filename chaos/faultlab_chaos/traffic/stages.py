@@ -29,18 +29,18 @@ class Stage(Generic[EffectT]):
         self.effect = effect
         self.counter = counter
         self.healed = False
-        self._chance = rng
+        self._rng = rng
 
     def admit(self, packet: bytes, at: float) -> Output:
         """Takes a packet that arrives at time `at`, and returns the packets that leave, with their times."""
         raise NotImplementedError
 
-    def released(self, packet: bytes, entered: float, due: float, now: float) -> None:
+    def on_release(self, packet: bytes, entered: float, due: float, now: float) -> None:
         """Records the time that a held packet really spent here, including any lateness of this process."""
 
-    def _hits(self, chance: float) -> bool:
+    def _draw_hit(self, chance: float) -> bool:
         """Returns True with probability `chance`, and counts the packet."""
-        hit = self._chance.random() < chance
+        hit = self._rng.random() < chance
         self.counter.seen += 1
         self.counter.hit += hit
         return hit
@@ -51,57 +51,61 @@ class LossStage(Stage[effects.Loss]):
 
     def admit(self, packet: bytes, at: float) -> Output:
         loss = self.effect
-        if self._chance.random() < (loss.leave_burst if self._in_burst else loss.enter_burst):
+        if self._rng.random() < (loss.leave_burst if self._in_burst else loss.enter_burst):
             self._in_burst = not self._in_burst
-        return () if self._hits(loss.burst_chance if self._in_burst else loss.chance) else ((at, packet),)
+        return () if self._draw_hit(loss.burst_chance if self._in_burst else loss.chance) else ((at, packet),)
 
 
 class CorruptStage(Stage[effects.Corrupt]):
     def admit(self, packet: bytes, at: float) -> Output:
-        _, transport, payload, end = packets.layout_of(packet)
-        if transport >= end or not self._hits(self.effect.chance):
+        _, transport, payload, end = packets.parse_layout(packet)
+        if transport >= end or not self._draw_hit(self.effect.chance):
             return ((at, packet),)
         changed = bytearray(packet)
-        index = self._chance.randrange(payload if payload < end else transport, end)
-        changed[index] ^= 1 << self._chance.randrange(8)
+        index = self._rng.randrange(payload if payload < end else transport, end)
+        changed[index] ^= 1 << self._rng.randrange(8)
         return ((at, bytes(changed)),)
 
 
 class DuplicateStage(Stage[effects.Duplicate]):
     def admit(self, packet: bytes, at: float) -> Output:
-        return ((at, packet),) * (2 if self._hits(self.effect.chance) else 1)
+        return ((at, packet),) * (2 if self._draw_hit(self.effect.chance) else 1)
 
 
 class ResetStage(Stage[effects.Reset]):
     def admit(self, packet: bytes, at: float) -> Output:
-        layout = packets.layout_of(packet)
-        if layout.protocol == packets.TCP and layout.payload < layout.end and self._hits(self.effect.chance):
+        layout = packets.parse_layout(packet)
+        if (
+            layout.protocol == packets.TCP
+            and layout.payload < layout.end
+            and self._draw_hit(self.effect.chance)
+        ):
             return _reset(packet, layout, at)
         return ((at, packet),)
 
 
 def _reset(segment: bytes, layout: packets.Layout, at: float) -> Output:
     """Returns a reset and then the segment, which finds no socket, so the receiver resets the sender too."""
-    return (at, packets.reset_for(segment, layout)), (at, segment)
+    return (at, packets.make_reset(segment, layout)), (at, segment)
 
 
 class DnsStage(Stage[effects.Dns]):
     def admit(self, packet: bytes, at: float) -> Output:
-        layout = packets.layout_of(packet)
+        layout = packets.parse_layout(packet)
         length_prefix = 2 if layout.protocol == packets.TCP else 0
         message = packet[layout.payload + length_prefix : layout.end]
         response = dns.parse_response(message)
         if (
             response is None
             or not any(fnmatchcase(response.name, pattern) for pattern in self.effect.patterns)
-            or not self._hits(self.effect.chance)
+            or not self._draw_hit(self.effect.chance)
         ):
             return ((at, packet),)
         if self.effect.failure == "timeout":
             return ()
         if layout.protocol == packets.TCP:
             return _reset(packet, layout, at)  # A shorter response would break the stream's numbering.
-        failure = dns.failed(message, response, self.effect.failure)
+        failure = dns.make_error_response(message, response, self.effect.failure)
         return ((at, packets.with_udp_payload(packet, layout, failure)),)
 
 
@@ -121,7 +125,7 @@ class RateStage(Stage[effects.Rate]):
         self._free_at = max(self._free_at, at) + len(packet) * byte_s
         return ((self._free_at, packet),)
 
-    def released(self, packet: bytes, entered: float, due: float, now: float) -> None:
+    def on_release(self, packet: bytes, entered: float, due: float, now: float) -> None:
         if entered < self._last_due:  # Only a packet that queued behind another shows the link's rate.
             self.counter.amount += len(packet) * 8
             self.counter.seconds += now - self._last_release
@@ -131,19 +135,19 @@ class RateStage(Stage[effects.Rate]):
 class DelayStage(Stage[effects.Delay]):
     def admit(self, packet: bytes, at: float) -> Output:
         delay = self.effect
-        if not self._hits(delay.chance):
+        if not self._draw_hit(delay.chance):
             return ((at, packet),)
-        jitter_ms = self._chance.uniform(-delay.jitter_ms, delay.jitter_ms)
+        jitter_ms = self._rng.uniform(-delay.jitter_ms, delay.jitter_ms)
         return ((at + max(0.0, delay.time_ms + jitter_ms) / 1000, packet),)
 
-    def released(self, _packet: bytes, entered: float, _due: float, now: float) -> None:
+    def on_release(self, _packet: bytes, entered: float, _due: float, now: float) -> None:
         self.counter.amount += 1
         self.counter.seconds += now - entered
 
 
 class ReorderStage(Stage[effects.Reorder]):
     def admit(self, packet: bytes, at: float) -> Output:
-        return ((at + self.effect.by_ms / 1000 if self._hits(self.effect.chance) else at, packet),)
+        return ((at + self.effect.by_ms / 1000 if self._draw_hit(self.effect.chance) else at, packet),)
 
 
 STAGES: Final[dict[type[effects.Effect], type[Stage[Any]]]] = {
@@ -158,7 +162,7 @@ STAGES: Final[dict[type[effects.Effect], type[Stage[Any]]]] = {
 }
 
 
-def certain(effect: effects.Effect) -> effects.Effect:
+def make_certain(effect: effects.Effect) -> effects.Effect:
     """Returns the effect with a chance of 1, as it is applied to the probes that test it."""
     match effect:
         case effects.Rate():

@@ -23,7 +23,7 @@ from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.witness import manifests
 from faultlab_cli.witness.workflows import Workflow
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.network.effects import rate_effect
+from faultlab_operator.faults.network.effects import make_rate_effect
 from faultlab_operator.resources.base import API_VERSION, DNS_LABEL
 from faultlab_operator.scenario.nemesis.plan import plan_errors
 from faultlab_operator.scenario.resource import ScenarioSpec
@@ -177,7 +177,7 @@ class Converter:
         try:
             self._admission.admit(manifest)
             if "rate" in spec:
-                rate_effect(spec["rate"], None)
+                make_rate_effect(spec["rate"], None)
         except (CliError, Refusal) as error:
             raise NoEquivalent(f"the lab would refuse the result: {error}") from error
 

@@ -19,7 +19,7 @@ from cronsim import CronSim
 from faultlab_cli.convert.draft import NoEquivalent, format_ms
 from faultlab_cli.witness.claims import seconds
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.rounds import next_time
+from faultlab_operator.faults.rounds import compute_next_time
 
 EVERY: Final = "@every "
 _ZONE: Final = re.compile(r"(?:CRON_)?TZ=(\S*) +")
@@ -44,7 +44,7 @@ def translate(schedule: str) -> str:
     elif len(fields := schedule.split()) in (5, 6):
         schedule = _translate_fields(fields)
     try:
-        next_time(schedule, _LEAP_YEAR, _LEAP_YEAR)
+        compute_next_time(schedule, _LEAP_YEAR, _LEAP_YEAR)
     except Refusal as error:
         raise NoEquivalent(f"the lab would refuse the result: {error}") from error
     return schedule
@@ -79,9 +79,9 @@ def _normalized(field: str) -> str:
 def intervals_ms(schedule: str) -> tuple[float, float]:
     """Returns the shortest and the longest interval between the times of a translated schedule."""
     if schedule.startswith("@"):
-        times = [next_time(schedule, _LEAP_YEAR, _LEAP_YEAR)]
+        times = [compute_next_time(schedule, _LEAP_YEAR, _LEAP_YEAR)]
         for _ in range(1 if schedule.startswith(EVERY) else 13):  # Months differ in length.
-            times.append(next_time(schedule, times[-1], _LEAP_YEAR))
+            times.append(compute_next_time(schedule, times[-1], _LEAP_YEAR))
         intervals = [later - earlier for earlier, later in pairwise(times)]
     else:
         *clock, days, months, weekdays = schedule.split()

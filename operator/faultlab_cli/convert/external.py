@@ -10,7 +10,7 @@ from faultlab_cli.convert.draft import Draft, NoEquivalent
 from faultlab_cli.manifest_files import Document
 from faultlab_cli.witness.manifests import Spec, host_and_port
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.network.external import network_of
+from faultlab_operator.faults.network.external import normalize_network
 from faultlab_operator.faults.network.resource import MAX_HOSTS
 
 _SERVICE: Final = re.compile(r".*\.svc(\.cluster\.local)?\.?|kubernetes\.default")
@@ -55,7 +55,7 @@ def _by_ports(spec: Spec, draft: Draft) -> dict[tuple[int, ...], list[str]]:
     ports_by_host: dict[str, set[int]] = {}
     for host, port in map(host_and_port, spec.external_targets):
         try:
-            network_of(host)
+            normalize_network(host)
         except Refusal as error:
             raise NoEquivalent(f"externalTargets: {error}") from error
         if _SERVICE.fullmatch(host):

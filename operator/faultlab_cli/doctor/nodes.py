@@ -70,7 +70,7 @@ def print_support(cluster: ClusterSupport, console: Console, output: Output) -> 
         groups.setdefault(msgspec.structs.replace(node, node="", error=""), []).append(node)
     for nodes in sorted(groups.values(), key=len, reverse=True):
         console.print(_heading(nodes))
-        console.print(_table(nodes))
+        console.print(_build_table(nodes))
         console.print()
     if cluster.error:
         console.print(Text(f"Only nodes with a pod of the lab are shown: {cluster.error}"))
@@ -88,7 +88,7 @@ def _heading(nodes: Sequence[NodeSupport]) -> Text:
     return Text.assemble((title, "bold"), details)
 
 
-def _table(nodes: Sequence[NodeSupport]) -> Table:
+def _build_table(nodes: Sequence[NodeSupport]) -> Table:
     """Builds the table of a group of equal nodes.
 
     Faults with the same result share a row, supported first.

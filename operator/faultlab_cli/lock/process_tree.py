@@ -39,7 +39,7 @@ class ProcessTree:
             if root not in found:
                 with suppress(psutil.Error):
                     found |= dict.fromkeys([root, *root.children(recursive=True)])
-        self._known = [process for process in found if _runs(process)]
+        self._known = [process for process in found if _is_running(process)]
         return self._known
 
     def terminate(self) -> None:
@@ -70,7 +70,7 @@ class ProcessTree:
         return bool(children)
 
 
-def _runs(process: psutil.Process) -> bool:
+def _is_running(process: psutil.Process) -> bool:
     try:
         # A process whose main thread has exited looks like a zombie while its other threads work.
         zombie = process.status() == psutil.STATUS_ZOMBIE and process.num_threads() <= 1

@@ -75,7 +75,7 @@ def print_verdict(
         if record.folded:
             console.print(f"  {record.title}: see the report.", style="dim", markup=False)
         else:
-            rendered = _table(record.heads, record.rows, console.width)
+            rendered = _build_table(record.heads, record.rows, console.width)
             console.print(Text(f"  {record.title}", style="italic"), rendered)
     if details:
         console.print(Group(*details, Text()))
@@ -93,7 +93,7 @@ def print_verdict(
         elif proof:
             printed_proofs.append(proof)
             for table in proof:
-                rendered = _table(
+                rendered = _build_table(
                     table.heads, table.rows, console.width - 1
                 )  # Indented by 3, without 2 edges.
                 rendered.show_edge = False
@@ -151,10 +151,10 @@ def _print_lesson(console: Console, verdict: VerdictDocument, lesson: Summary) -
 def _parts(parts: Sequence[PartRecord], width: int) -> Table:
     """Renders a row for each of the compared components, such as the backends of a lock."""
     rows = [(part.name, part.expected, part.why, part.happened) for part in parts]
-    return _table(("", "expected", "why", "happened"), rows, width)
+    return _build_table(("", "expected", "why", "happened"), rows, width)
 
 
-def _table(heads: Sequence[str], rows: Sequence[Sequence[str]], width: int) -> Table:
+def _build_table(heads: Sequence[str], rows: Sequence[Sequence[str]], width: int) -> Table:
     body = [[Text(name, style="bold"), *map(Text, cells)] for name, *cells in rows]
     return fitted_table([Text(head) for head in heads], [body], width)
 

@@ -8,7 +8,7 @@ from faultlab.sim.hardware.network import Network
 from faultlab_chaos.contract import effects
 from faultlab_chaos.contract.wire import Counter
 from faultlab_chaos.traffic.stages import STAGES, Stage
-from faultlab_operator.faults.network.figures import effect_count, figures
+from faultlab_operator.faults.network.figures import compute_figures, make_effect_count
 from faultlab_operator.faults.network.resource import NetworkFault
 
 
@@ -29,7 +29,7 @@ class _Link:
                 passed += [(at, due) for due, _ in stage.admit(message, at)]
             for at, due in passed:
                 if due > at:
-                    stage.released(message, at, due, due)
+                    stage.on_release(message, at, due, due)
             times = [due for _, due in passed]
         return [max(arrival_ns, round(time_s * 1e9)) for time_s in times]
 
@@ -63,6 +63,6 @@ class DegradedLinks:
         for channel, link in self._links.items():
             channel.faults.remove(link)
         self._fault.status.counts = [
-            effect_count("", "", name, counter) for name, counter in self._counters.items()
+            make_effect_count("", "", name, counter) for name, counter in self._counters.items()
         ]
-        return "; ".join(figure.text for figure in figures(self._fault)).replace("packet", "message")
+        return "; ".join(figure.text for figure in compute_figures(self._fault)).replace("packet", "message")

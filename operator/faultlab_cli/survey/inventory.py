@@ -13,7 +13,7 @@ from faultlab_cli.survey.entrances import ROUTES, Entrance, Route, behind, entra
 from faultlab_cli.survey.settings import labels_of
 from faultlab_cli.survey.workloads import BUILT_IN, Source, Surroundings, Workload, sources_of, workload_from
 from faultlab_operator.faults.partition.resource import ZONE_LABEL
-from faultlab_operator.faults.pods import protection
+from faultlab_operator.faults.pods import explain_protection
 from faultlab_operator.resources.base import DNS_LABEL
 from faultlab_operator.systems.existing.selection import LONGEST_NAME
 
@@ -191,7 +191,9 @@ def _why_left_out(source: Source, namespace: str) -> str:
         return "has no label by which its pods could be selected"
     if any(len(pod["metadata"]["name"]) > LONGEST_NAME for pod in source.pods):
         return f"has a pod whose name is longer than the {LONGEST_NAME} characters that a fault can name"
-    return protection({**source.template, "metadata": {"namespace": namespace, "labels": source.labels}})
+    return explain_protection(
+        {**source.template, "metadata": {"namespace": namespace, "labels": source.labels}}
+    )
 
 
 def _called_by(

@@ -17,7 +17,7 @@ from faultlab_cli.survey.selectors import target_of
 from faultlab_cli.survey.workloads import Workload
 from faultlab_operator.common.containers import MESH_SIDECARS
 from faultlab_operator.common.formatting import names
-from faultlab_operator.faults.roles import MOST
+from faultlab_operator.faults.roles import MAX_TARGETS
 from faultlab_operator.systems.existing.resource import MOST_MEMBERS
 
 _NO_ERRORS: Final = {"check": "errorRate", "atMost": "0", "during": "fault"}
@@ -245,7 +245,7 @@ class Experiments:
                 (port,) = self._ports(service.first)
                 is_grpc = port.protocol == "gRPC"
                 status = {"grpcStatus": "UNAVAILABLE"} if is_grpc else {"statusCode": 503}
-                target, victim = service.some(MOST)
+                target, victim = service.some(MAX_TARGETS)
                 fault_manifest = fault("HttpFault", target=target, port=port.pod_port, percent=30, **status)
                 title = f"Answer 30 % of the calls to {victim} with {'UNAVAILABLE' if is_grpc else 503}"
                 why = self._called(service)
@@ -356,14 +356,16 @@ class Experiments:
                 "every drain is an outage"
             )
             return
-        target, victim = component.some(MOST)
+        target, victim = component.some(MAX_TARGETS)
         why = (
             "Its PodDisruptionBudget must keep enough pods serving."
             if front.has_budget
             else "It has no PodDisruptionBudget, so nothing makes a drain wait for their successors."
         )
         title = f"Evict {victim} as a drain of its nodes does"
-        yield self._replace("evict", target, title, why, min(front.replicas, MOST) if front.has_budget else 1)
+        yield self._replace(
+            "evict", target, title, why, min(front.replicas, MAX_TARGETS) if front.has_budget else 1
+        )
 
     def _replace(self, action: str, target: Document, title: str, why: str, steps: int) -> Proposal:
         front = self._front.first
@@ -375,12 +377,16 @@ class Experiments:
         if action == "delete":
             ready = self._stays_ready(but=1)
         elif action == "evict" and not front.has_budget:
-            ready = self._stays_ready(but=MOST)
+            ready = self._stays_ready(but=MAX_TARGETS)
         else:  # The strategy or the budget says how many may go at a time.
             ready = [_SOME_READY] if self._endpoints > 1 else []
         proposal = self._propose(action, self._front, title, why, fault_manifest, bound, *ready, _restarts(0))
         # Users keep their connections, so too few of them may all miss the pods that go.
-        users = max(proposal.users, math.ceil(front.replicas / MOST)) if action == "evict" else proposal.users
+        users = (
+            max(proposal.users, math.ceil(front.replicas / MAX_TARGETS))
+            if action == "evict"
+            else proposal.users
+        )
         extra_s = _START_S + steps * (ready_s + front.grace_s)
         return proposal._replace(extra_s=extra_s, users=users, reconnects=False)
 

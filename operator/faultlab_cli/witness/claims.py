@@ -4,7 +4,7 @@ import re
 from typing import Final, NamedTuple, Self
 
 from faultlab_cli.errors import CliError
-from faultlab_operator.faults.network.figures import bit_rate
+from faultlab_operator.faults.network.figures import format_bit_rate
 
 _NUMBER: Final = r"([0-9]{1,18}(?:\.[0-9]*)?|\.[0-9]+)"
 _SECONDS: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
@@ -87,6 +87,6 @@ class LinkClaim(NamedTuple):
             *([f"delay {self.delay_ms:g}{jitter} ms"] if self.delay_ms else []),
             *(f"{name} {value * 100:g} %" for name, value in shares.items() if value),
             *(["reordering"] if self.undelayed else []),
-            *([f"rate {bit_rate(self.bits_per_s)}"] if self.bits_per_s else []),
+            *([f"rate {format_bit_rate(self.bits_per_s)}"] if self.bits_per_s else []),
         ]
         return ", ".join(parts) or "an undisturbed link"

@@ -22,7 +22,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.witness.manifests import API_VERSION, Selector
 from faultlab_kube.remote.client import PodName
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.pods import PodAt, addresses_of, located, located_network
+from faultlab_operator.faults.pods import PodLocation, get_addresses, locate_container, locate_network
 from faultlab_operator.kube.agent_key import SECRET
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 from faultlab_operator.kube.shared_key import text_in
@@ -32,12 +32,12 @@ T = TypeVar("T")
 _TIMEOUT_S: Final = 15.0
 
 
-def locate(pod: Document, container: str | None = None) -> PodAt:
+def locate(pod: Document, container: str | None = None) -> PodLocation:
     """Returns where the pod's container runs. Raises AgentError if there is nothing to measure."""
-    location, name = located(pod, container), pod["metadata"]["name"]
+    location, name = locate_container(pod, container), pod["metadata"]["name"]
     if location is not None:
         return location
-    if container is None or located_network(pod) is None:
+    if container is None or locate_network(pod) is None:
         raise AgentError(f"pod {name} is not running")
     raise AgentError(f"pod {name} has no started container {container}")
 
@@ -99,7 +99,7 @@ class Cluster(ExitStack):
         """Returns the addresses of the namespace's pods and, if they can be read, of its Services."""
         addresses: list[str] = []
         for pod in self._list("pods", namespace, {}):
-            addresses += addresses_of(pod)
+            addresses += get_addresses(pod)
         with suppress(ApiError):
             for service in self._list("services", namespace, {}):
                 addresses += [ip for ip in service["spec"].get("clusterIPs") or () if ip != "None"]
@@ -124,13 +124,13 @@ class Cluster(ExitStack):
         except (ApiError, KeyError, ValueError):
             return None
 
-    def operator_pod(self) -> PodAt:
+    def operator_pod(self) -> PodLocation:
         """Returns the operator's pod, which is under no fault and so serves as a control.
 
         Raises AgentError.
         """
         for pod in self._list("pods", self._lab_namespace, {APP_NAME: "faultlab-operator"}):
-            if (location := located(pod)) is not None and location.runs:
+            if (location := locate_container(pod)) is not None and location.is_running:
                 return location
         raise AgentError("the lab's operator, whose pod serves as the control, is not running")
 
@@ -168,12 +168,12 @@ class Cluster(ExitStack):
     def _port(self, node: str) -> int:
         """Returns a local port that leads to the node's agent, and opens it on first use."""
         if node not in self._ports:
-            agents = map(located, self._list("pods", self._lab_namespace, {APP_NAME: AGENT_APP}))
+            agents = map(locate_container, self._list("pods", self._lab_namespace, {APP_NAME: AGENT_APP}))
             agent = next(
                 (
                     location
                     for location in agents
-                    if location is not None and location.runs and location.node == node
+                    if location is not None and location.is_running and location.node == node
                 ),
                 None,
             )

@@ -17,7 +17,7 @@ from faultlab_cli.witness.manifests import Experiment, Spec, Stressor
 from faultlab_operator.common.containers import container_spec, container_status
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network.figures import TOLERANCE, TOLERANCE_MS
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.resources.quantity import quantity
 
 _WINDOW_MS: Final = 3000
@@ -198,10 +198,10 @@ async def _dns(experiment: Experiment, target: Target) -> Result:
     if patterns and "*" not in patterns and not (exact or target.lookups):
         return Result("inconclusive", "all patterns have wildcards: give a matching name with --lookup")
 
-    async def resolve(at: PodAt, name: str) -> traffic.Outcomes:
-        request = traffic.Resolve((traffic.Query(at.ref, name),) * 3, _WINDOW_MS)
+    async def resolve(pod: PodLocation, name: str) -> traffic.Outcomes:
+        request = traffic.Resolve((traffic.Query(pod.ref, name),) * 3, _WINDOW_MS)
         return await target.cluster.post(
-            at.node, "/v1/traffic/resolve", request, traffic.Outcomes, _WINDOW_MS
+            pod.node, "/v1/traffic/resolve", request, traffic.Outcomes, _WINDOW_MS
         )
 
     results = []

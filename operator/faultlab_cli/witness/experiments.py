@@ -23,7 +23,7 @@ from faultlab_cli.witness.manifests import Experiment, Selection, Selector
 from faultlab_operator.common.containers import container_names
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.pods import PodAt, located_network, protection
+from faultlab_operator.faults.pods import PodLocation, explain_protection, locate_network
 
 MAX_PODS: Final = 32
 _AT_ONCE: Final = 3
@@ -53,9 +53,9 @@ class Witness:
         self._port = port
         self._lookups = lookups
         self._slots = asyncio.Semaphore(_AT_ONCE)
-        self._senders: defaultdict[PodAt, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._senders: defaultdict[PodLocation, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._findings: list[Finding] = []
-        self._links: dict[tuple[PodAt, PodAt], asyncio.Task[Verdict]] = {}
+        self._links: dict[tuple[PodLocation, PodLocation], asyncio.Task[Verdict]] = {}
 
     async def report(self, now: Callable[[], datetime] = lambda: datetime.now(UTC)) -> Report:
         """Measures the experiment, and returns its verdict with all findings."""
@@ -168,15 +168,19 @@ class Witness:
             assert self._spec.http is not None
             target, names = locate(pod), {selected_pod["metadata"]["name"] for selected_pod in selected}
             neighbours = self._cluster.select(Selector(), target.ref.namespace)
-            locations = (located_network(neighbour) for neighbour in neighbours if not protection(neighbour))
-            others = (other for other in locations if other and other.runs and other.ref.name not in names)
+            locations = (
+                locate_network(neighbour) for neighbour in neighbours if not explain_protection(neighbour)
+            )
+            others = (
+                other for other in locations if other and other.is_running and other.ref.name not in names
+            )
             source = next(others, None) or self._cluster.operator_pod()
             return await witness_http(self._cluster, source, target, self._spec.http)
 
         return await self._measured(pod["metadata"]["name"], measure())
 
     async def _traffic_of(self, pod: Document) -> Verdict:
-        spec, location = self._spec, located_network(pod)
+        spec, location = self._spec, locate_network(pod)
         if location is None:
             return self._note(Finding(pod["metadata"]["name"], "inconclusive", "the pod is not running"))
         verdicts = []
@@ -198,7 +202,7 @@ class Witness:
             return self._note(Finding(subject, "inconclusive", str(error)))
         return self._note(Finding(subject, result.verdict, result.measured, result.figures or {}))
 
-    async def _links_of(self, pod: Document, location: PodAt) -> Verdict:
+    async def _links_of(self, pod: Document, location: PodLocation) -> Verdict:
         spec = self._spec
         anybody = Selection(Selector(namespaces=(location.ref.namespace,)), "all")
         selection = self._narrowed(spec.target, ".Target") if spec.target else anybody
@@ -210,14 +214,14 @@ class Witness:
         candidates.sort(
             key=lambda candidate: candidate["metadata"].get("ownerReferences") != owner
         )  # Its siblings first.
-        locations = map(located_network, candidates)
-        peers = [peer for peer in locations if peer and peer.runs and peer.ref.uid != location.ref.uid]
+        locations = map(locate_network, candidates)
+        peers = [peer for peer in locations if peer and peer.is_running and peer.ref.uid != location.ref.uid]
         peers = peers if spec.target else peers[:_SAMPLED_PEERS]
         if not 0 < len(peers) <= MAX_PODS:
             reason = f"{len(peers)} running pods are at the other end; 1 to {MAX_PODS} can be measured"
             return self._note(Finding(location.ref.name, "inconclusive", reason))
 
-        async def measure_peer(peer: PodAt) -> Verdict:
+        async def measure_peer(peer: PodLocation) -> Verdict:
             edges = {
                 "to": [(location, peer)],
                 "from": [(peer, location)],
@@ -229,7 +233,7 @@ class Witness:
         _, maximum = selection.bounds(len(candidates), spec.rounds_up)
         return some_of(await asyncio.gather(*map(measure_peer, peers)), minimum, maximum)
 
-    def _link(self, source: PodAt, target: PodAt) -> asyncio.Task[Verdict]:
+    def _link(self, source: PodLocation, target: PodLocation) -> asyncio.Task[Verdict]:
         """Returns the task that measures one direction of a link. Each direction is measured only once."""
 
         async def measure() -> Verdict:

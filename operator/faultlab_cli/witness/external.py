@@ -15,14 +15,14 @@ from faultlab_cli.witness.manifests import Spec, host_and_port
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.network.figures import TOLERANCE
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 
 _WINDOW_MS: Final = 3000
 _LOOKUP_MS: Final = 2000
 _MAX_NAMES: Final = 64
 
 
-async def witness_external(agents: AgentClient, pod: PodAt, spec: Spec, inside: AddressSet) -> Result:
+async def witness_external(agents: AgentClient, pod: PodLocation, spec: Spec, inside: AddressSet) -> Result:
     """Measures a NetworkChaos on the pod's connections to its external targets. Raises AgentError.
 
     `inside` are the cluster's own addresses, which are ignored even if a target's range contains them.
@@ -49,7 +49,7 @@ async def witness_external(agents: AgentClient, pod: PodAt, spec: Spec, inside: 
     )
 
 
-async def _addresses(agents: AgentClient, pod: PodAt, hosts: Sequence[str]) -> dict[str, AddressSet]:
+async def _addresses(agents: AgentClient, pod: PodLocation, hosts: Sequence[str]) -> dict[str, AddressSet]:
     resolved = dict.fromkeys(hosts, AddressSet())
     for host in hosts:
         with suppress(ValueError):  # A name.

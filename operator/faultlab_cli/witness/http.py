@@ -14,7 +14,7 @@ from faultlab_cli.witness.findings import Result, all_of, confirmed_if
 from faultlab_cli.witness.http_spec import HttpSpec, Patch, Replace
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.network.figures import TOLERANCE
-from faultlab_operator.faults.pods import PodAt, ways
+from faultlab_operator.faults.pods import PodLocation, find_reachable_addresses
 
 _REQUESTS: Final = 3
 _SERVER_MS: Final = 50
@@ -22,11 +22,13 @@ _SERVER_MS: Final = 50
 _PATIENCE_MS: Final = 3000
 
 
-async def witness_http(agents: AgentClient, source: PodAt, target: PodAt, spec: HttpSpec) -> Result:
+async def witness_http(
+    agents: AgentClient, source: PodLocation, target: PodLocation, spec: HttpSpec
+) -> Result:
     """Sends requests from `source` to `target`, and judges the responses by the spec. Raises AgentError."""
     if reason := _why_unmeasurable(spec):
         return Result("inconclusive", reason)
-    addresses = ways(source.addresses, target.addresses)
+    addresses = find_reachable_addresses(source.addresses, target.addresses)
     if not addresses:
         return Result("inconclusive", "the pods have no address family in common")
     delay_ms = 0 if spec.abort else seconds(spec.delay or "0") * 1000

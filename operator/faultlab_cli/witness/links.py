@@ -13,8 +13,8 @@ from faultlab_cli.witness.netem import Amount
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network import probes
-from faultlab_operator.faults.network.figures import TOLERANCE, TOLERANCE_MS, bit_rate
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.network.figures import TOLERANCE, TOLERANCE_MS, format_bit_rate
+from faultlab_operator.faults.pods import PodLocation
 
 _MIN_DATAGRAMS, _MAX_DATAGRAMS = 400, 4000
 _WANTED_HITS: Final = 120
@@ -35,8 +35,8 @@ _UNDISTURBED_SHARE: Final = 0.005
 
 async def witness_link(
     agents: AgentClient,
-    source: PodAt,
-    target: PodAt,
+    source: PodLocation,
+    target: PodLocation,
     claim: LinkClaim,
     port: int | None = None,
     amounts: Mapping[str, Amount] | None = None,
@@ -46,7 +46,7 @@ async def witness_link(
     `amounts` are the claim's shares that netem would change.
     """
     subject = f"{source.ref.name} → {target.ref.name}"
-    forth, back = probes.paths(source, target), probes.paths(target, source)
+    forth, back = probes.list_paths(source, target), probes.list_paths(target, source)
     if not forth:
         return Finding(subject, "inconclusive", "the pods have no address family in common")
     wait_ms = min(MAX_WAIT_MS, 1000 + math.ceil(2 * claim.delay_ms + claim.jitter_ms))
@@ -268,6 +268,6 @@ def _describe(figures: dict[str, float]) -> str:
     parts += [f"{figures[name] / received * 100:.1f} % {name}" for name in counts if figures[name]]
     if "bitsPerSecond" in figures:
         parts.append(
-            f"{bit_rate(figures['bitsPerSecond'])} of {bit_rate(figures['offeredBitsPerSecond'])} offered"
+            f"{format_bit_rate(figures['bitsPerSecond'])} of {format_bit_rate(figures['offeredBitsPerSecond'])} offered"
         )
     return ", ".join(parts)

@@ -24,7 +24,7 @@ from faultlab_cli.witness.links import witness_link
 from faultlab_cli.witness.manifests import ACTIONS, API_VERSION, Experiment, normalized, parse
 from faultlab_cli.witness.sources import SUFFIXES, Skipped, read_sources
 from faultlab_cli.witness.workflows import Workflow
-from faultlab_operator.faults.pods import PodAt, located_network
+from faultlab_operator.faults.pods import PodLocation, locate_network
 
 _EXIT_CODES: Final = {"confirmed": 0, "mismatch": 1, "inconclusive": 2}
 _COLOURS: Final = {"confirmed": "green", "mismatch": "red", "inconclusive": "yellow"}
@@ -179,11 +179,11 @@ def _experiments(cluster: Cluster, request: Request, namespace: str) -> list[Exp
     return experiments
 
 
-def _running(cluster: Cluster, default_namespace: str, argument: str) -> PodAt:
+def _running(cluster: Cluster, default_namespace: str, argument: str) -> PodLocation:
     namespace, _, name = argument.rpartition("/")
     namespace = default_namespace if namespace in ("", "pod", "pods") else namespace
     pod = cluster.pod(namespace, name) if name else None
-    location = None if pod is None else located_network(pod)
+    location = None if pod is None else locate_network(pod)
     if location is None:
         raise CliError(f"no pod {name} is running in namespace {namespace}")
     return location

@@ -107,12 +107,12 @@ def quantity(value: float, unit: Unit) -> str:
             assert_never(unit)
 
 
-def format_count(count: int, singular: str, more: str = "") -> str:
+def format_count(count: int, singular: str, plural: str = "") -> str:
     """Formats a count with its noun: `1 write`, `1,200 writes`.
 
     The plural defaults to the singular with an s.
     """
-    return f"{count:,} {singular if count == 1 else more or f'{singular}s'}"
+    return f"{count:,} {singular if count == 1 else plural or f'{singular}s'}"
 
 
 def in_term(term: int | None, before: str = " in ") -> str:

@@ -32,7 +32,7 @@ An API server loads new policies once a second, and creation times are rounded d
 
 def crosses_namespaces(fault: FaultResource) -> bool:
     """Returns whether the fault's spec or status names a namespace other than its own."""
-    return {*_named(fault), fault.target_namespace} != {fault.metadata.namespace}
+    return {*_list_named_namespaces(fault), fault.target_namespace} != {fault.metadata.namespace}
 
 
 def needs_check(fault: FaultResource) -> bool:
@@ -55,12 +55,12 @@ class NamespaceAccess:
             self._enforced_since = {name: await self._find_policy(name) for name in policies}
         self.loaded = True
 
-    def refusal(self, fault: FaultResource) -> Refusal | None:
+    def find_refusal(self, fault: FaultResource) -> Refusal | None:
         """Returns why the fault may not affect the namespaces that it names, or None if it may."""
         if not needs_check(fault):
             return None
         api = FAULTS[fault.kind_name].api
-        own, named = fault.metadata.namespace, _named(fault)
+        own, named = fault.metadata.namespace, _list_named_namespaces(fault)
         pinned = fault.status.namespace
         if pinned and pinned not in named:
             return Refusal(
@@ -72,13 +72,13 @@ class NamespaceAccess:
             except Refusal as error:
                 return error
             if namespace != own and not self._was_checked(fault, POLICY):
-                allowed = self._allowed_by(namespace)
+                allowed = self._get_allowed_sources(namespace)
                 if not allowed & {own, "*"}:
-                    return self._no_consent(own, namespace, allowed)
+                    return self._refuse_without_consent(own, namespace, allowed)
             if api is not None and not self._was_checked(fault, api.policy):
-                labels = self._metadata_of(namespace).get("labels") or {}
+                labels = self._get_metadata(namespace).get("labels") or {}
                 if labels.get(api.consent_label) != "enabled":
-                    return self._not_labelled(namespace, api.policy, api.consent_label)
+                    return self._refuse_without_label(namespace, api.policy, api.consent_label)
         return None
 
     async def _find_policy(self, name: str) -> datetime | None:
@@ -90,7 +90,7 @@ class NamespaceAccess:
             return None
         if "Deny" not in binding["spec"]["validationActions"]:
             return None
-        return max(_created(policy), _created(binding)) + POLICY_DELAY
+        return max(_get_creation_time(policy), _get_creation_time(binding)) + POLICY_DELAY
 
     def _was_checked(self, fault: FaultResource, policy: str) -> bool:
         """Returns whether the admission policy was in force when the fault was created.
@@ -107,19 +107,23 @@ class NamespaceAccess:
         for owner in metadata.owner_references:
             if owner.kind == "Scenario":
                 scenario = self._services.cache.get("Scenario", metadata.namespace, owner.name)
-                if scenario is None or scenario["metadata"]["uid"] != owner.uid or _created(scenario) < since:
+                if (
+                    scenario is None
+                    or scenario["metadata"]["uid"] != owner.uid
+                    or _get_creation_time(scenario) < since
+                ):
                     return False
         return parse_rfc3339(metadata.creation_timestamp) >= since
 
-    def _metadata_of(self, namespace: str) -> Object:
+    def _get_metadata(self, namespace: str) -> Object:
         return (self._services.cache.get("Namespace", "", namespace) or {}).get("metadata") or {}
 
-    def _allowed_by(self, namespace: str) -> set[str]:
+    def _get_allowed_sources(self, namespace: str) -> set[str]:
         """Returns the namespaces from which this namespace's annotation accepts faults."""
-        annotations = self._metadata_of(namespace).get("annotations") or {}
+        annotations = self._get_metadata(namespace).get("annotations") or {}
         return set(annotations.get(CONSENT, "").replace(",", " ").split())
 
-    def _not_labelled(self, namespace: str, policy: str, label: str) -> Refusal:
+    def _refuse_without_label(self, namespace: str, policy: str, label: str) -> Refusal:
         why, remedy = f"the admission policy {policy} is not in force", ""
         if self._enforced_since.get(policy) is not None:
             why, remedy = (
@@ -132,7 +136,7 @@ class NamespaceAccess:
             f"{remedy}give consent with `kubectl label namespace {namespace} {label}=enabled`",
         )
 
-    def _no_consent(self, own: str, namespace: str, allowed: set[str]) -> Refusal:
+    def _refuse_without_consent(self, own: str, namespace: str, allowed: set[str]) -> Refusal:
         why, remedy = f"the admission policy {POLICY} is not in force", f"create the fault in {namespace}"
         if self._enforced_since.get(POLICY) is not None:
             why, remedy = f"it is older than the admission policy {POLICY}", "delete it and apply it again"
@@ -144,10 +148,10 @@ class NamespaceAccess:
         )
 
 
-def _named(fault: FaultResource) -> list[str]:
+def _list_named_namespaces(fault: FaultResource) -> list[str]:
     selector = fault.spec.selector
     return list((selector.namespaces if selector else None) or [fault.metadata.namespace])
 
 
-def _created(obj: Object) -> datetime:
+def _get_creation_time(obj: Object) -> datetime:
     return parse_rfc3339(obj["metadata"]["creationTimestamp"])

@@ -28,7 +28,7 @@ from faultlab_chaos.contract.wire import (
 )
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.kube.agent_key import SECRET, AgentKey
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 
@@ -48,7 +48,7 @@ It serves these requests in order, so an early retry would only wait behind the 
 
 SEARCH_TIMEOUT_S = 3.0
 
-Answer = TypeVar("Answer")
+ResponseT = TypeVar("ResponseT")
 
 
 class Agents:
@@ -121,7 +121,7 @@ class Agents:
     standing = active
     """The name in earlier releases, which the `prove` of an added fault may call."""
 
-    async def states(self, fault: str, pods: Iterable[PodAt]) -> dict[str, InjectionState]:
+    async def states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
         """Returns the state of one fault's injection for each of these pods, by pod name."""
         nodes = sorted({pod.node for pod in pods})
         states: dict[str, InjectionState] = {}
@@ -154,8 +154,8 @@ class Agents:
         return await self._request("POST", node, "/v1/probes/collect", wanted, CollectedProbes, timeout)
 
     async def post(
-        self, node: str, path: str, body: msgspec.Struct, answer: type[Answer], wait_ms: int = 0
-    ) -> Answer:
+        self, node: str, path: str, body: msgspec.Struct, answer: type[ResponseT], wait_ms: int = 0
+    ) -> ResponseT:
         """Sends any other request; `wait_ms` is the time that the agent is expected to spend on it."""
         return await self._request("POST", node, path, body, answer, REQUEST_TIMEOUT_S + wait_ms / 1000)
 
@@ -178,9 +178,9 @@ class Agents:
         node: str,
         path: str,
         body: msgspec.Struct | None,
-        answer: type[Answer],
+        response_type: type[ResponseT],
         timeout_s: float = REQUEST_TIMEOUT_S,
-    ) -> Answer:
+    ) -> ResponseT:
         """Sends a request and decodes its response, retrying once with a renewed key. Raises AgentError."""
         if not self._may_act():
             raise AgentError(f"the agent of node {node} was not contacted: this operator is not the leader")
@@ -197,9 +197,11 @@ class Agents:
             detail = content[:300].decode(errors="replace")
             raise AgentError(f"the agent of node {node} refused {path}: {status} {detail}")
         try:
-            return msgspec.json.decode(content, type=answer)
+            return msgspec.json.decode(content, type=response_type)
         except msgspec.DecodeError as error:
-            raise AgentError(f"the agent of node {node} answered {path} with no {answer.__name__}") from error
+            raise AgentError(
+                f"the agent of node {node} answered {path} with no {response_type.__name__}"
+            ) from error
 
     async def _send(
         self, method: str, node: str, path: str, body: msgspec.Struct | None, key: str, timeout_s: float

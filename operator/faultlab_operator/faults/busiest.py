@@ -8,7 +8,7 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.traffic_sampler import TrafficSampler, pod_of
+from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
 from faultlab_operator.metering.survey import Survey
 from faultlab_operator.metering.traces import Pod
 from faultlab_operator.services import Services
@@ -17,7 +17,7 @@ MEASURE_S: Final = 2.0
 """How long a fault that is not part of a run measures before it chooses."""
 
 
-async def by_traffic(services: Services, agents: Agents, scope: Scope) -> list[str]:
+async def rank_by_traffic(services: Services, agents: Agents, scope: Scope) -> list[str]:
     """Returns the members that carry traffic, the busiest first. Raises Refusal if none can be measured."""
     get_run_ranking = services.traffic_rankings.get(scope.system)
     ranked = get_run_ranking() if get_run_ranking else []
@@ -32,7 +32,7 @@ async def _measure(services: Services, agents: Agents, scope: Scope) -> list[str
     def pods() -> Iterator[tuple[Object, Pod]]:
         for name in scope.members:
             if (pod := services.cache.get("Pod", scope.system.namespace, name)) is not None:
-                yield pod_of(pod, scope.workloads.get(name, scope.system.name))
+                yield make_sampled_pod(pod, scope.workloads.get(name, scope.system.name))
 
     sampler = TrafficSampler(agents, pods)
     await sampler.sample()
@@ -44,4 +44,4 @@ async def _measure(services: Services, agents: Agents, scope: Scope) -> list[str
             "NodeCannot",
             f"mode: busiest needs the pods' traffic, which cannot be measured ({why}): write mode: one",
         )
-    return Survey(sampler.traces).by_traffic()
+    return Survey(sampler.traces).rank_by_traffic()

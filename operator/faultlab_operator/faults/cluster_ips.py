@@ -20,7 +20,7 @@ from faultlab_operator.common.workloads import few
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults.contract import AgentClient, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet
-from faultlab_operator.faults.pods import PodAt, ways
+from faultlab_operator.faults.pods import PodLocation, find_reachable_addresses
 from faultlab_operator.faults.resource import MAX_SERVICES, MAX_TRACKED, FaultStatus, ServiceAt
 
 if TYPE_CHECKING:
@@ -38,31 +38,33 @@ _TOLERANCE: Final = 0.1
 class _Route(NamedTuple):
     """A client pod and a Service, between which the fault affects all packets in at least one direction."""
 
-    client: PodAt
+    client: PodLocation
     service: ServiceAt
     directions: int
 
 
 async def find_services(kube: "KubeClient", status: FaultStatus) -> list[ServiceAt]:
     """Returns the Services with a cluster IP that select a pod at one of the fault's edges. Raises NotYet."""
-    affected = ends(_edges(status))
+    affected = ends(_get_affected_edges(status))
     if not affected:
         return []
     try:
         listed = await kube.list("Service", status.namespace, {})
         with_cluster_ip = [
-            service for service in listed if service["spec"].get("selector") and _addresses(service["spec"])
+            service
+            for service in listed
+            if service["spec"].get("selector") and _get_cluster_ips(service["spec"])
         ]
         pods = await kube.list("Pod", status.namespace, {}) if with_cluster_ip else []
     except KubeError as error:
         raise NotYet(
             "NoSystem", f"the Services of namespace {status.namespace} cannot be read: {error}"
         ) from error
-    found = (_located(service, pods) for service in with_cluster_ip)
+    found = (_locate_service(service, pods) for service in with_cluster_ip)
     return [service for service in found if affected.intersection(service.pods)][:MAX_SERVICES]
 
 
-def unheard_services(status: FaultStatus, sources: frozenset[str]) -> list[ServiceAt]:
+def find_covered_services(status: FaultStatus, sources: frozenset[str]) -> list[ServiceAt]:
     """Returns the Services whose pods are all among `sources`, the pods whose packets to some pod are
     affected.
     """
@@ -80,8 +82,8 @@ async def prove_with_services(
 
     `delay_ms` is the fault's minimum delay of a packet: None for a cut, and 0 if no handshake can show it.
     """
-    edges = _edges(status) if status.services else {}
-    routes = [] if delay_ms == 0 else _routes(status, edges, scope.pods)
+    edges = _get_affected_edges(status) if status.services else {}
+    routes = [] if delay_ms == 0 else _find_routes(status, edges, scope.pods)
     wait_ms = _CUT_WAIT_MS if delay_ms is None else _SLOW_WAIT_MS
     handshakes = asyncio.gather(*(_handshake(agents, route, wait_ms) for route in routes))
     proof, results = await asyncio.gather(between_pods, handshakes)
@@ -102,7 +104,7 @@ async def prove_with_services(
     clauses = [f"a connection through Service {name} {effect.format(ms)}" for name, ms in fastest_ms.items()]
     if proxies := _format_proxies(routes, results):
         clauses.append(proxies)
-    if partly_affected := _partly_affected(status, edges):
+    if partly_affected := _find_partly_affected(status, edges):
         clauses.append(
             f"behind kube-proxy, replies through Service {names(partly_affected)} are not affected, because "
             "the fault spares some of its pods"
@@ -110,12 +112,12 @@ async def prove_with_services(
     return proof._replace(said="; ".join([proof.said, *clauses]))
 
 
-async def describe_proxies(agents: AgentClient, status: FaultStatus, pods: Mapping[str, PodAt]) -> str:
+async def describe_proxies(agents: AgentClient, status: FaultStatus, pods: Mapping[str, PodLocation]) -> str:
     """Describes, before the fault, which handshakes the proof will leave out.
 
     Empty if no proxy answers any.
     """
-    routes = _routes(status, _edges(status), pods) if status.services else []
+    routes = _find_routes(status, _get_affected_edges(status), pods) if status.services else []
     answers = await asyncio.gather(*(_handshake(agents, route, _PROXY_WAIT_MS) for route in routes))
     return _format_proxies(routes, answers)
 
@@ -132,11 +134,11 @@ def _format_proxies(routes: Sequence[_Route], answers: Sequence[traffic.Opened])
     )
 
 
-def _edges(status: FaultStatus) -> Sources:
+def _get_affected_edges(status: FaultStatus) -> Sources:
     return sources_by_target((*status.severed, *status.degraded))
 
 
-def _addresses(spec: Mapping[str, Any]) -> list[str]:
+def _get_cluster_ips(spec: Mapping[str, Any]) -> list[str]:
     return [
         address
         for address in spec.get("clusterIPs") or [spec.get("clusterIP")]
@@ -144,7 +146,7 @@ def _addresses(spec: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def _located(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> ServiceAt:
+def _locate_service(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> ServiceAt:
     """Returns a Service's cluster IPs, its first TCP port, and the live pods that it selects."""
     spec = service["spec"]
     selected_pods = [
@@ -157,18 +159,22 @@ def _located(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> S
     ports = [port["port"] for port in spec.get("ports") or () if port.get("protocol", "TCP") == "TCP"]
     return ServiceAt(
         name=service["metadata"]["name"],
-        addresses=_addresses(spec),
+        addresses=_get_cluster_ips(spec),
         port=ports[0] if ports else None,
         pods=sorted(selected_pods)[:MAX_TRACKED],
     )
 
 
-def _routes(status: FaultStatus, edges: Sources, pods: Mapping[str, PodAt]) -> list[_Route]:
+def _find_routes(status: FaultStatus, edges: Sources, pods: Mapping[str, PodLocation]) -> list[_Route]:
     """Returns the client-to-Service routes on which the fault affects all requests or all replies."""
     routes: list[_Route] = []
     for service in status.services:
         for name, client in pods.items():
-            if client.runs and service.port and ways(client.addresses, service.addresses):
+            if (
+                client.is_running
+                and service.port
+                and find_reachable_addresses(client.addresses, service.addresses)
+            ):
                 requests = all(name in edges.get(pod, ()) for pod in service.pods)
                 replies = edges.get(name, frozenset()).issuperset(service.pods)
                 if requests or replies:
@@ -176,17 +182,17 @@ def _routes(status: FaultStatus, edges: Sources, pods: Mapping[str, PodAt]) -> l
     return routes[:_MAX_HANDSHAKES]
 
 
-def _partly_affected(status: FaultStatus, edges: Sources) -> list[str]:
+def _find_partly_affected(status: FaultStatus, edges: Sources) -> list[str]:
     """Returns the Services whose replies escape the fault, because it affects only some of their pods.
 
     A link that is cut both ways does not count, since no request arrives that could get a reply.
     """
     severed = sources_by_target(status.severed) if status.services else {}
 
-    def escapes(behind: frozenset[str], client: str) -> bool:
-        if client in behind or behind <= edges[client]:
+    def escapes(backends: frozenset[str], client: str) -> bool:
+        if client in backends or backends <= edges[client]:
             return False
-        return any(client not in severed.get(pod, ()) for pod in behind & edges[client])
+        return any(client not in severed.get(pod, ()) for pod in backends & edges[client])
 
     pods_by_service = {service.name: frozenset(service.pods) for service in status.services}
     escaping: list[str] = []
@@ -198,7 +204,7 @@ def _partly_affected(status: FaultStatus, edges: Sources) -> list[str]:
 
 async def _handshake(agents: AgentClient, route: _Route, wait_ms: int) -> traffic.Opened:
     """Opens a connection and closes it, as a kubelet's tcpSocket probe does."""
-    address = ways(route.client.addresses, route.service.addresses)[0]
+    address = find_reachable_addresses(route.client.addresses, route.service.addresses)[0]
     request = traffic.Handshake(route.client.ref, address, route.service.port or 0, wait_ms)
     try:
         return await agents.post(route.client.node, "/v1/traffic/handshake", request, traffic.Opened, wait_ms)

@@ -13,13 +13,18 @@ from faultlab_operator.core.clock import parse_rfc3339, rfc3339
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
-from faultlab_operator.faults.impact import escaped_pods, record_onsets, replaced_pods, successors
+from faultlab_operator.faults.impact import (
+    find_escaped_pods,
+    find_replaced_pods,
+    match_successors,
+    record_onsets,
+)
 from faultlab_operator.faults.leases import Leases, NodeLease
-from faultlab_operator.faults.pods import PodAt
-from faultlab_operator.faults.resource import LED, FaultResource
+from faultlab_operator.faults.pods import PodLocation
+from faultlab_operator.faults.resource import LEADERSHIP_ROLES, FaultResource
 from faultlab_operator.faults.scope import find_scope
-from faultlab_operator.faults.status_writer import Writer
-from faultlab_operator.faults.target_selection import hand_over, note_services
+from faultlab_operator.faults.status_writer import FaultStatusWriter
+from faultlab_operator.faults.target_selection import hand_over, record_services
 from faultlab_operator.services import Services
 
 AGENT_WAIT_S: Final = 1.5
@@ -30,14 +35,14 @@ ESCAPE_SHARE: Final = 0.25
 MIN_ESCAPE_S: Final = 2.0
 
 
-class Continuity:
+class ContinuityTracker:
     """Records in each fault's status whether its leases kept it in effect without a gap."""
 
     def __init__(self, leases: Leases) -> None:
         self._leases = leases
-        self._mine: set[str] = set()
+        self._owned_faults: set[str] = set()
         """Faults that this process injected, or found in effect without a gap."""
-        self._chosen_in: dict[str, Scope] = {}
+        self._scope_at_choice: dict[str, Scope] = {}
         """The scope in which each fault on links was chosen.
 
         An operator that starts later lacks it, and reports a replaced pod instead of following it.
@@ -45,8 +50,10 @@ class Continuity:
 
     def forget(self, known: set[str]) -> None:
         """Drops the state of all faults whose id is not in `known`."""
-        self._mine &= known
-        self._chosen_in = {fault: scope for fault, scope in self._chosen_in.items() if fault in known}
+        self._owned_faults &= known
+        self._scope_at_choice = {
+            fault: scope for fault, scope in self._scope_at_choice.items() if fault in known
+        }
 
     def note_choice(self, fault: FaultResource, cache: Cache) -> None:
         """Remembers the fault's scope for `follow_successors`.
@@ -56,14 +63,18 @@ class Continuity:
         if fault.spec.on_links and not fault.spec.follows and not fault.spec.needs_node_labels:
             with contextlib.suppress(NotYet, Refusal):
                 scope = find_scope(fault, cache)
-                self._chosen_in[fault.id] = replace(scope, leader=fault.status.leader_at_injection)
+                self._scope_at_choice[fault.id] = replace(scope, leader=fault.status.leader_at_injection)
 
     async def follow_successors(
-        self, fault: FaultResource, write: Writer, faults: Collection[FaultResource], services: Services
+        self,
+        fault: FaultResource,
+        write: FaultStatusWriter,
+        faults: Collection[FaultResource],
+        services: Services,
     ) -> None:
         """Moves a fault on links from pods that another fault has removed to their successors."""
-        scope = self._chosen_in.get(fault.id)
-        successor_of = {} if scope is None else successors(fault, faults, scope.members)
+        scope = self._scope_at_choice.get(fault.id)
+        successor_of = {} if scope is None else match_successors(fault, faults, scope.members)
         if scope is None or not successor_of:
             return
         try:
@@ -73,9 +84,9 @@ class Continuity:
             moved = hand_over(fault, scope, successor_of) if successor_of else None
             if moved is None:
                 if successor_of.keys() & FAULTS[fault.kind_name].touches(fault):
-                    del self._chosen_in[fault.id]  # So that the replacement is reported at once.
+                    del self._scope_at_choice[fault.id]  # So that the replacement is reported at once.
                 return
-            await note_services(services, *moved)
+            await record_services(services, *moved)
         except (NotYet, Refusal):
             return
         kind, before = FAULTS[fault.kind_name], FAULTS[fault.kind_name].touches(fault)
@@ -84,21 +95,23 @@ class Continuity:
             record_onsets(fault.status, dict.fromkeys(new, rfc3339(services.clock.now())))
             write.condition("Selected", True, "Followed", kind.describe(fault))
         await write.save("Followed" if new else "", f"pods were replaced: {kind.describe(fault)}")
-        self._chosen_in[fault.id] = moved[1]
+        self._scope_at_choice[fault.id] = moved[1]
         self._leases.sync()
 
     def note_resumption(self, fault: FaultResource) -> None:
         """Takes ownership of a fault that was lifted when this operator started, so that its absence is no
         lapse.
         """
-        self._mine.add(fault.id)
+        self._owned_faults.add(fault.id)
 
-    def note_injection(self, fault: FaultResource, write: Writer, pods: dict[str, PodAt]) -> None:
+    def note_injection(
+        self, fault: FaultResource, write: FaultStatusWriter, pods: dict[str, PodLocation]
+    ) -> None:
         """Records the fault's onset on each pod as the time of the request, since agents act before they
         respond.
         """
-        self._mine.add(fault.id)
-        self.vouch(fault)
+        self._owned_faults.add(fault.id)
+        self.extend_vouched_until(fault)
         selected_at = write.since("Selected")
         assert selected_at is not None
         sent = self._leases.first_sent(fault.id, parse_rfc3339(selected_at))
@@ -111,7 +124,7 @@ class Continuity:
             fault.status, {name: rfc3339(by_node.get(pod.node, first)) for name, pod in pods.items()}
         )
 
-    def vouch(self, fault: FaultResource) -> None:
+    def extend_vouched_until(self, fault: FaultResource) -> None:
         """Advances `vouchedUntil` to the end of the confirmed leases, but not past the heal."""
         status, until = fault.status, self._leases.confirmed_until(fault.id)
         if until is None or status.heals_at is None:
@@ -119,33 +132,35 @@ class Continuity:
         if status.vouched_until is None or until - parse_rfc3339(status.vouched_until) >= VOUCH_STEP:
             status.vouched_until = rfc3339(min(until, parse_rfc3339(status.heals_at)))
 
-    async def note_interruption(self, fault: FaultResource, write: Writer) -> None:
+    async def note_interruption(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Records that the fault's lease ran out, now or for a while."""
-        has_lapsed = self._leases.interrupted(fault.id)
-        if fault.id not in self._mine:
-            nodes = self._leases.nodes_of(fault.id)
+        has_lapsed = self._leases.was_interrupted(fault.id)
+        if fault.id not in self._owned_faults:
+            nodes = self._leases.list_nodes(fault.id)
             late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
             if not late:
-                self._mine.add(fault.id)
+                self._owned_faults.add(fault.id)
                 has_lapsed = has_lapsed or any(
                     lease.found is None or fault.id not in lease.found for lease in nodes
                 )
-        overdue = self._leases.overdue(fault.id)
+        overdue = self._leases.list_overdue(fault.id)
         if overdue and write.reason("EffectObserved") != "LeaseRanOut":
             node_names = ", ".join(lease.node for lease in overdue)
             write.condition(
                 "EffectObserved", None, "LeaseRanOut", f"it is not in effect on node {node_names}"
             )
-            await self._interrupted(
+            await self._record_lapse(
                 write, f"it is suspended on all nodes until the agent of node {node_names} is back"
             )
         elif has_lapsed and not overdue:
             write.condition("EffectObserved", None, "Probing", "injected again")
             until = fault.status.heals_at
-            await self._interrupted(write, f"it healed for a while and is back in effect until {until}")
-            self._leases.note_interruption(fault.id)
+            await self._record_lapse(write, f"it healed for a while and is back in effect until {until}")
+            self._leases.clear_interruption(fault.id)
 
-    async def note_early_end(self, fault: FaultResource, write: Writer, nodes: list[NodeLease]) -> None:
+    async def note_early_end(
+        self, fault: FaultResource, write: FaultStatusWriter, nodes: list[NodeLease]
+    ) -> None:
         """Records that the fault may have ended early, because nobody watched it to its end.
 
         An operator that comes back after the end knows that it lasted if the agents still found it, or if
@@ -155,12 +170,12 @@ class Continuity:
             return
         outlasted = fault.spec.lasts.ms <= LEASE_MS
         found = all(lease.found is not None and fault.id in lease.found for lease in nodes)
-        lasted = found or outlasted or fault.id in self._mine
-        if not lasted or self._leases.interrupted(fault.id):
-            await self._interrupted(write, "it may have healed early")
+        lasted = found or outlasted or fault.id in self._owned_faults
+        if not lasted or self._leases.was_interrupted(fault.id):
+            await self._record_lapse(write, "it may have healed early")
 
     async def note_replacement(
-        self, fault: FaultResource, write: Writer, cache: Cache, replacing: Collection[str] = ()
+        self, fault: FaultResource, write: FaultStatusWriter, cache: Cache, replacing: Collection[str] = ()
     ) -> None:
         """Records that an affected pod is gone for good. Its successor has another name, and is spared.
 
@@ -168,8 +183,8 @@ class Continuity:
         """
         if fault.status.is_true("Interrupted"):
             return
-        awaited = replacing if fault.id in self._chosen_in else ()
-        if gone := [name for name in replaced_pods(fault, cache) if name not in awaited]:
+        awaited = replacing if fault.id in self._scope_at_choice else ()
+        if gone := [name for name in find_replaced_pods(fault, cache) if name not in awaited]:
             message = (
                 f"{names(few(gone))} left the system during the fault, and a pod that takes its place is not "
                 "affected: write follow: true beside the target's labels to affect that one too"
@@ -178,17 +193,21 @@ class Continuity:
             await write.save("Interrupted", message, warning=True)
 
     async def note_escape(
-        self, fault: FaultResource, write: Writer, faults: Collection[FaultResource], services: Services
+        self,
+        fault: FaultResource,
+        write: FaultStatusWriter,
+        faults: Collection[FaultResource],
+        services: Services,
     ) -> None:
         """Records that a terminating pod, or a rollout's extra pod, has been outside the fault for long."""
         status, allowed_s = fault.status, max(MIN_ESCAPE_S, ESCAPE_SHARE * fault.spec.lasts.seconds)
         since = services.clock.now() - timedelta(seconds=allowed_s)
         if status.is_true("Interrupted") or not status.injected_at:
             return
-        if any(side.follow and side.role in LED for side in fault.spec.all_sides):
+        if any(side.follow and side.role in LEADERSHIP_ROLES for side in fault.spec.all_sides):
             return  # The fault deliberately leaves a pod that has lost the role.
         if since > parse_rfc3339(status.injected_at) and (
-            pods := escaped_pods(fault, faults, services.cache, since)
+            pods := find_escaped_pods(fault, faults, services.cache, since)
         ):
             message = (
                 f"{names(few(pods))} ran unaffected for more than {allowed_s:.0f} s while pods were "
@@ -197,20 +216,20 @@ class Continuity:
             write.condition("Interrupted", True, "PodReplaced", message)
             await write.save("Interrupted", message, warning=True)
 
-    async def _interrupted(self, write: Writer, what: str) -> None:
+    async def _record_lapse(self, write: FaultStatusWriter, consequence: str) -> None:
         message = (
             f"the lease of {LEASE_MS / 1000:.0f} s ran out before it was renewed (the operator or an "
-            f"agent was away): {what}"
+            f"agent was away): {consequence}"
         )
         write.condition("Interrupted", True, "LeaseRanOut", message)
         await write.save("Interrupted", message, warning=True)
 
-    async def note_absence(self, fault: FaultResource, write: Writer) -> None:
+    async def note_absence(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Records when an agent fails to renew the fault, and when it recovers.
 
         Within the lease nothing is lost.
         """
-        errors = [lease.error for lease in self._leases.nodes_of(fault.id) if lease.error]
+        errors = [lease.error for lease in self._leases.list_nodes(fault.id) if lease.error]
         if errors and not fault.status.is_false("Renewed"):
             write.condition("Renewed", False, "AgentUnreachable", "; ".join(errors))
             await write.save("NotRenewed", "; ".join(errors), warning=True)

@@ -14,7 +14,7 @@ import msgspec
 
 from faultlab.contract.replacement import Replacement
 from faultlab_chaos.contract.wire import AnyInjection
-from faultlab_operator.faults.pods import ContainerChoice, PodAt
+from faultlab_operator.faults.pods import ContainerChoice, PodLocation
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.systems.contract import Place
 
@@ -64,7 +64,7 @@ class Scope:
     """The members that the selector matches, in order."""
     load_pods: tuple[str, ...]
     """The pods that load the system."""
-    pods: Mapping[str, PodAt]
+    pods: Mapping[str, PodLocation]
     """The running member and client pods, by name."""
     leader: str | None = None
     """The member that leads, if one does and it is known."""
@@ -229,7 +229,9 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """
     touches: Callable[[FaultT], frozenset[str]]
     """Returns the names of the pods that the fault affects, as chosen."""
-    injections: Callable[[FaultT, Mapping[str, PodAt]], dict[str, AnyInjection]] = lambda _fault, _pods: {}
+    injections: Callable[[FaultT, Mapping[str, PodLocation]], dict[str, AnyInjection]] = (
+        lambda _fault, _pods: {}
+    )
     """Builds the injection for each node's agent, by node name, given the affected pods that are running.
 
     An injection's id is `fault.id`, and its lease is LEASE_MS.

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from faultlab_chaos.contract.grudges import Edge
 from faultlab_chaos.contract.wire import CollectedProbes, CollectProbes, PodRef, ProbeDatagram, ProbeSocket
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.pods import PodAt, family, ways
+from faultlab_operator.faults.pods import PodLocation, find_reachable_addresses, get_family
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
@@ -18,7 +18,7 @@ WAIT_MS = 300
 """The timeout for datagrams that should arrive; on one machine they take under a millisecond."""
 
 
-class Way(NamedTuple):
+class ProbePath(NamedTuple):
     """An edge in one address family."""
 
     edge: Edge
@@ -27,12 +27,12 @@ class Way(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Round:
+class ProbeRound:
     """The discrepancies that one round of probes found."""
 
-    leaking: tuple[Way, ...]
+    leaking: tuple[ProbePath, ...]
     """The paths that should be cut but delivered a datagram."""
-    silent: tuple[Way, ...]
+    silent: tuple[ProbePath, ...]
     """The paths that should be open but lost their datagram."""
 
     @property
@@ -43,29 +43,29 @@ class Round:
         """Describes the discrepancies for a condition's message."""
         problems = []
         if self.leaking:
-            problems.append(f"not cut: {format_ways(self.leaking)}")
+            problems.append(f"not cut: {format_paths(self.leaking)}")
         if self.silent:
-            problems.append(f"should be open and is not: {format_ways(self.silent)}")
+            problems.append(f"should be open and is not: {format_paths(self.silent)}")
         return "; ".join(problems)
 
 
 async def probe(
     agents: "Agents",
-    pods: Mapping[str, PodAt],
+    pods: Mapping[str, PodLocation],
     cut: Collection[Edge],
-    left: Collection[Edge],
+    uncut: Collection[Edge],
     wait_ms: int = WAIT_MS,
-) -> Round:
+) -> ProbeRound:
     """Probes the `cut` and the `uncut` edges at once, and returns those that behave otherwise.
 
     Raises AgentError if a node's agent cannot take part.
     """
-    closed, left_open = _ways(cut, pods), _ways(left, pods)
-    sockets = await _open(agents, pods, {*closed, *left_open})
+    closed, left_open = _list_paths(cut, pods), _list_paths(uncut, pods)
+    sockets = await _open_sockets(agents, pods, {*closed, *left_open})
     nonces = {secrets.token_hex(8): path for path in (*closed, *left_open)}
     open_nonces = [nonce for nonce, path in nonces.items() if path in left_open]
     try:
-        _check(sockets, pods, {*closed, *left_open})
+        _check_sockets(sockets, pods, {*closed, *left_open})
         # The datagrams that must not arrive go first: once the others have arrived, these would have too.
         for nonce_set in (set(nonces) - set(open_nonces), set(open_nonces)):
             await _send(agents, pods, sockets, {nonce: nonces[nonce] for nonce in nonce_set})
@@ -73,30 +73,30 @@ async def probe(
         await _close(agents, pods, sockets)
         raise
     received = await _collect(agents, pods, sockets, nonces, open_nonces, wait_ms)
-    return Round(
+    return ProbeRound(
         leaking=tuple(sorted(nonces[nonce] for nonce in received if nonces[nonce] in closed)),
         silent=tuple(sorted(nonces[nonce] for nonce in open_nonces if nonce not in received)),
     )
 
 
-def _ways(edges: Collection[Edge], pods: Mapping[str, PodAt]) -> frozenset[Way]:
+def _list_paths(edges: Collection[Edge], pods: Mapping[str, PodLocation]) -> frozenset[ProbePath]:
     """Returns a path for each edge between running pods and each address family that both ends have."""
-    paths: set[Way] = set()
+    paths: set[ProbePath] = set()
     for edge in edges:
         if edge.source in pods and edge.target in pods:
-            for address in ways(pods[edge.source].addresses, pods[edge.target].addresses):
-                paths.add(Way(edge, address))
+            for address in find_reachable_addresses(pods[edge.source].addresses, pods[edge.target].addresses):
+                paths.add(ProbePath(edge, address))
     return frozenset(paths)
 
 
-async def _open(
-    agents: "Agents", pods: Mapping[str, PodAt], wanted: Collection[Way]
+async def _open_sockets(
+    agents: "Agents", pods: Mapping[str, PodLocation], paths: Collection[ProbePath]
 ) -> dict[str, ProbeSocket]:
     """Opens a socket in each target pod, and returns them by pod name.
 
     A failed one has the reason in `error`.
     """
-    targets = {path.edge.target for path in wanted}
+    targets = {path.edge.target for path in paths}
     by_node: dict[str, list[PodRef]] = {}
     for name in sorted(targets):
         by_node.setdefault(pods[name].node, []).append(pods[name].ref)
@@ -107,21 +107,25 @@ async def _open(
     return sockets
 
 
-def _check(sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodAt], wanted: Collection[Way]) -> None:
+def _check_sockets(
+    sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodLocation], paths: Collection[ProbePath]
+) -> None:
     """Raises AgentError where a target has no socket of the right kind."""
-    for name in sorted({path.edge.target for path in wanted}):
+    for name in sorted({path.edge.target for path in paths}):
         if name not in sockets or sockets[name].error:
             cause = sockets[name].error if name in sockets else "the agent did not mention it"
             raise AgentError(f"no probe socket in pod {name} on node {pods[name].node}: {cause}")
-    for edge, address in wanted:
-        if family(address) == "IPv6" and not sockets[edge.target].ipv6:
+    for edge, address in paths:
+        if get_family(address) == "IPv6" and not sockets[edge.target].ipv6:
             raise AgentError(
                 f"the agent of node {pods[edge.target].node} is older than this operator and cuts IPv4 alone,"
                 f" but pod {edge.target} has the address {address}: wait until the new agent runs there"
             )
 
 
-async def _close(agents: "Agents", pods: Mapping[str, PodAt], sockets: Mapping[str, ProbeSocket]) -> None:
+async def _close(
+    agents: "Agents", pods: Mapping[str, PodLocation], sockets: Mapping[str, ProbeSocket]
+) -> None:
     """Closes the probe sockets of a failed round, which would otherwise exhaust a node's limit within
     seconds.
     """
@@ -137,7 +141,10 @@ async def _close(agents: "Agents", pods: Mapping[str, PodAt], sockets: Mapping[s
 
 
 async def _send(
-    agents: "Agents", pods: Mapping[str, PodAt], sockets: Mapping[str, ProbeSocket], nonces: Mapping[str, Way]
+    agents: "Agents",
+    pods: Mapping[str, PodLocation],
+    sockets: Mapping[str, ProbeSocket],
+    nonces: Mapping[str, ProbePath],
 ) -> None:
     by_node: dict[str, list[ProbeDatagram]] = {}
     for nonce, (edge, address) in nonces.items():
@@ -149,9 +156,9 @@ async def _send(
 
 async def _collect(
     agents: "Agents",
-    pods: Mapping[str, PodAt],
+    pods: Mapping[str, PodLocation],
     sockets: Mapping[str, ProbeSocket],
-    nonces: Mapping[str, Way],
+    nonces: Mapping[str, ProbePath],
     expected: Collection[str],
     wait_ms: int,
 ) -> set[str]:
@@ -175,8 +182,10 @@ async def _collect(
     return arrived & set(nonces)
 
 
-def format_ways(some: Collection[Way]) -> str:
+def format_paths(paths: Collection[ProbePath]) -> str:
     """Lists the first four paths, and counts the rest."""
-    listed = [f"{edge.source} to {edge.target} over {family(address)}" for edge, address in list(some)[:4]]
-    more = len(some) - len(listed)
+    listed = [
+        f"{edge.source} to {edge.target} over {get_family(address)}" for edge, address in list(paths)[:4]
+    ]
+    more = len(paths) - len(listed)
     return ", ".join(listed) + (f" and {more} more" if more > 0 else "")

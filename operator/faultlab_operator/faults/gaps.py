@@ -13,13 +13,13 @@ from faultlab_operator.faults.continuity import AGENT_WAIT_S
 from faultlab_operator.faults.contract import Proof
 from faultlab_operator.faults.leases import LEASE_S, Leases
 from faultlab_operator.faults.resource import MAX_GAPS, FaultResource, Gap
-from faultlab_operator.faults.status_writer import Writer
+from faultlab_operator.faults.status_writer import FaultStatusWriter
 
 LIFT_WINDOW_S: Final = LEASE_S + 2
 """Even without an agent, a lifted fault is gone after this long."""
 
 
-def change_due_in(fault: FaultResource, now: datetime) -> float:
+def seconds_until_change(fault: FaultResource, now: datetime) -> float:
     """Returns the seconds until the fault is to be lifted or put back, which may be infinite.
 
     A flapping fault waits until its previous change is proven.
@@ -37,7 +37,7 @@ def change_due_in(fault: FaultResource, now: datetime) -> float:
     ).total_seconds()
 
 
-class Gaps:
+class GapController:
     """Lifts faults and puts them back. `probe_gone` measures whether nothing is left of a fault."""
 
     def __init__(
@@ -47,9 +47,9 @@ class Gaps:
         self._clock = clock
         self._probe_gone = probe_gone
 
-    async def lift(self, fault: FaultResource, write: Writer) -> None:
+    async def lift(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Records a new gap in the status, and has the agents remove the fault."""
-        status, nodes = fault.status, self._leases.nodes_of(fault.id)
+        status, nodes = fault.status, self._leases.list_nodes(fault.id)
         number = status.gaps[-1].number + 1 if status.gaps else 1
         status.gaps = [*status.gaps, Gap(number=number, started_at=rfc3339(self._clock.now()))][-MAX_GAPS:]
         status.vouched_until = None
@@ -58,7 +58,7 @@ class Gaps:
         self._leases.sync()
         await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
 
-    async def verify(self, fault: FaultResource, write: Writer) -> bool:
+    async def verify(self, fault: FaultResource, write: FaultStatusWriter) -> bool:
         """Proves that a lifted fault has no effect; returns whether that is proven."""
         if fault.spec.paused and fault.scenario:
             write.condition("Interrupted", True, "Paused", "somebody paused it during the run")
@@ -73,11 +73,11 @@ class Gaps:
         await write.save()
         return fault.status.is_true("Lifted")
 
-    async def put_back(self, fault: FaultResource, write: Writer) -> None:
+    async def put_back(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Ends the current gap, and has the agents inject the fault again."""
         fault.status.gaps[-1].ended_at = rfc3339(self._clock.now())
         write.condition("Lifted", False, "Resumed", "injected again")
         write.condition("EffectObserved", None, "Probing", "injected again")
         await write.save("Resumed" if fault.status.state == "Paused" else "", "injected again")
         self._leases.sync()
-        await self._leases.settle(fault.id, self._leases.nodes_of(fault.id), AGENT_WAIT_S)
+        await self._leases.settle(fault.id, self._leases.list_nodes(fault.id), AGENT_WAIT_S)

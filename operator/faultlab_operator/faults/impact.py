@@ -19,20 +19,20 @@ from faultlab_operator.faults.resource import (
     Restarts,
     WatchedContainer,
 )
-from faultlab_operator.faults.scope import find_scope, place_pods
+from faultlab_operator.faults.scope import find_scope, locate_pods
 from faultlab_operator.faults.state import is_finished
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 RESTART_ADVICE: Final = "a liveness probe may have failed, see `kubectl describe pod`"
 
 
-def affected_pods(fault: FaultResource, cache: Cache) -> list[Object]:
+def list_affected_pods(fault: FaultResource, cache: Cache) -> list[Object]:
     """Returns the existing pods that the fault affects, in order of name."""
     names = sorted(FAULTS[fault.kind_name].touches(fault))
     return [pod for name in names if (pod := cache.get("Pod", fault.target_namespace, name)) is not None]
 
 
-def replaced_pods(fault: FaultResource, cache: Cache) -> list[str]:
+def find_replaced_pods(fault: FaultResource, cache: Cache) -> list[str]:
     """Returns the affected pods that a user's own system no longer has.
 
     A StatefulSet's pods keep their names.
@@ -47,10 +47,10 @@ def replaced_pods(fault: FaultResource, cache: Cache) -> list[str]:
     return sorted(name for name in gone if not name.endswith("-load"))
 
 
-def replacing(fault: FaultResource, faults: Iterable[FaultResource]) -> set[str]:
+def find_pods_being_replaced(fault: FaultResource, faults: Iterable[FaultResource]) -> set[str]:
     """Returns the fault's pods that another fault is replacing right now, both old pods and successors."""
     found: set[str] = set()
-    for other, replacement in _replacements(fault, faults):
+    for other, replacement in _iter_replacements(fault, faults):
         if not is_finished(other):
             spared = {pod.name for pod in replacement.refused} - {pod.name for pod in replacement.removed}
             found |= FAULTS[other.kind_name].touches(other) - spared
@@ -58,12 +58,12 @@ def replacing(fault: FaultResource, faults: Iterable[FaultResource]) -> set[str]
     return found & FAULTS[fault.kind_name].touches(fault) if found else found
 
 
-def successors(
+def match_successors(
     fault: FaultResource, faults: Iterable[FaultResource], members: Collection[str]
 ) -> dict[str, str]:
     """Maps each of these members that another fault has removed to a new pod of the same workload."""
     found: dict[str, str] = {}
-    for _, replacement in _replacements(fault, faults):
+    for _, replacement in _iter_replacements(fault, faults):
         # Those that are Ready come first: they serve already.
         new = sorted(replacement.successors, key=lambda pod: pod.ready_at is None)
         free = [pod for pod in new if pod.name not in members and pod.name not in found.values()]
@@ -75,7 +75,7 @@ def successors(
     return found
 
 
-def escaped_pods(
+def find_escaped_pods(
     fault: FaultResource, faults: Iterable[FaultResource], cache: Cache, since: datetime
 ) -> list[str]:
     """Returns the pods that have run outside the fault since `since`, while another fault replaces pods.
@@ -83,23 +83,23 @@ def escaped_pods(
     The fault moves from one pod to one successor, and for a while both of them serve.
     """
     found: set[str] = set()
-    for _, replacement in _replacements(fault, faults):
+    for _, replacement in _iter_replacements(fault, faults):
         touched = FAULTS[fault.kind_name].touches(fault)
         formerly_touched = {onset.name for onset in fault.status.onsets} - touched
         old = [pod.name for pod in replacement.removed if parse_rfc3339(pod.removed_at) < since]
         new = [
             pod.name
-            for pod in _extra_pods(fault, replacement, cache, touched | formerly_touched)
+            for pod in _iter_extra_pods(fault, replacement, cache, touched | formerly_touched)
             if pod.ready_at and parse_rfc3339(pod.ready_at) < since
         ]
-        located = place_pods(
+        located = locate_pods(
             fault, [*formerly_touched.intersection(old), *new], fault.target_namespace, cache
         )
-        found.update(name for name, pod in located.items() if pod.runs)
+        found.update(name for name, pod in located.items() if pod.is_running)
     return sorted(found)
 
 
-def _extra_pods(
+def _iter_extra_pods(
     fault: FaultResource, replacement: Replacement, cache: Cache, affected: Collection[str]
 ) -> Iterator[SuccessorPod]:
     """Yields the unaffected successors in workloads whose earlier pods were all affected."""
@@ -117,7 +117,7 @@ def _extra_pods(
             yield pod
 
 
-def _replacements(
+def _iter_replacements(
     fault: FaultResource, faults: Iterable[FaultResource]
 ) -> Iterator[tuple[FaultResource, Replacement]]:
     """Yields each selected fault that replaces pods in this fault's namespace, with its progress."""
@@ -128,14 +128,14 @@ def _replacements(
             yield other, replaces(other)
 
 
-def record_onsets(status: FaultStatus, moments: Mapping[str, str]) -> None:
+def record_onsets(status: FaultStatus, times: Mapping[str, str]) -> None:
     """Records when the fault began on each pod, given RFC 3339 times by pod name.
 
     A pod keeps its first onset.
     """
     known = {onset.name for onset in status.onsets}
     new = [
-        Onset(name=name, began_at=began_at) for name, began_at in sorted(moments.items()) if name not in known
+        Onset(name=name, began_at=began_at) for name, began_at in sorted(times.items()) if name not in known
     ]
     status.onsets = [*status.onsets, *new][:MAX_TRACKED]
     status.began_at = min((onset.began_at for onset in status.onsets), key=parse_rfc3339, default=None)
@@ -163,7 +163,7 @@ def record_restarts(fault: FaultResource, faults: Iterable[FaultResource], cache
         if container.pod in touched and container.id not in killed
     }
     new_restarts: Counter[str] = Counter()
-    for current, running in _containers(affected_pods(fault, cache)):
+    for current, running in _iter_containers(list_affected_pods(fault, cache)):
         key = current.pod, current.name
         if key in watched and watched[key].id != current.id:
             # A replaced pod counts from zero again. After the heal, replacing it is not the fault's doing.
@@ -183,7 +183,7 @@ def describe_restarts(restarts: Collection[Restarts], cause: str = "") -> str:
     return f"restarted under this fault without being killed by it: {pods}; {cause or RESTART_ADVICE}"
 
 
-def _containers(pods: Iterable[Object]) -> Iterable[tuple[WatchedContainer, bool]]:
+def _iter_containers(pods: Iterable[Object]) -> Iterable[tuple[WatchedContainer, bool]]:
     """Yields each started container, sidecars included, and whether it is running."""
     for pod in pods:
         for status in container_statuses(pod):

@@ -40,17 +40,17 @@ bit later.
 """
 RECONNECT_EVERY_S = 0.1
 """The retry interval after an error. A restarted agent has to be reached within what is left of the lease."""
-_CHEAP_S = 0.005
-_REST = 5
+_CHEAP_SYNC_S = 0.005
+_REST_FACTOR = 5
 """After a sync that took more CPU than `_CHEAP_SYNC_S`, `sync_soon` waits this many times as long."""
-VALID_MS = int(REQUEST_TIMEOUT_S * 1000)
+REQUEST_VALID_MS = int(REQUEST_TIMEOUT_S * 1000)
 """An agent refuses a request that has waited longer, because the operator may have given up on it."""
 
-Wanted = Mapping[str, tuple[AnyInjection, ...]]
+InjectionsByNode = Mapping[str, tuple[AnyInjection, ...]]
 """The injections that should be active now, by node."""
 
 
-def run_owner(scenario_uid: str) -> str:
+def make_run_owner(scenario_uid: str) -> str:
     """Returns the owner name for the injections that a run maintains beside its faults."""
     return f"{OWNER}/{scenario_uid}"
 
@@ -75,12 +75,12 @@ class NodeLease:
         """Faults whose lease may have run out before it was renewed, or before they were to end."""
         self.first_sent: dict[str, datetime] = {}
         """When each fault was first sent in a request that may have reached the agent."""
-        self._due: dict[str, float] = {}
+        self._lease_ends: dict[str, float] = {}
         """When each requested fault's lease ends.
 
         For an unconfirmed fault, that is one lease after it was requested.
         """
-        self._in_doubt: frozenset[str] = frozenset()
+        self._uncertain: frozenset[str] = frozenset()
         """Faults that an unanswered request may have changed since the last confirmation."""
         self._free_at = 0.0
         self._is_slow = False
@@ -93,10 +93,10 @@ class NodeLease:
         self._agents = agents
         self._clock = clock
         self._wake = asyncio.Event()
-        self.next_answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self.next_response: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         """Completes with the next response or failure, and is then replaced by a new future."""
 
-    def want(self, wanted: tuple[AnyInjection, ...], withheld: Collection[str] = frozenset()) -> None:
+    def set_wanted(self, wanted: tuple[AnyInjection, ...], withheld: Collection[str] = frozenset()) -> None:
         """Sets the node's desired injections, and sends them at once if they have changed.
 
         The injections of the faults in `withheld` are left out of the requests.
@@ -105,13 +105,15 @@ class NodeLease:
         self.wanted = wanted
         if requested != self.requested:
             self.requested = requested
-            known, due = self._due, self._clock.monotonic() + LEASE_S
-            self._due = {injection.id: known.get(injection.id, due) for injection in requested}
-            self.lapsed |= {gone for gone in known.keys() - self._due.keys() if known[gone] < due - LEASE_S}
+            known, due = self._lease_ends, self._clock.monotonic() + LEASE_S
+            self._lease_ends = {injection.id: known.get(injection.id, due) for injection in requested}
+            self.lapsed |= {
+                gone for gone in known.keys() - self._lease_ends.keys() if known[gone] < due - LEASE_S
+            }
             self._wake.set()
 
     @property
-    def settled(self) -> bool:
+    def is_settled(self) -> bool:
         """Whether the agent has confirmed exactly the requested injections."""
         return self.confirmed == self.requested
 
@@ -120,22 +122,22 @@ class NodeLease:
 
         Other faults do not count: while they come and go, the node as a whole may never be settled.
         """
-        if self.confirmed is None or fault in self._in_doubt:
+        if self.confirmed is None or fault in self._uncertain:
             return False
-        return _of_fault(self.confirmed, fault) == _of_fault(self.requested, fault)
+        return _filter_by_fault(self.confirmed, fault) == _filter_by_fault(self.requested, fault)
 
     def free_at(self) -> float:
         """Returns the monotonic time after which every lease sent to the agent has expired."""
         return self._free_at
 
-    def overdue(self, fault: str) -> bool:
+    def is_overdue(self, fault: str) -> bool:
         """Returns whether the fault is requested but its lease has expired without a renewal."""
-        return self._due.get(fault, math.inf) < self._clock.monotonic()
+        return self._lease_ends.get(fault, math.inf) < self._clock.monotonic()
 
     def confirmed_until(self, fault: str) -> float | None:
         """Returns the monotonic time until which the agent has confirmed the fault's lease, or None."""
         is_confirmed = any(injection.id == fault for injection in self.confirmed or ())
-        return self._due.get(fault) if is_confirmed else None
+        return self._lease_ends.get(fault) if is_confirmed else None
 
     async def run(self) -> None:
         """Renews the node's leases until cancelled.
@@ -151,10 +153,10 @@ class NodeLease:
             pause = RETRY_EVERY_S if any(self.applied.values()) else RENEW_EVERY_S
             if self.error:
                 pause = RECONNECT_EVERY_S
-            elif not self.settled:
+            elif not self.is_settled:
                 pause = 0.0
             pause -= self._clock.monotonic() - started
-            idle = not self.wanted and (self.settled or self._clock.monotonic() >= self.free_at())
+            idle = not self.wanted and (self.is_settled or self._clock.monotonic() >= self.free_at())
             with contextlib.suppress(TimeoutError):
                 # Not wait_for: Python 3.11's loses a cancellation that comes as the event is set.
                 async with asyncio.timeout(None if idle else max(0.0, pause)):
@@ -165,14 +167,14 @@ class NodeLease:
         # Until the first confirmation, a fault that seems new may be active for the previous operator.
         if not self._is_slow or self.confirmed is None:
             return self.requested
-        queued = [fault for fault in self._due if fault not in self.first_sent]
+        queued = [fault for fault in self._lease_ends if fault not in self.first_sent]
         if queued and not self.error:
-            queued.remove(min(queued, key=lambda fault: self._due[fault]))
+            queued.remove(min(queued, key=lambda fault: self._lease_ends[fault]))
         return tuple(injection for injection in self.requested if injection.id not in queued)
 
     async def _renew(self) -> None:
-        wanted, uncertain_before = self._select_injections(), self._in_doubt
-        self._in_doubt |= _faults_that_differ(self.confirmed or (), wanted)
+        wanted, uncertain_before = self._select_injections(), self._uncertain
+        self._uncertain |= _find_changed_faults(self.confirmed or (), wanted)
         try:
             status, sent_at = await self._send(wanted)
         except AgentError as error:
@@ -180,17 +182,17 @@ class NodeLease:
                 log.warning("%s", error)
             self.error, self._agents_clock = str(error), None
             if not error.unsure:
-                self._in_doubt = uncertain_before
+                self._uncertain = uncertain_before
         else:
-            self._in_doubt = frozenset()
+            self._uncertain = frozenset()
             self._note_lapses(wanted)
             self.error, self.confirmed = "", wanted
             self._free_at = self._estimate_answer_time(sent_at) + LEASE_S
-            self._due |= {
-                injection.id: sent_at + LEASE_S for injection in wanted if injection.id in self._due
+            self._lease_ends |= {
+                injection.id: sent_at + LEASE_S for injection in wanted if injection.id in self._lease_ends
             }
-            self.applied = _applied(status)
-        completed, self.next_answer = self.next_answer, asyncio.get_running_loop().create_future()
+            self.applied = _collect_problems(status)
+        completed, self.next_response = self.next_response, asyncio.get_running_loop().create_future()
         completed.set_result(None)
 
     async def _send(self, wanted: tuple[AnyInjection, ...]) -> tuple[InjectionsStatus, float]:
@@ -205,10 +207,10 @@ class NodeLease:
             active = await self._agents.active(self.node)
             self._agents_clock = (active.clock_ms, self._estimate_answer_time(asked_at))
             if self.found is None:
-                self.found = _active_ids(active)
+                self.found = _find_active_ids(active)
         clock_ms, asked_at = self._agents_clock
         sent_at = self._clock.monotonic()
-        valid_until_ms = clock_ms + int((sent_at - asked_at) * 1000) + VALID_MS
+        valid_until_ms = clock_ms + int((sent_at - asked_at) * 1000) + REQUEST_VALID_MS
         sent_before = self.first_sent
         self.first_sent = {injection.id: self._clock.now() for injection in wanted} | sent_before
         try:
@@ -229,14 +231,14 @@ class NodeLease:
     def _note_lapses(self, wanted: tuple[AnyInjection, ...]) -> None:
         before = {injection.id for injection in self.confirmed or ()}
         self.lapsed |= {
-            injection.id for injection in wanted if injection.id in before and self.overdue(injection.id)
+            injection.id for injection in wanted if injection.id in before and self.is_overdue(injection.id)
         }
 
 
 class Leases:
     """The leases of all nodes. Each node gets a task that renews its leases until `close` is called."""
 
-    def __init__(self, agents: Agents, clock: Clock, wanted: Callable[[], Wanted]) -> None:
+    def __init__(self, agents: Agents, clock: Clock, wanted: Callable[[], InjectionsByNode]) -> None:
         self._agents = agents
         self._clock = clock
         self._wanted = wanted
@@ -251,21 +253,23 @@ class Leases:
         began = time.thread_time()
         wanted = self._wanted()
         cost_s = time.thread_time() - began
-        self._rests_until = time.monotonic() + min(cost_s * _REST, SYNC_EVERY_S) if cost_s > _CHEAP_S else 0.0
+        self._rests_until = (
+            time.monotonic() + min(cost_s * _REST_FACTOR, SYNC_EVERY_S) if cost_s > _CHEAP_SYNC_S else 0.0
+        )
         if self._next_sync is not None:
             self._next_sync.cancel()
         if wanted:
             # Faults must end on time even while every reconcile waits for the API server.
             self._next_sync = asyncio.get_running_loop().call_later(SYNC_EVERY_S, self.sync)
         for node in wanted.keys() - self._nodes.keys():
-            self.node(node)
+            self.get_node(node)
         overdue_leases: dict[str, list[NodeLease]] = {}
         for injections in wanted.values():
             for injection in injections:
-                overdue_leases[injection.id] = self.overdue(injection.id)
+                overdue_leases[injection.id] = self.list_overdue(injection.id)
         for node, lease in self._nodes.items():
             withheld = {fault for fault, leases in overdue_leases.items() if leases and lease not in leases}
-            lease.want(wanted.get(node, ()), withheld)
+            lease.set_wanted(wanted.get(node, ()), withheld)
 
     def sync_soon(self) -> None:
         """Syncs now or, shortly after an expensive sync, a little later, so that a burst of changes shares
@@ -279,7 +283,7 @@ class Leases:
             self._next_sync.cancel()
         self._next_sync = asyncio.get_running_loop().call_later(wait_s, self.sync)
 
-    def node(self, name: str) -> NodeLease:
+    def get_node(self, name: str) -> NodeLease:
         """Returns the node's lease, starting it if needed.
 
         Its agent is contacted once even if nothing is wanted.
@@ -296,9 +300,9 @@ class Leases:
             fault_ids.update(injection.id for injection in lease.wanted)
         return len(fault_ids)
 
-    def nodes_of(self, fault_id: str) -> list[NodeLease]:
+    def list_nodes(self, fault_id: str) -> list[NodeLease]:
         """Returns the leases of the nodes on which the fault is wanted."""
-        return [lease for lease in self._nodes.values() if _of_fault(lease.wanted, fault_id)]
+        return [lease for lease in self._nodes.values() if _filter_by_fault(lease.wanted, fault_id)]
 
     async def settle(self, fault_id: str, nodes: list[NodeLease], timeout_s: float) -> list[NodeLease]:
         """Waits until these nodes have confirmed the fault's desired state, and returns those that are too
@@ -310,7 +314,7 @@ class Leases:
             remaining_s = deadline - self._clock.monotonic()
             if not waiting or remaining_s <= 0:
                 return waiting
-            responses = {lease.next_answer for lease in waiting}
+            responses = {lease.next_response for lease in waiting}
             await asyncio.wait(responses, timeout=remaining_s, return_when=asyncio.FIRST_COMPLETED)
 
     def first_sent(self, fault_id: str, selected_at: datetime) -> dict[str, datetime]:
@@ -325,10 +329,10 @@ class Leases:
     def last_progress_at(self, fault_id: str, selected_at: datetime) -> datetime:
         """Returns when a new fault was sent to the last of its agents, or last moved up in a node's queue."""
         times = [selected_at]
-        for lease in self.nodes_of(fault_id):
+        for lease in self.list_nodes(fault_id):
             if fault_id in lease.first_sent:
                 times.append(lease.first_sent[fault_id])
-            elif lease.overdue(fault_id):
+            elif lease.is_overdue(fault_id):
                 times.extend(lease.first_sent.values())
         return max(times)
 
@@ -336,17 +340,17 @@ class Leases:
         """Returns when the first of the fault's leases runs out, or None unless all its nodes have confirmed
         one.
         """
-        ends = [lease.confirmed_until(fault_id) for lease in self.nodes_of(fault_id)]
+        ends = [lease.confirmed_until(fault_id) for lease in self.list_nodes(fault_id)]
         if not ends or None in ends:
             return None
         left_s = min(end for end in ends if end is not None) - self._clock.monotonic()
         return self._clock.now() + timedelta(seconds=left_s)
 
-    def interrupted(self, fault_id: str) -> bool:
+    def was_interrupted(self, fault_id: str) -> bool:
         """Returns whether the fault's lease has lapsed on some node since the last `clear_interruption`."""
         return any(fault_id in lease.lapsed for lease in self._nodes.values())
 
-    def note_interruption(self, fault_id: str) -> None:
+    def clear_interruption(self, fault_id: str) -> None:
         """Forgets the fault's lapses, once they have been recorded in its status."""
         for lease in self._nodes.values():
             lease.lapsed.discard(fault_id)
@@ -357,9 +361,9 @@ class Leases:
             lease.lapsed &= set(known)
             lease.first_sent = {fault: at for fault, at in lease.first_sent.items() if fault in known}
 
-    def overdue(self, fault_id: str) -> list[NodeLease]:
+    def list_overdue(self, fault_id: str) -> list[NodeLease]:
         """Returns the nodes whose agents have not confirmed the fault for longer than its lease lasts."""
-        return [lease for lease in self._nodes.values() if lease.overdue(fault_id)]
+        return [lease for lease in self._nodes.values() if lease.is_overdue(fault_id)]
 
     async def close(self) -> None:
         """Stops renewing. Active faults end with their leases."""
@@ -370,18 +374,18 @@ class Leases:
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
 
-def _of_fault(injections: tuple[AnyInjection, ...], fault: str) -> list[AnyInjection]:
+def _filter_by_fault(injections: tuple[AnyInjection, ...], fault: str) -> list[AnyInjection]:
     return [injection for injection in injections if injection.id == fault]
 
 
-def _faults_that_differ(old: tuple[AnyInjection, ...], new: tuple[AnyInjection, ...]) -> set[str]:
+def _find_changed_faults(old: tuple[AnyInjection, ...], new: tuple[AnyInjection, ...]) -> set[str]:
     if old == new:
         return set()
     faults = {injection.id for injection in (*old, *new)}
-    return {fault for fault in faults if _of_fault(old, fault) != _of_fault(new, fault)}
+    return {fault for fault in faults if _filter_by_fault(old, fault) != _filter_by_fault(new, fault)}
 
 
-def _applied(status: InjectionsStatus) -> dict[tuple[str, str], str]:
+def _collect_problems(status: InjectionsStatus) -> dict[tuple[str, str], str]:
     """Returns the first problem of each (fault id, pod name), which is empty if all its injections are
     applied.
     """
@@ -393,7 +397,7 @@ def _applied(status: InjectionsStatus) -> dict[tuple[str, str], str]:
     return applied
 
 
-def _active_ids(status: InjectionsStatus) -> frozenset[str]:
+def _find_active_ids(status: InjectionsStatus) -> frozenset[str]:
     """Returns the ids of our faults that are applied on all their pods, with time left on their leases."""
     ids = {state.id for state in status.injections if state.owner == OWNER}
     gone = {

@@ -10,7 +10,7 @@ from faultlab_operator.common.containers import container_statuses
 from faultlab_operator.kube.resources import AGENT_APP
 
 _Object = Mapping[str, Any]
-_REPELLING: Final = ("NoSchedule", "NoExecute")
+_REPELLING_EFFECTS: Final = ("NoSchedule", "NoExecute")
 
 
 class Explanation(NamedTuple):
@@ -31,10 +31,10 @@ def explain_missing_agent(node: _Object, agents: Sequence[_Object], namespace: s
 
     `agents` are the agents' pods on all nodes.
     """
-    node_agents = [pod for pod in agents if _node_of(pod) == node["metadata"]["name"]]
+    node_agents = [pod for pod in agents if _get_node_name(pod) == node["metadata"]["name"]]
     if not node_agents:
         return _explain_missing_pod(node, agents, namespace)
-    problems = [_why_not_running(pod) for pod in node_agents]
+    problems = [_explain_not_running(pod) for pod in node_agents]
     if not all(problems):
         return None
     return Explanation(
@@ -43,7 +43,7 @@ def explain_missing_agent(node: _Object, agents: Sequence[_Object], namespace: s
     )
 
 
-def _node_of(pod: _Object) -> str:
+def _get_node_name(pod: _Object) -> str:
     """Returns the node of a DaemonSet's pod, which names it only in its affinity until it is scheduled."""
     spec = pod.get("spec") or {}
     if spec.get("nodeName"):
@@ -57,7 +57,7 @@ def _node_of(pod: _Object) -> str:
     return ""
 
 
-def _why_not_running(pod: _Object) -> str:
+def _explain_not_running(pod: _Object) -> str:
     """Returns why a pod is not running, or an empty string if it is."""
     if not (pod.get("spec") or {}).get("nodeName"):
         return "not scheduled: the node may lack room for agent.resources.requests"
@@ -85,7 +85,7 @@ def _explain_missing_pod(node: _Object, agents: Sequence[_Object], namespace: st
                 )
         for taint in (node.get("spec") or {}).get("taints") or ():
             tolerated = any(_tolerates(toleration, taint) for toleration in spec.get("tolerations") or ())
-            if taint["effect"] in _REPELLING and not tolerated:
+            if taint["effect"] in _REPELLING_EFFECTS and not tolerated:
                 return Explanation(
                     f"no agent runs there: the node has the taint {taint['key']}:{taint['effect']}",
                     "add it to the chart's value agent.tolerations",

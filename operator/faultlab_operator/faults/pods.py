@@ -21,14 +21,14 @@ COMPONENT = "app.kubernetes.io/component"
 
 
 @dataclass(frozen=True)
-class PodAt:
+class PodLocation:
     """A pod that has an address and a container, with what an agent needs to find it."""
 
     ref: PodRef
     node: str
     addresses: tuple[str, ...]
     """The pod's IP addresses: one, or one of each family."""
-    runs: bool = True
+    is_running: bool = True
     """False while the container waits to be restarted."""
     volumes: tuple[str, ...] = ()
     """The mount paths of the container's writable volumes that belong to the pod and not to the node."""
@@ -44,7 +44,7 @@ class ContainerChoice:
     """The container of a member that a fault would hit."""
 
     name: str
-    among: tuple[str, ...]
+    candidates: tuple[str, ...]
     """The containers that a fault can hit in this pod. `name` is not one of them if the spec is wrong."""
     init_containers: tuple[str, ...] = ()
     """The names of the pod's init containers, including native sidecars."""
@@ -52,17 +52,17 @@ class ContainerChoice:
     """The pod's ports to which clients connect, if the choice was left to the lab."""
 
 
-def family(address: str) -> str:
+def get_family(address: str) -> str:
     return "IPv6" if ":" in address else "IPv4"
 
 
-def ways(source: Iterable[str], target: Iterable[str]) -> tuple[str, ...]:
+def find_reachable_addresses(source: Iterable[str], target: Iterable[str]) -> tuple[str, ...]:
     """Returns the target's addresses that a pod with the source's addresses can reach."""
-    families = {family(address) for address in source}
-    return tuple(address for address in target if family(address) in families)
+    families = {get_family(address) for address in source}
+    return tuple(address for address in target if get_family(address) in families)
 
 
-def protection(pod: Mapping[str, Any]) -> str:
+def explain_protection(pod: Mapping[str, Any]) -> str:
     """Returns why no fault of any kind may affect this pod, or an empty string if faults may."""
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     if (metadata.get("labels") or {}).get(APP_NAME) in (AGENT_APP, "faultlab-operator"):
@@ -76,14 +76,14 @@ def protection(pod: Mapping[str, Any]) -> str:
     return "shares its node's processes (hostPID)" if spec.get("hostPID") else ""
 
 
-def located(pod: Mapping[str, Any], container: str | None = None) -> PodAt | None:
+def locate_container(pod: Mapping[str, Any], container: str | None = None) -> PodLocation | None:
     """Returns the location of the named container, or of the pod's default container.
 
     Returns None if the pod has no address or has finished, or if the container has never been started.
     """
     status = pod.get("status") or {}
     node = (pod.get("spec") or {}).get("nodeName")
-    addresses = addresses_of(pod)
+    addresses = get_addresses(pod)
     name = container or default_container(pod)
     spec, reported = container_spec(pod, name), container_status(pod, name)
     if not (node and addresses and reported.get("containerID")) or (container and not spec):
@@ -95,28 +95,28 @@ def located(pod: Mapping[str, Any], container: str | None = None) -> PodAt | Non
     ids = {other: container_status(pod, other).get("containerID") for other in container_names(pod)}
     others = [(other, replace(ref, container_id=id_)) for other, id_ in ids.items() if id_ and other != name]
     state = reported.get("state") or {}
-    return PodAt(
+    return PodLocation(
         ref,
         node,
         addresses,
-        runs=not ("waiting" in state or "terminated" in state),
-        volumes=_own_volumes(pod, spec),
+        is_running=not ("waiting" in state or "terminated" in state),
+        volumes=_list_own_volumes(pod, spec),
         has_memory_limit="memory" in ((spec.get("resources") or {}).get("limits") or {}),
         other_containers=tuple(others),
         containers=tuple(containers_of(pod)),
     )
 
 
-def located_network(pod: Mapping[str, Any]) -> PodAt | None:
+def locate_network(pod: Mapping[str, Any]) -> PodLocation | None:
     """Returns a location through which the pod's network can be reached, preferring a running container."""
-    candidates = (located(pod, name) for name in (None, *container_names(pod)))
+    candidates = (locate_container(pod, name) for name in (None, *container_names(pod)))
     locations = [location for location in candidates if location is not None]
     if not locations:
         return None
-    return next((location for location in locations if location.runs), locations[0])
+    return next((location for location in locations if location.is_running), locations[0])
 
 
-def _own_volumes(pod: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, ...]:
+def _list_own_volumes(pod: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, ...]:
     kinds = {"emptyDir", "persistentVolumeClaim", "ephemeral"}
     own = {volume["name"] for volume in pod["spec"].get("volumes") or () if kinds & volume.keys()}
     mounts = container.get("volumeMounts") or ()
@@ -127,7 +127,7 @@ def _own_volumes(pod: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[
     )
 
 
-def addresses_of(pod: Mapping[str, Any]) -> tuple[str, ...]:
+def get_addresses(pod: Mapping[str, Any]) -> tuple[str, ...]:
     """Returns the pod's IP addresses. With two address families, the cluster's primary family comes first."""
     status = pod.get("status") or {}
     addresses = tuple(str(pod_ip["ip"]) for pod_ip in status.get("podIPs") or () if pod_ip.get("ip"))

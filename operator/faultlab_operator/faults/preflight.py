@@ -17,9 +17,9 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.cluster_ips import describe_proxies
 from faultlab_operator.faults.contract import Scope
-from faultlab_operator.faults.datagram_probes import Way, format_ways, probe
+from faultlab_operator.faults.datagram_probes import ProbePath, format_paths, probe
 from faultlab_operator.faults.errors import AgentError, Refusal
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import FaultResource, FaultStatus
 from faultlab_operator.faults.state import is_healing, is_wanted
 
@@ -30,7 +30,7 @@ _FIRST_WAIT_MS: Final = 100
 _CONFIRMATIONS: Final = 3
 
 
-def pods_under_faults(faults: Iterable[FaultResource], namespace: str, now: datetime) -> set[str]:
+def find_faulted_pods(faults: Iterable[FaultResource], namespace: str, now: datetime) -> set[str]:
     """Returns the names of the pods that an active or healing fault of any kind affects."""
     pods: set[str] = set()
     for fault in faults:
@@ -41,7 +41,7 @@ def pods_under_faults(faults: Iterable[FaultResource], namespace: str, now: date
 
 async def is_network_open(agents: Agents, scope: Scope, faulted: Collection[str], timeout_s: float) -> bool:
     """Returns whether all probes arrive in time. Needs no targets, so it can run before a fault is due."""
-    pods = _probeable_pods(scope, faulted)
+    pods = _filter_probeable(scope, faulted)
     edges = _sample_edges(pods, scope, pods)
     with suppress(AgentError, TimeoutError):
         async with asyncio.timeout(timeout_s):
@@ -58,7 +58,7 @@ async def check_network(
     network is known to be open, raises Refusal if it drops the probes.
     """
     affected = ends(sources_by_target((*status.severed, *status.degraded)))
-    pods = _probeable_pods(scope, faulted)
+    pods = _filter_probeable(scope, faulted)
     if not affected.intersection(pods):
         return ""
     edges = [] if is_open else _sample_edges(pods, scope, affected)
@@ -70,7 +70,7 @@ async def check_network(
     if dropped:
         raise Refusal(
             "ProbesBlocked",
-            f"the network drops the UDP probes that would prove this fault ({format_ways(dropped)}), and no "
+            f"the network drops the UDP probes that would prove this fault ({format_paths(dropped)}), and no "
             "fault is active on these pods. Check the NetworkPolicies (`kubectl get networkpolicies -n "
             f"{scope.system.namespace}`) and the security groups or firewalls between the nodes: allow UDP "
             "ports 32768-60999 in both directions among the system's pods and its load",
@@ -78,11 +78,11 @@ async def check_network(
     return warning
 
 
-def _probeable_pods(scope: Scope, faulted: Collection[str]) -> dict[str, PodAt]:
-    return {name: pod for name, pod in scope.pods.items() if pod.runs and name not in faulted}
+def _filter_probeable(scope: Scope, faulted: Collection[str]) -> dict[str, PodLocation]:
+    return {name: pod for name, pod in scope.pods.items() if pod.is_running and name not in faulted}
 
 
-def _sample_edges(pods: Mapping[str, PodAt], scope: Scope, affected: Collection[str]) -> list[Edge]:
+def _sample_edges(pods: Mapping[str, PodLocation], scope: Scope, affected: Collection[str]) -> list[Edge]:
     """Returns all edges among a sample of the pods, except between load pods, which do not talk to each
     other.
     """
@@ -90,7 +90,7 @@ def _sample_edges(pods: Mapping[str, PodAt], scope: Scope, affected: Collection[
     return [Edge(*pair) for pair in pairs if not set(pair).issubset(scope.load_pods)]
 
 
-def _sample_pods(pods: Mapping[str, PodAt], scope: Scope, affected: Collection[str]) -> list[str]:
+def _sample_pods(pods: Mapping[str, PodLocation], scope: Scope, affected: Collection[str]) -> list[str]:
     """Chooses the pods to probe, affected pods first.
 
     It prefers a pod of each workload, since policies select by label, and of each node, because of firewalls.
@@ -104,7 +104,9 @@ def _sample_pods(pods: Mapping[str, PodAt], scope: Scope, affected: Collection[s
     return list(dict.fromkeys((*by_workload.values(), *by_node.values(), *names)))[:MAX_PROBED_PODS]
 
 
-async def _find_dropped(agents: Agents, pods: Mapping[str, PodAt], edges: Sequence[Edge]) -> list[Way]:
+async def _find_dropped(
+    agents: Agents, pods: Mapping[str, PodLocation], edges: Sequence[Edge]
+) -> list[ProbePath]:
     """Returns the paths that lose their probe in every round, although no agent has a fault in their pods."""
     with suppress(AgentError, TimeoutError):
         async with asyncio.timeout(MAX_DELAY_S):
@@ -118,7 +120,9 @@ async def _find_dropped(agents: Agents, pods: Mapping[str, PodAt], edges: Sequen
     return []
 
 
-async def _without_injections(agents: Agents, pods: Mapping[str, PodAt], silent: set[Way]) -> set[Way]:
+async def _without_injections(
+    agents: Agents, pods: Mapping[str, PodLocation], silent: set[ProbePath]
+) -> set[ProbePath]:
     """Returns the silent paths on which no agent has an injection at either end.
 
     Agents also know the faults that have no resource any more, and whose leases are still running.
@@ -133,7 +137,7 @@ async def _without_injections(agents: Agents, pods: Mapping[str, PodAt], silent:
     return {path for path in silent if faulted.isdisjoint(path.edge)}
 
 
-async def _find_proxies(agents: Agents, status: FaultStatus, pods: Mapping[str, PodAt]) -> str:
+async def _find_proxies(agents: Agents, status: FaultStatus, pods: Mapping[str, PodLocation]) -> str:
     with suppress(TimeoutError):
         async with asyncio.timeout(MAX_DELAY_S):
             return await describe_proxies(agents, status, pods)

@@ -23,41 +23,46 @@ from faultlab_operator.errors import BadSpec
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.access import NamespaceAccess, needs_check
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.continuity import AGENT_WAIT_S, Continuity
+from faultlab_operator.faults.continuity import AGENT_WAIT_S, ContinuityTracker
 from faultlab_operator.faults.contract import ApiPass, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
-from faultlab_operator.faults.gaps import Gaps, change_due_in
+from faultlab_operator.faults.gaps import GapController, seconds_until_change
 from faultlab_operator.faults.impact import (
-    affected_pods,
     describe_restarts,
+    find_pods_being_replaced,
+    list_affected_pods,
     record_onsets,
     record_restarts,
-    replacing,
 )
-from faultlab_operator.faults.leases import Leases, NodeLease, Wanted
-from faultlab_operator.faults.pods import PodAt
-from faultlab_operator.faults.preflight import check_network, is_network_open, pods_under_faults
+from faultlab_operator.faults.leases import InjectionsByNode, Leases, NodeLease
+from faultlab_operator.faults.pods import PodLocation
+from faultlab_operator.faults.preflight import check_network, find_faulted_pods, is_network_open
 from faultlab_operator.faults.resource import FaultResource, FaultStatus
 from faultlab_operator.faults.rounds import advance, awaits_round
-from faultlab_operator.faults.scope import find_scope, place_pods, with_container_choices
+from faultlab_operator.faults.scope import find_scope, locate_pods, with_container_choices
 from faultlab_operator.faults.state import (
     FaultIndex,
-    begins_in,
-    heal_asked,
+    compute_wanted,
     is_finished,
+    is_heal_requested,
     is_wanted,
-    tries_again,
-    wanted,
+    seconds_until_begin,
+    should_retry,
 )
-from faultlab_operator.faults.status_writer import Writer
-from faultlab_operator.faults.target_selection import choose, choose_now, note_services, services_for_choice
+from faultlab_operator.faults.status_writer import FaultStatusWriter
+from faultlab_operator.faults.target_selection import (
+    choose,
+    choose_now,
+    list_services_for_choice,
+    record_services,
+)
 from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
 
 SELECT_WINDOW_S = 30.0
 """How long a fault waits for its system or its leader. Then it counts as refused, which ends a run."""
-TRY_AGAIN_S = 1.0
+RETRY_S = 1.0
 """The interval at which a refused fault is tried again."""
 INJECT_WINDOW_S = 15.0
 """How long agents may take to confirm a fault, before it is given up and undone.
@@ -71,15 +76,15 @@ Then EffectObserved is False, and they continue each second.
 """
 VERIFY_WINDOW_S = 10.0
 """How long probes are repeated after the heal; then HealVerified is False for good."""
-SOON_S = 0.1
-HOLD_S = 0.5
-FOLLOW_S = 0.2
+FAST_POLL_S = 0.1
+ACTIVE_POLL_S = 0.5
+FOLLOW_POLL_S = 0.2
 SCHEDULE_POLL_S = 10.0
 """The longest wait for a round, so that a change of the wall clock is noticed."""
 MAX_PROBE_AHEAD_S = 5.0
 """How long before a fault is due the network may be checked for it."""
 LOOK_UP_EVERY_S = 2.0
-MEASUREMENTS_PER_S = 3
+MAX_MEASUREMENTS_PER_S = 3
 """The limit for all faults together. The agents keep totals, so reading them less often loses nothing."""
 
 
@@ -89,19 +94,19 @@ class FaultReconciler:
     def __init__(self, services: Services, agents: Agents) -> None:
         self._services = services
         self._agents = agents
-        self._leases = Leases(self._agents, services.clock, self._wanted)
+        self._leases = Leases(self._agents, services.clock, self._compute_wanted)
         self._faults = FaultIndex(services.cache)
         self._access = NamespaceAccess(services)
         self._choosing = asyncio.Lock()
-        self._continuity = Continuity(self._leases)
-        self._gaps = Gaps(self._leases, services.clock, partial(self._probe, active=False))
+        self._continuity = ContinuityTracker(self._leases)
+        self._gaps = GapController(self._leases, services.clock, partial(self._probe, active=False))
         self._announced: set[tuple[str, str]] = set()
         """The (fault id, pod uid) pairs for which an Event was posted on the pod."""
         self._proven: dict[str, frozenset[str]] = {}
         """The containers among which a fault was last proven."""
         self._measured_at: dict[str, float] = {}
         self._looked_up_at: dict[str, float] = {}
-        self._listed: dict[str, list[Object]] = {}
+        self._services_by_fault: dict[str, list[Object]] = {}
         """The Services by which each fault that follows a role chooses containers. They are read once."""
         self._network_open: dict[str, bool] = {}
         """Whether the probes passed while each fault waited for its start time."""
@@ -115,7 +120,7 @@ class FaultReconciler:
 
     async def reconcile(self, key: Key) -> float | None:
         """Runs the fault's current stage. Returns the seconds until the next pass, or None if none is due."""
-        if self._access_unknown():
+        if self._is_access_unknown():
             await self._access.refresh()
         obj = self._services.cache.get(*key)
         if obj is None:
@@ -127,8 +132,8 @@ class FaultReconciler:
         except ValidationError as error:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
         status = fault.status
-        write = Writer(self._services, fault, self._posting)
-        refusal = self._access.refusal(fault)
+        write = FaultStatusWriter(self._services, fault, self._posting)
+        refusal = self._access.find_refusal(fault)
         watching = refusal is None and self._watches_restarts(fault)
         if watching:
             await self._report_restarts(fault, write)
@@ -138,17 +143,17 @@ class FaultReconciler:
             status.next_at = None
             await write.save()
         if status.heal_verified_at or fault.status.is_false("HealVerified"):
-            return TRY_AGAIN_S if watching else None
+            return RETRY_S if watching else None
         if status.healed_at:
             return await self._verify_heal(fault, write)
-        if is_finished(fault) and not tries_again(fault):
+        if is_finished(fault) and not should_retry(fault):
             return None
         if not fault.status.is_true("Selected"):
             return await self._choose(fault, write)
         return await self._act_on_targets(fault, write, refusal)
 
     async def _act_on_targets(
-        self, fault: FaultResource, write: Writer, refusal: Refusal | None
+        self, fault: FaultResource, write: FaultStatusWriter, refusal: Refusal | None
     ) -> float | None:
         """Injects, holds or heals a fault whose targets are chosen. A `refusal` of access ends it early."""
         status = fault.status
@@ -156,7 +161,7 @@ class FaultReconciler:
             write.condition("Interrupted", True, refusal.reason, str(refusal))
             await write.save("Interrupted", str(refusal), warning=True)
         if (api := FAULTS[fault.kind_name].api) is not None:
-            ending = refusal is not None or heal_asked(fault)
+            ending = refusal is not None or is_heal_requested(fault)
             if not status.injected_at and not ending:
                 self._announce(fault, write)
             return await api.step(fault, ApiPass(self._services.kube, self._services.clock, write, ending))
@@ -164,9 +169,9 @@ class FaultReconciler:
             return await self._heal(fault, write)
         if not status.injected_at:
             return await self._inject(fault, write)
-        return await self._hold(fault, write)
+        return await self._maintain(fault, write)
 
-    async def _await_round(self, fault: FaultResource, write: Writer) -> float | None:
+    async def _await_round(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         try:
             wait_s = advance(fault, self._services.clock.now())
         except Refusal as error:
@@ -180,11 +185,11 @@ class FaultReconciler:
         """Syncs the leases soon, so that a restarted pod comes under its fault, and a deleted fault heals, at
         once.
         """
-        matters = (key.kind == "Pod" and self._any_wanted()) or (key.kind in FAULTS and now is None)
-        if matters and not self._access_unknown():
+        matters = (key.kind == "Pod" and self._is_any_wanted()) or (key.kind in FAULTS and now is None)
+        if matters and not self._is_access_unknown():
             self._leases.sync_soon()
 
-    def _access_unknown(self) -> bool:
+    def _is_access_unknown(self) -> bool:
         """Returns whether a fault needs authorization although the admission policies have not been read yet.
 
         A sync would then undo the permitted faults across namespaces.
@@ -198,41 +203,43 @@ class FaultReconciler:
         self._leases.forget(known)
         self._measured_at = {fault: at for fault, at in self._measured_at.items() if fault in known}
         self._looked_up_at = {fault: at for fault, at in self._looked_up_at.items() if fault in known}
-        self._listed = {fault: services for fault, services in self._listed.items() if fault in known}
+        self._services_by_fault = {
+            fault: services for fault, services in self._services_by_fault.items() if fault in known
+        }
         self._network_open = {
             fault: is_open for fault, is_open in self._network_open.items() if fault in known
         }
         self._proven = {fault: pods for fault, pods in self._proven.items() if fault in known}
 
-    def _any_wanted(self) -> bool:
+    def _is_any_wanted(self) -> bool:
         now = self._services.clock.now()
         return any(is_wanted(fault, now) for fault in self._faults.all())
 
-    def _wanted(self) -> Wanted:
-        permitted = [fault for fault in self._faults.all() if self._access.refusal(fault) is None]
-        return wanted(permitted, self._pods_of, self._services.clock.now())
+    def _compute_wanted(self) -> InjectionsByNode:
+        permitted = [fault for fault in self._faults.all() if self._access.find_refusal(fault) is None]
+        return compute_wanted(permitted, self._locate_pods, self._services.clock.now())
 
-    def _pods_of(self, fault: FaultResource) -> dict[str, PodAt]:
+    def _locate_pods(self, fault: FaultResource) -> dict[str, PodLocation]:
         """Returns the current locations of the fault's pods."""
         names = FAULTS[fault.kind_name].touches(fault)
-        return place_pods(fault, names, fault.target_namespace, self._services.cache)
+        return locate_pods(fault, names, fault.target_namespace, self._services.cache)
 
-    async def _choose(self, fault: FaultResource, write: Writer) -> float | None:
-        if heal_asked(fault):
+    async def _choose(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
+        if is_heal_requested(fault):
             await write.refuse("Cancelled", "ended before it began")
             return None
-        if (wait_s := begins_in(fault, self._services.clock.now())) > 0:
+        if (wait_s := seconds_until_begin(fault, self._services.clock.now())) > 0:
             await self._probe_ahead(fault, wait_s)
-            return max(0.0, begins_in(fault, self._services.clock.now()))
+            return max(0.0, seconds_until_begin(fault, self._services.clock.now()))
         if fault.spec.paused and not fault.spec.dry_run:
             write.condition("Selected", None, "Paused", "it begins when paused is false")
             await write.save()
             return None
         if needs_check(fault):
             await self._access.refresh()
-        if refusal := self._access.refusal(fault):
+        if refusal := self._access.find_refusal(fault):
             await write.refuse(refusal.reason, str(refusal))
-            return TRY_AGAIN_S
+            return RETRY_S
         async with self._choosing:
             try:
                 status = await choose(self._services, self._agents, fault, self._faults.all())
@@ -241,7 +248,7 @@ class FaultReconciler:
                 return await self._wait_to_choose(fault, write, error)
             except Refusal as error:
                 await write.refuse(error.reason, str(error))
-                return TRY_AGAIN_S
+                return RETRY_S
             fault.status = status
             status.message = proxy_warning[:1024] or None
             kind = FAULTS[fault.kind_name]
@@ -270,7 +277,7 @@ class FaultReconciler:
         if FAULTS[fault.kind_name].probes_links and is_due and not needs_check(fault):
             with contextlib.suppress(NotYet, Refusal):
                 scope = find_scope(fault, self._services.cache)
-                faulted = self._faulted_pods(scope)
+                faulted = self._find_faulted_pods(scope)
                 self._network_open[fault.id] = await is_network_open(self._agents, scope, faulted, wait_s)
 
     async def _check_network(self, fault: FaultResource, chosen: FaultStatus) -> str:
@@ -279,42 +286,46 @@ class FaultReconciler:
             return ""
         scope = find_scope(fault, self._services.cache)
         is_open = self._network_open.pop(fault.id, False)
-        return await check_network(self._agents, chosen, scope, self._faulted_pods(scope), is_open=is_open)
+        return await check_network(
+            self._agents, chosen, scope, self._find_faulted_pods(scope), is_open=is_open
+        )
 
-    def _faulted_pods(self, scope: Scope) -> set[str]:
-        return pods_under_faults(self._faults.all(), scope.system.namespace, self._services.clock.now())
+    def _find_faulted_pods(self, scope: Scope) -> set[str]:
+        return find_faulted_pods(self._faults.all(), scope.system.namespace, self._services.clock.now())
 
-    async def _wait_to_choose(self, fault: FaultResource, write: Writer, error: NotYet) -> float | None:
+    async def _wait_to_choose(
+        self, fault: FaultResource, write: FaultStatusWriter, error: NotYet
+    ) -> float | None:
         created = fault.status.round_started_at or fault.metadata.creation_timestamp
         if created is not None:
             age = self._services.clock.now() - parse_rfc3339(created)
             if age > timedelta(seconds=SELECT_WINDOW_S):
                 await write.refuse(error.reason, f"{error}, for {SELECT_WINDOW_S:.0f} s")
-                return TRY_AGAIN_S
+                return RETRY_S
         write.condition("Selected", None, error.reason, f"waiting: {error}")
         await write.save()
-        return SOON_S if error.reason in ("NoLeader", "HealNotProven") else HOLD_S
+        return FAST_POLL_S if error.reason in ("NoLeader", "HealNotProven") else ACTIVE_POLL_S
 
-    async def _inject(self, fault: FaultResource, write: Writer) -> float | None:
+    async def _inject(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         """Asks the agents to apply the fault to the targets in its status."""
         self._leases.sync()
-        nodes = self._leases.nodes_of(fault.id)
+        nodes = self._leases.list_nodes(fault.id)
         late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
-        problem = _problem(fault.id, nodes, late) if nodes else "none of its pods is running"
+        problem = _describe_problems(fault.id, nodes, late) if nodes else "none of its pods is running"
         now = self._services.clock.now()
         self._announce(fault, write)  # Even a failed injection may have hit some pods.
         if problem:
-            return await self._injection_fails(write, problem)
+            return await self._retry_or_give_up(write, problem)
         status = fault.status
         status.injected_at = rfc3339(now)
         status.heals_at = rfc3339(now + timedelta(milliseconds=fault.spec.lasts.ms))
         write.condition("Injected", True, "Applied", "every agent has applied it")
-        self._continuity.note_injection(fault, write, self._pods_of(fault))
+        self._continuity.note_injection(fault, write, self._locate_pods(fault))
         done = FAULTS[fault.kind_name].describe(fault, "does" if fault.spec.triggered else "done")
         await write.save("Injected", f"{done} until {status.heals_at}")
         return await self._prove(fault, write)
 
-    async def _injection_fails(self, write: Writer, problem: str) -> float | None:
+    async def _retry_or_give_up(self, write: FaultStatusWriter, problem: str) -> float | None:
         """Retries an injection that the agents have not confirmed, or gives up once its time is over."""
         selected_at = write.since("Selected")
         assert selected_at is not None
@@ -323,7 +334,7 @@ class FaultReconciler:
         if self._services.clock.now() - progress_at < timedelta(seconds=window_s):
             write.condition("Injected", None, "Applying", problem)
             await write.save()
-            return SOON_S
+            return FAST_POLL_S
         problem += write.what_next("AgentFailed")
         write.condition("Injected", False, "AgentFailed", f"given up: {problem}")
         write.fault.status.message = problem[:1024]
@@ -331,13 +342,13 @@ class FaultReconciler:
         self._leases.sync()
         return None
 
-    async def _prove(self, fault: FaultResource, write: Writer) -> float | None:
+    async def _prove(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         """Probes the fault's effect, records the result in `EffectObserved`, and returns the time to the next
         pass.
         """
         status = fault.status
         assert status.injected_at is not None
-        containers = self._containers(fault)
+        containers = self._get_container_ids(fault)
         proof = await self._probe(fault, active=True)
         record_onsets(status, dict(proof.onsets))
         now = self._services.clock.now()
@@ -356,20 +367,20 @@ class FaultReconciler:
         if proof.pending:
             write.condition("EffectObserved", None, "AwaitingTraffic", proof.said)
             await write.save()
-            return min(SOON_S if trying else HOLD_S, self._next_pass_in(fault))
+            return min(FAST_POLL_S if trying else ACTIVE_POLL_S, self._next_pass_in(fault))
         if trying and not fault.status.is_false("EffectObserved") and not fault.refutation:
             write.condition("EffectObserved", None, "Probing", proof.said)
             await write.save()
-            return SOON_S
+            return FAST_POLL_S
         is_first_failure = not status.is_false("EffectObserved")
         write.condition("EffectObserved", False, "ProbesDisagree", proof.said)
         status.message = proof.said[:1024]
         await write.save("EffectNotObserved" if is_first_failure else "", proof.said, warning=True)
         return min(1.0, self._next_pass_in(fault))
 
-    async def _hold(self, fault: FaultResource, write: Writer) -> float | None:
+    async def _maintain(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         """Tracks what changes while the fault is active. Its leases are renewed elsewhere."""
-        if change_due_in(fault, self._services.clock.now()) <= 0:
+        if seconds_until_change(fault, self._services.clock.now()) <= 0:
             if fault.status.lifted:
                 self._continuity.note_resumption(fault)
                 await self._gaps.put_back(fault, write)
@@ -377,8 +388,8 @@ class FaultReconciler:
                 await self._continuity.note_interruption(fault, write)
                 await self._gaps.lift(fault, write)
         if fault.status.lifted:
-            return self._next_pass_in(fault) if await self._gaps.verify(fault, write) else SOON_S
-        if fault.spec.follows or self._leases.overdue(fault.id) or not self._leases.nodes_of(fault.id):
+            return self._next_pass_in(fault) if await self._gaps.verify(fault, write) else FAST_POLL_S
+        if fault.spec.follows or self._leases.list_overdue(fault.id) or not self._leases.list_nodes(fault.id):
             self._leases.sync()
         await self._continuity.note_interruption(fault, write)
         await self._continuity.note_absence(fault, write)
@@ -386,37 +397,37 @@ class FaultReconciler:
         if not awaits_pod:
             await self._note_restarts(fault, write)
         self._announce(fault, write)
-        self._continuity.vouch(fault)
-        every_s = max(FAULTS[fault.kind_name].measure_every_s, self._leases.count() / MEASUREMENTS_PER_S)
+        self._continuity.extend_vouched_until(fault)
+        every_s = max(FAULTS[fault.kind_name].measure_every_s, self._leases.count() / MAX_MEASUREMENTS_PER_S)
         if self._services.clock.monotonic() - self._measured_at.get(fault.id, 0.0) >= every_s:
             await self._measure(fault, write)
         await self._look_up(fault)
         await write.save()
-        if self._leases.overdue(fault.id):
+        if self._leases.list_overdue(fault.id):
             return self._next_pass_in(fault)
         if (not fault.status.is_true("EffectObserved") and not awaits_pod) or fault.refutation:
             return await self._prove(fault, write)
         if fault.spec.follows and await self._follow(fault, write):
-            return SOON_S
+            return FAST_POLL_S
         return self._next_pass_in(fault)
 
-    async def _note_replacements(self, fault: FaultResource, write: Writer) -> bool:
+    async def _note_replacements(self, fault: FaultResource, write: FaultStatusWriter) -> bool:
         """Follows or reports replaced pods. Returns whether the next proof must wait for a successor."""
         await self._continuity.follow_successors(fault, write, self._faults.all(), self._services)
-        changing = replacing(fault, self._faults.all())
+        changing = find_pods_being_replaced(fault, self._faults.all())
         if not any(side.follow for side in fault.spec.all_sides):
             await self._continuity.note_replacement(fault, write, self._services.cache, changing)
         if changing:
             await self._continuity.note_escape(fault, write, self._faults.all(), self._services)
         if not changing or not fault.status.observed_at:
             return False
-        return bool(changing - {name for name, pod in self._pods_of(fault).items() if pod.runs})
+        return bool(changing - {name for name, pod in self._locate_pods(fault).items() if pod.is_running})
 
-    def _announce(self, fault: FaultResource, write: Writer) -> None:
+    def _announce(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Posts an Event on each affected pod, whose owner may not be able to see the fault itself."""
         does = FAULTS[fault.kind_name].describe(fault)
         message = f"{fault.kind_name} {write.namespace}/{write.name} {does} (duration {fault.spec.lasts})"
-        for pod in affected_pods(fault, self._services.cache):
+        for pod in list_affected_pods(fault, self._services.cache):
             if (hit := (fault.id, pod["metadata"].get("uid", ""))) not in self._announced:
                 self._announced.add(hit)
                 write.post(pod, "FaultInjected", message, warning=True)
@@ -430,43 +441,49 @@ class FaultReconciler:
         since_heal = self._services.clock.now() - parse_rfc3339(status.healed_at)
         return since_heal.total_seconds() < FAULTS[fault.kind_name].aftermath_s
 
-    async def _report_restarts(self, fault: FaultResource, write: Writer) -> None:
+    async def _report_restarts(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         if record_restarts(fault, self._faults.all(), self._services.cache):
             message = describe_restarts(fault.status.restarts, fault.spec.restart_cause)
             write.condition("Restarted", True, "ContainerRestarted", message)
             await write.save("ContainerRestarted", message, warning=True)
 
-    async def _note_restarts(self, fault: FaultResource, write: Writer) -> None:
+    async def _note_restarts(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Resets the proof if an affected container was restarted, so that the effect is proven again."""
-        containers = self._containers(fault)
+        containers = self._get_container_ids(fault)
         if self._proven.setdefault(fault.id, containers) != containers and fault.status.is_true(
             "EffectObserved"
         ):
             write.condition("EffectObserved", None, "Probing", "an affected pod was restarted")
             await write.save()
-            await self._leases.settle(fault.id, self._leases.nodes_of(fault.id), AGENT_WAIT_S)
+            await self._leases.settle(fault.id, self._leases.list_nodes(fault.id), AGENT_WAIT_S)
 
-    def _containers(self, fault: FaultResource) -> frozenset[str]:
-        return frozenset(pod.ref.container_id for pod in self._pods_of(fault).values())
+    def _get_container_ids(self, fault: FaultResource) -> frozenset[str]:
+        return frozenset(pod.ref.container_id for pod in self._locate_pods(fault).values())
 
-    async def _follow(self, fault: FaultResource, write: Writer) -> bool:
+    async def _follow(self, fault: FaultResource, write: FaultStatusWriter) -> bool:
         """Moves the fault to the pods that now have its role. Returns whether it moved."""
         try:
             scope = find_scope(fault, self._services.cache)
-            if fault.id not in self._listed:
-                self._listed[fault.id] = await services_for_choice(self._services, fault, scope)
-            scope = with_container_choices(fault, scope, self._services.cache, self._listed[fault.id])
+            if fault.id not in self._services_by_fault:
+                self._services_by_fault[fault.id] = await list_services_for_choice(
+                    self._services, fault, scope
+                )
+            scope = with_container_choices(
+                fault, scope, self._services.cache, self._services_by_fault[fault.id]
+            )
             status = choose_now(self._services, fault, scope)
             if status == fault.status:
                 if {side.follow for side in fault.spec.all_sides} == {True, False}:  # One side is pinned.
                     await self._continuity.note_replacement(fault, write, self._services.cache)
                 return False
-            await note_services(self._services, status, scope)
+            await record_services(self._services, status, scope)
         except (NotYet, Refusal):
             return False
         fault.status = status
         if not fault.spec.triggered:
-            record_onsets(status, dict.fromkeys(self._pods_of(fault), rfc3339(self._services.clock.now())))
+            record_onsets(
+                status, dict.fromkeys(self._locate_pods(fault), rfc3339(self._services.clock.now()))
+            )
         does = FAULTS[fault.kind_name].describe(fault)
         write.condition("Selected", True, "Followed", does)
         write.condition("EffectObserved", None, "Probing", "the role moved")
@@ -474,7 +491,7 @@ class FaultReconciler:
         self._leases.sync()
         return True
 
-    async def _measure(self, fault: FaultResource, write: Writer) -> None:
+    async def _measure(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Updates the kind's figures; the previous ones stay if an agent does not answer."""
         measure = FAULTS[fault.kind_name].measure
         if measure is not None and fault.status.injected_at:
@@ -498,18 +515,18 @@ class FaultReconciler:
                     await look_up(self._services, self._agents, fault, scope)
             self._looked_up_at[fault.id] = clock.monotonic()
 
-    async def _heal(self, fault: FaultResource, write: Writer) -> float | None:
+    async def _heal(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         if write.since("Healed") is None:
             await self._measure(fault, write)
         self._leases.sync()
-        node_names = sorted({pod.node for pod in self._pods_of(fault).values()})
-        nodes = [self._leases.node(name) for name in node_names]
+        node_names = sorted({pod.node for pod in self._locate_pods(fault).values()})
+        nodes = [self._leases.get_node(name) for name in node_names]
         late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
         clock = self._services.clock
         if any(lease.free_at() > clock.monotonic() for lease in late):
-            write.condition("Healed", None, "Healing", _problem(fault.id, nodes, late))
+            write.condition("Healed", None, "Healing", _describe_problems(fault.id, nodes, late))
             await write.save()
-            return SOON_S
+            return FAST_POLL_S
         if not late:
             await self._measure(fault, write)
         await self._continuity.note_early_end(fault, write, nodes)
@@ -523,7 +540,7 @@ class FaultReconciler:
         await write.save("Healed", f"healed {status.shown}: {cause}")
         return await self._verify_heal(fault, write)
 
-    async def _verify_heal(self, fault: FaultResource, write: Writer) -> float | None:
+    async def _verify_heal(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         status = fault.status
         assert status.healed_at is not None
         proof = await self._probe(fault, active=False)
@@ -536,7 +553,7 @@ class FaultReconciler:
         given_up = now - parse_rfc3339(status.healed_at) > timedelta(seconds=VERIFY_WINDOW_S)
         write.condition("HealVerified", False if given_up else None, "ProbesDisagree", proof.said)
         await write.save(*(("HealNotVerified", proof.said) if given_up else ()), warning=given_up)
-        return None if given_up else SOON_S
+        return None if given_up else FAST_POLL_S
 
     async def _probe(self, fault: FaultResource, *, active: bool) -> Proof:
         """Proves the effect if `active`, otherwise the heal. The proof fails if nothing can be measured."""
@@ -551,12 +568,12 @@ class FaultReconciler:
         assert fault.status.heals_at is not None
         now = self._services.clock.now()
         remaining_s = min(
-            (parse_rfc3339(fault.status.heals_at) - now).total_seconds(), change_due_in(fault, now)
+            (parse_rfc3339(fault.status.heals_at) - now).total_seconds(), seconds_until_change(fault, now)
         )
-        return max(0.0, min(remaining_s, FOLLOW_S if fault.spec.follows else HOLD_S))
+        return max(0.0, min(remaining_s, FOLLOW_POLL_S if fault.spec.follows else ACTIVE_POLL_S))
 
 
-def _problem(fault: str, nodes: list[NodeLease], late: list[NodeLease]) -> str:
+def _describe_problems(fault: str, nodes: list[NodeLease], late: list[NodeLease]) -> str:
     """Returns why some agents have not applied or removed the fault; empty if all have."""
     problems = [lease.error or f"the agent of node {lease.node} has not answered yet" for lease in late]
     for lease in nodes:

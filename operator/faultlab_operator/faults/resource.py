@@ -15,7 +15,7 @@ from faultlab.contract.run import CutEdge
 from faultlab_operator.common.formatting import with_containers
 from faultlab_operator.common.workloads import few
 from faultlab_operator.faults.selectors import BY_SYSTEM as BY_SYSTEM
-from faultlab_operator.faults.selectors import LED as LED
+from faultlab_operator.faults.selectors import LEADERSHIP_ROLES as LEADERSHIP_ROLES
 from faultlab_operator.faults.selectors import (
     MODE_RULE,
     MODE_VALUE,
@@ -48,7 +48,7 @@ from faultlab_operator.resources.base import (
 from faultlab_operator.resources.duration import Duration, cel_pattern
 
 
-class _InOrder(Model):
+class _OrderedModel(Model):
     """A model whose own fields need not come after those that it inherits."""
 
     first: ClassVar[tuple[str, ...]] = ()
@@ -76,7 +76,7 @@ class Repeat(Model):
     )
 
 
-class FaultSpec(_InOrder):
+class FaultSpec(_OrderedModel):
     """Whom a fault may touch, and for how long."""
 
     selector: Selector | None = Field(
@@ -281,7 +281,7 @@ class Round(Model):
     heal_verified_at: Time | None = Field(default=None, description="Measurements confirmed the heal.")
 
 
-class FaultStatus(_InOrder, Status):
+class FaultStatus(_OrderedModel, Status):
     """The fault's progress. Conditions: Selected, Injected, EffectObserved, Healed, HealVerified."""
 
     namespace: str | None = Field(
@@ -464,7 +464,7 @@ A list cannot be a column, as kubectl would show it as JSON.
 UNCHANGED: Final = "self.spec == oldSelf.spec"
 
 
-def _unchanged_but_paused(spec: type[FaultSpec]) -> str:
+def _make_immutability_rule(spec: type[FaultSpec]) -> str:
     """Returns the CEL rule that only `paused` may change in the spec.
 
     CEL cannot leave a field out of a comparison, so the rule compares all the other fields.
@@ -523,7 +523,7 @@ class FaultResource(Resource):
         prefix = "except for paused, "
         cls.root_rules = tuple(
             replace(
-                rule, rule=_unchanged_but_paused(spec), message=prefix + rule.message.removeprefix(prefix)
+                rule, rule=_make_immutability_rule(spec), message=prefix + rule.message.removeprefix(prefix)
             )
             if rule.rule.startswith(UNCHANGED)  # A base class may have rewritten it for fewer fields.
             else rule

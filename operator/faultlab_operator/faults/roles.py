@@ -11,7 +11,7 @@ from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.pods import ContainerChoice
 from faultlab_operator.faults.resource import (
-    LED,
+    LEADERSHIP_ROLES,
     ContainerSpec,
     ContainerStatus,
     FaultSpec,
@@ -21,18 +21,20 @@ from faultlab_operator.faults.resource import (
 )
 from faultlab_operator.faults.selectors import MAX_CONTAINERS, MAX_PORTS, TargetContainer
 
-MOST: Final = 16
+MAX_TARGETS: Final = 16
 """The maximum number of members in whose processes one fault can act, because an agent traces no more."""
 
 
-def choose_targets(spec: TargetedSpec, status: TargetedStatus, scope: Scope, most: int = MOST) -> None:
+def choose_targets(
+    spec: TargetedSpec, status: TargetedStatus, scope: Scope, max_targets: int = MAX_TARGETS
+) -> None:
     """Writes the targets into the status. Pinned targets stay; followed ones are resolved again."""
     if not status.targets or (spec.target is not None and spec.target.follow):
         targets = members_of(spec.aim(spec.target), scope.roster, random.Random(status.seed or 0))
-        if len(targets) > most:
+        if len(targets) > max_targets:
             raise Refusal(
                 "TooManyAffected",
-                f"{len(targets)} members match, and this fault takes {most} at most: narrow the target with "
+                f"{len(targets)} members match, and this fault takes {max_targets} at most: narrow the target with "
                 "part or mode",
             )
         status.targets = targets
@@ -50,19 +52,19 @@ def choose_containers(spec: ContainerSpec, status: ContainerStatus, scope: Scope
         choice = scope.containers.get(pod)
         if choice is None or pod in chosen:
             continue
-        if spec.container and spec.container not in choice.among:
-            raise _no_such_container(pod, choice)
-        if others := [name for name in choice.among if name != choice.name][:MAX_CONTAINERS]:
+        if spec.container and spec.container not in choice.candidates:
+            raise _refuse_unknown_container(pod, choice)
+        if others := [name for name in choice.candidates if name != choice.name][:MAX_CONTAINERS]:
             ports = list(choice.ports[:MAX_PORTS])
             chosen[pod] = TargetContainer(pod=pod, name=choice.name, others=others, ports=ports)
     status.target_containers = [chosen[pod] for pod in status.targets if pod in chosen]
 
 
-def _no_such_container(pod: str, choice: ContainerChoice) -> Refusal:
+def _refuse_unknown_container(pod: str, choice: ContainerChoice) -> Refusal:
     problem = f"pod {pod} has no container {choice.name}"
     if choice.name in choice.init_containers:
         problem = f"{choice.name} is an init container of pod {pod}, which ends before the others start"
-    return Refusal("NoSuchContainer", f"{problem}: write container: {' or '.join(choice.among)}")
+    return Refusal("NoSuchContainer", f"{problem}: write container: {' or '.join(choice.candidates)}")
 
 
 def members_of(side: Side | None, members: Members, choose: random.Random) -> list[str]:
@@ -73,32 +75,32 @@ def members_of(side: Side | None, members: Members, choose: random.Random) -> li
     """
     if side is None:
         return []
-    candidates = _candidates(side, members)
+    candidates = _list_candidates(side, members)
     if side.mode is None and side.role in ("any", "follower"):
         return [choose.choice(candidates)]
     if side.mode == "busiest":
-        return [_busiest(candidates, members, choose)]
-    count = _count(side, len(candidates), choose)
+        return [_choose_busiest(candidates, members, choose)]
+    count = _compute_count(side, len(candidates), choose)
     if count == len(candidates):
         return candidates
     return sorted(choose.sample(candidates, count), key=candidates.index)
 
 
-def possible_members(side: Side | None, members: Members) -> list[str]:
+def list_possible_members(side: Side | None, members: Members) -> list[str]:
     """Returns all members that the side may select later, whoever leads by then. Raises Refusal."""
     if side is None:
         return []
-    return list(members.names) if side.role in LED else _candidates(side, members)
+    return list(members.names) if side.role in LEADERSHIP_ROLES else _list_candidates(side, members)
 
 
-def _busiest(candidates: list[str], members: Members, choose: random.Random) -> str:
+def _choose_busiest(candidates: list[str], members: Members, rng: random.Random) -> str:
     """Returns the candidate with the most traffic, or a random one if all are idle."""
     if members.by_traffic is None:
         raise Refusal("NodeCannot", "mode: busiest needs the traffic of real pods: write mode: one")
-    return next((name for name in members.by_traffic if name in candidates), choose.choice(candidates))
+    return next((name for name in members.by_traffic if name in candidates), rng.choice(candidates))
 
 
-def _count(side: Side, candidates: int, choose: random.Random) -> int:
+def _compute_count(side: Side, candidates: int, rng: random.Random) -> int:
     """Returns how many of the candidates the side's mode selects."""
     if side.mode in (None, "all"):
         return candidates
@@ -111,10 +113,10 @@ def _count(side: Side, candidates: int, choose: random.Random) -> int:
             "NothingSelected",
             f"{value} % of {candidates} members is less than one: write a larger value, or mode: one",
         )
-    return max_count if side.mode == "fixed-percent" else choose.randint(1, max_count)
+    return max_count if side.mode == "fixed-percent" else rng.randint(1, max_count)
 
 
-def _candidates(side: Side, members: Members) -> list[str]:
+def _list_candidates(side: Side, members: Members) -> list[str]:
     """Returns the members that match the side, before its mode narrows them. Raises Refusal or NotYet."""
     if side.members is not None:
         unknown = sorted(set(side.members) - set(members.names))
@@ -127,11 +129,11 @@ def _candidates(side: Side, members: Members) -> list[str]:
             )
         return list(dict.fromkeys(side.members))
     if side.labels is not None:
-        return _labelled(side.labels, members)
-    if side.role not in LED:
-        return _placed(side, members)
+        return _match_labels(side.labels, members)
+    if side.role not in LEADERSHIP_ROLES:
+        return _match_role(side, members)
     if any(place.leads for place in members.places.values()):
-        return _led_by_part(side, members)
+        return _match_leadership(side, members)
     if side.part is not None:
         raise Refusal(
             "NoSuchRole",
@@ -149,24 +151,24 @@ def _candidates(side: Side, members: Members) -> list[str]:
     return followers
 
 
-def _labelled(wanted: Mapping[str, str], members: Members) -> list[str]:
-    found = [name for name in members.names if wanted.items() <= members.labels.get(name, {}).items()]
+def _match_labels(selector: Mapping[str, str], members: Members) -> list[str]:
+    found = [name for name in members.names if selector.items() <= members.labels.get(name, {}).items()]
     if found:
         return found
     all_pairs: set[tuple[str, str]] = set()
     for labels in members.labels.values():
         all_pairs.update(labels.items())
     pairs = sorted(all_pairs)
-    known = [pair for pair in pairs if pair[0] in wanted] or pairs
-    advice = ", ".join(f"{key}: {value}" for key, value in known[:MOST])
+    known = [pair for pair in pairs if pair[0] in selector] or pairs
+    advice = ", ".join(f"{key}: {value}" for key, value in known[:MAX_TARGETS])
     raise Refusal(
         "NothingSelected",
-        f"no member has the labels {', '.join(f'{key}: {value}' for key, value in wanted.items())}; "
+        f"no member has the labels {', '.join(f'{key}: {value}' for key, value in selector.items())}; "
         + (f"the members have {advice}" if advice else "write role or members"),
     )
 
 
-def _placed(side: Side, members: Members) -> list[str]:
+def _match_role(side: Side, members: Members) -> list[str]:
     """Returns the members in `side.part` that have the side's role, or all of them for the role `any`."""
     places = members.places
     parts = dict.fromkeys(place.part for place in places.values() if place.part is not None)
@@ -181,14 +183,14 @@ def _placed(side: Side, members: Members) -> list[str]:
     with_role = [name for name in in_part if name in places and places[name].role == side.role]
     if not with_role:
         roles = dict.fromkeys(places[name].role for name in in_part if name in places)
-        known = ", ".join([*roles, "any"] if roles else [*LED, "any"])
+        known = ", ".join([*roles, "any"] if roles else [*LEADERSHIP_ROLES, "any"])
         raise Refusal("NoSuchRole", f"no member has role {side.role}: write one of {known}")
     return with_role
 
 
-def _led_by_part(side: Side, members: Members) -> list[str]:
+def _match_leadership(side: Side, members: Members) -> list[str]:
     """Resolves the roles leader and follower in a system in which each `part` has a leader of its own."""
-    in_part = _placed(side.model_copy(update={"role": "any"}), members)
+    in_part = _match_role(side.model_copy(update={"role": "any"}), members)
     leaders = [name for name in in_part if name in members.places and members.places[name].leads]
     where = side.part or "the system"
     if not leaders:

@@ -8,7 +8,7 @@ from cronsim import CronSim, CronSimError
 from faultlab_operator.core.clock import parse_rfc3339, rfc3339
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.resource import MAX_ROUNDS, FaultResource, Round
-from faultlab_operator.faults.state import heal_asked
+from faultlab_operator.faults.state import is_heal_requested
 from faultlab_operator.resources.duration import Duration
 
 STARTING_DEADLINE: Final = timedelta(seconds=30)
@@ -24,7 +24,7 @@ _MACROS: Final = {
 }
 
 
-def next_time(schedule: str, after: datetime, origin: datetime) -> datetime:
+def compute_next_time(schedule: str, after: datetime, origin: datetime) -> datetime:
     """Returns the schedule's first time after `after`. `@every` counts from `origin`. Raises Refusal."""
     try:
         if not schedule.startswith("@every "):
@@ -44,7 +44,7 @@ def next_time(schedule: str, after: datetime, origin: datetime) -> datetime:
 def awaits_round(fault: FaultResource) -> bool:
     """Returns whether no round is under way and another is to come. No round follows a heal that failed."""
     spec, status = fault.spec, fault.status
-    if (spec.schedule is None and spec.repeat is None) or spec.dry_run or heal_asked(fault):
+    if (spec.schedule is None and spec.repeat is None) or spec.dry_run or is_heal_requested(fault):
         return False
     if status.round is None:
         return True
@@ -57,7 +57,7 @@ def advance(fault: FaultResource, now: datetime) -> float | None:
 
     Raises Refusal for an invalid schedule.
     """
-    due = _due(fault, now)
+    due = _compute_due_time(fault, now)
     if fault.spec.paused:
         fault.status.next_at = None
         return None
@@ -75,7 +75,7 @@ def advance(fault: FaultResource, now: datetime) -> float | None:
     return 0.0
 
 
-def _due(fault: FaultResource, now: datetime) -> datetime:
+def _compute_due_time(fault: FaultResource, now: datetime) -> datetime:
     spec, status = fault.spec, fault.status
     if status.next_at and now - parse_rfc3339(status.next_at) <= STARTING_DEADLINE:
         return parse_rfc3339(status.next_at)
@@ -86,4 +86,4 @@ def _due(fault: FaultResource, now: datetime) -> datetime:
     if spec.schedule is None:
         return earliest
     created = fault.metadata.creation_timestamp
-    return next_time(spec.schedule, earliest, parse_rfc3339(created) if created else now)
+    return compute_next_time(spec.schedule, earliest, parse_rfc3339(created) if created else now)

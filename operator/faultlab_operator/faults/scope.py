@@ -12,10 +12,10 @@ from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.pods import (
     COMPONENT,
     ContainerChoice,
-    PodAt,
-    located,
-    located_network,
-    protection,
+    PodLocation,
+    explain_protection,
+    locate_container,
+    locate_network,
 )
 from faultlab_operator.faults.resource import BY_SYSTEM, ContainerSpec, FaultResource
 from faultlab_operator.systems import SYSTEMS
@@ -34,7 +34,7 @@ def find_scope(fault: FaultResource, cache: Cache) -> Scope:
     if selector.system is not None:
         check_namespace(own_namespace, cache)
         system = Key(selector.system.kind, own_namespace, selector.system.name)
-        return _scope(fault, system, _system_members(system, cache), cache)
+        return _build_scope(fault, system, _list_system_members(system, cache), cache)
     labels = dict(selector.label_selectors or {})
     if not labels:
         raise Refusal(
@@ -44,26 +44,30 @@ def find_scope(fault: FaultResource, cache: Cache) -> Scope:
     namespaces = selector.namespaces or [own_namespace]
     for namespace in namespaces:
         check_namespace(namespace, cache)
-    found = _own_members(labels, namespaces, cache) or _external_members(labels, namespaces, cache)
-    system = _only_system(found, labels)
+    found = _find_own_members(labels, namespaces, cache) or _find_external_members(labels, namespaces, cache)
+    system = _require_single_system(found, labels)
     if selector.whole_system:
-        return _scope(fault, system, _system_members(system, cache), cache)
-    return _scope(fault, system, tuple(sorted(found[system], key=_ordinal)), cache)
+        return _build_scope(fault, system, _list_system_members(system, cache), cache)
+    return _build_scope(fault, system, tuple(sorted(found[system], key=_ordinal_sort_key)), cache)
 
 
-def place_pods(fault: FaultResource, names: Iterable[str], namespace: str, cache: Cache) -> dict[str, PodAt]:
+def locate_pods(
+    fault: FaultResource, names: Iterable[str], namespace: str, cache: Cache
+) -> dict[str, PodLocation]:
     """Returns the locations of the named pods, by name, each at the container that the fault has chosen.
 
     Pods that are protected, or have no location yet, are left out.
     """
     named = fault.spec.container if isinstance(fault.spec, ContainerSpec) else None
     chosen = fault.status.container_names
-    locations: dict[str, PodAt] = {}
+    locations: dict[str, PodLocation] = {}
     for name in names:
         pod = cache.get("Pod", namespace, name)
-        if pod is None or protection(pod):
+        if pod is None or explain_protection(pod):
             continue
-        location = located_network(pod) if fault.spec.on_links else located(pod, chosen.get(name, named))
+        location = (
+            locate_network(pod) if fault.spec.on_links else locate_container(pod, chosen.get(name, named))
+        )
         if location is not None:
             locations[name] = location
     return locations
@@ -94,19 +98,19 @@ def with_container_choices(
             () if named else serving_ports(pod, services, client),
         )
         locations.pop(member, None)
-        if not protection(pod) and (location := located(pod, choice.name)) is not None:
+        if not explain_protection(pod) and (location := locate_container(pod, choice.name)) is not None:
             locations[member] = location
     return replace(scope, pods=locations, containers=choices)
 
 
-def in_words(labels: Mapping[str, str]) -> str:
+def format_selector(labels: Mapping[str, str]) -> str:
     """Formats the selector for `kubectl -l`."""
     return ",".join(f"{name}={value}" for name, value in labels.items())
 
 
-def _scope(fault: FaultResource, system: Key, members: tuple[str, ...], cache: Cache) -> Scope:
+def _build_scope(fault: FaultResource, system: Key, members: tuple[str, ...], cache: Cache) -> Scope:
     load_pods = _list_load_pods(system, cache)
-    pods = place_pods(fault, (*members, *load_pods), system.namespace, cache)
+    pods = locate_pods(fault, (*members, *load_pods), system.namespace, cache)
     manifest = cache.get(*system)
     places = {} if manifest is None else SYSTEMS[system.kind].topology.places(manifest)
     member_places = {name: places[name] for name in members if name in places}
@@ -129,7 +133,7 @@ def check_namespace(namespace: str, cache: Cache) -> None:
         )
 
 
-def _system_members(system: Key, cache: Cache) -> tuple[str, ...]:
+def _list_system_members(system: Key, cache: Cache) -> tuple[str, ...]:
     found = cache.get(*system)
     if found is None:
         raise NotYet("NoSystem", f"there is no {system.kind} {system.name} in namespace {system.namespace}")
@@ -139,17 +143,19 @@ def _system_members(system: Key, cache: Cache) -> tuple[str, ...]:
     return members
 
 
-def _own_members(labels: dict[str, str], namespaces: Sequence[str], cache: Cache) -> dict[Key, set[str]]:
+def _find_own_members(labels: dict[str, str], namespaces: Sequence[str], cache: Cache) -> dict[Key, set[str]]:
     """Returns the members that have the labels, by system, among the pods that the lab has made."""
     found: dict[Key, set[str]] = {}
     for namespace in namespaces:
         for pod in cache.list("Pod", namespace, {**labels, COMPONENT: "member"}):
             if SYSTEM_NAME in pod["metadata"]["labels"]:
-                found.setdefault(_system_of(pod), set()).add(pod["metadata"]["name"])
+                found.setdefault(_get_system_key(pod), set()).add(pod["metadata"]["name"])
     return found
 
 
-def _external_members(labels: dict[str, str], namespaces: Sequence[str], cache: Cache) -> dict[Key, set[str]]:
+def _find_external_members(
+    labels: dict[str, str], namespaces: Sequence[str], cache: Cache
+) -> dict[Key, set[str]]:
     """Returns the members that have the labels, by system, among the pods that the lab has not made.
 
     Such a pod can be in several systems, such as a database that also belongs to a service. If some systems
@@ -170,9 +176,9 @@ def _external_members(labels: dict[str, str], namespaces: Sequence[str], cache: 
     return found
 
 
-def _only_system(systems: Collection[Key], labels: dict[str, str]) -> Key:
+def _require_single_system(systems: Collection[Key], labels: dict[str, str]) -> Key:
     if not systems:
-        raise NotYet("NothingSelected", f"no pod has the labels {in_words(labels)}")
+        raise NotYet("NothingSelected", f"no pod has the labels {format_selector(labels)}")
     first, *others = sorted(systems)
     if not others:
         return first
@@ -185,11 +191,11 @@ def _only_system(systems: Collection[Key], labels: dict[str, str]) -> Key:
         advice = f"add a label that only one has, or declare one {EXTERNAL_SYSTEM_KIND} with all these pods"
     raise Refusal(
         "SeveralSystems",
-        f"the labels {in_words(labels)} match members of several systems ({names}): {advice}",
+        f"the labels {format_selector(labels)} match members of several systems ({names}): {advice}",
     )
 
 
-def _system_of(pod: Mapping[str, Any]) -> Key:
+def _get_system_key(pod: Mapping[str, Any]) -> Key:
     labels = pod["metadata"]["labels"]
     return Key(labels.get(SYSTEM_KIND, ""), pod["metadata"]["namespace"], labels.get(SYSTEM_NAME, ""))
 
@@ -204,6 +210,6 @@ def _list_load_pods(system: Key, cache: Cache) -> tuple[str, ...]:
     return tuple(f"{name}-load" for name in loads)
 
 
-def _ordinal(name: str) -> tuple[str, int]:
+def _ordinal_sort_key(name: str) -> tuple[str, int]:
     stem, _, ordinal = name.rpartition("-")
     return (stem, int(ordinal)) if ordinal.isdigit() else (name, -1)

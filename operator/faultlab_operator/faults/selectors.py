@@ -19,16 +19,16 @@ from faultlab_operator.resources.base import (
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.reference import SystemReference
 
-LED: Final = ("leader", "follower", "followers")
+LEADERSHIP_ROLES: Final = ("leader", "follower", "followers")
 """The roles that exist only in a system with a leader, and that move with the leadership."""
 
 
-def _roles() -> tuple[str, ...]:
+def _list_roles() -> tuple[str, ...]:
     system_roles = chain.from_iterable(system.topology.roles for system in SYSTEMS.values())
-    return (*LED, "any", *dict.fromkeys(system_roles))
+    return (*LEADERSHIP_ROLES, "any", *dict.fromkeys(system_roles))
 
 
-Role = Annotated[str, OneOf(_roles)]
+Role = Annotated[str, OneOf(_list_roles)]
 
 BY_SYSTEM: Final = f"{{system: {{kind: {next(iter(SYSTEMS))}, name: NAME}}}}"
 """An example selector for messages."""
@@ -181,7 +181,7 @@ class StillServing(Model):
     hit: ContainerName = Field(description="The container that the fault hit.")
     others: list[ContainerName] = Field(max_length=MAX_CONTAINERS, description="All that were not hit.")
 
-    def in_words(self, done: str = "the only one under the fault") -> str:
+    def describe(self, done: str = "the only one under the fault") -> str:
         """Describes the finding, with advice. `done` says what happened to the container that was hit."""
         return (
             f"{self.pod} went on answering on port {self.port} while its container {self.hit} was "

@@ -14,8 +14,8 @@ from faultlab_chaos.contract.wire import AnyInjection
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.leases import Wanted
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.leases import InjectionsByNode
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import FaultResource
 
 OBSTACLES = frozenset(
@@ -41,7 +41,7 @@ HEAL_NOW = "faultlab.dev/heal"
 """The annotation whose value `now` ends the fault early. A scenario that is aborted sets it."""
 
 
-def parsed(obj: Mapping[str, Any]) -> FaultResource | None:
+def parse_fault(obj: Mapping[str, Any]) -> FaultResource | None:
     """Parses a fault of any kind. Returns None if it is invalid, such as one that is older than its CRD."""
     try:
         fault: FaultResource = FAULTS[obj["kind"]].resource.parse(obj)
@@ -62,12 +62,12 @@ class FaultIndex:
         current: dict[int, tuple[Object, FaultResource | None]] = {}
         for kind in FAULTS:
             for obj in self._cache.list(kind):
-                current[id(obj)] = self._parsed.get(id(obj)) or (obj, parsed(obj))
+                current[id(obj)] = self._parsed.get(id(obj)) or (obj, parse_fault(obj))
         self._parsed = current
         return [fault for _, fault in self._parsed.values() if fault is not None]
 
 
-def begins_in(fault: FaultResource, now: datetime) -> float:
+def seconds_until_begin(fault: FaultResource, now: datetime) -> float:
     """Returns the seconds until the time in the annotation BEGIN_AT, or 0 without a valid one."""
     try:
         return (parse_rfc3339(fault.metadata.annotations[BEGIN_AT]) - now).total_seconds()
@@ -75,7 +75,7 @@ def begins_in(fault: FaultResource, now: datetime) -> float:
         return 0.0
 
 
-def heal_asked(fault: FaultResource) -> bool:
+def is_heal_requested(fault: FaultResource) -> bool:
     return fault.metadata.annotations.get(HEAL_NOW) == "now" or bool(fault.metadata.deletion_timestamp)
 
 
@@ -84,7 +84,7 @@ def is_transient(kind: str, reason: str | None) -> bool:
     return reason in OBSTACLES or reason in FAULTS[kind].obstacles
 
 
-def tries_again(fault: FaultResource) -> bool:
+def should_retry(fault: FaultResource) -> bool:
     """Returns whether the fault was refused, but begins once the obstacle is gone.
 
     A scenario's fault does not.
@@ -111,21 +111,21 @@ def is_healing(fault: FaultResource, now: datetime) -> bool:
 def is_wanted(fault: FaultResource, now: datetime) -> bool:
     """Returns whether the fault's targets are chosen, its time is not over, and no heal was requested."""
     status = fault.status
-    if is_finished(fault) or not status.is_true("Selected") or fault.spec.dry_run or heal_asked(fault):
+    if is_finished(fault) or not status.is_true("Selected") or fault.spec.dry_run or is_heal_requested(fault):
         return False
     return not status.heals_at or now < parse_rfc3339(status.heals_at)
 
 
-def wanted(
+def compute_wanted(
     faults: Iterable[FaultResource],
-    pods_of: Callable[[FaultResource], Mapping[str, PodAt]],
+    locate_pods: Callable[[FaultResource], Mapping[str, PodLocation]],
     now: datetime,
-) -> Wanted:
+) -> InjectionsByNode:
     """Returns the injections that each node should have now, sorted by id."""
     by_node: dict[str, list[AnyInjection]] = {}
     for fault in faults:
         if is_wanted(fault, now) and not fault.status.lifted:
-            for node, injection in FAULTS[fault.kind_name].injections(fault, pods_of(fault)).items():
+            for node, injection in FAULTS[fault.kind_name].injections(fault, locate_pods(fault)).items():
                 by_node.setdefault(node, []).append(injection)
     return {
         node: tuple(sorted(injections, key=lambda injection: injection.id))

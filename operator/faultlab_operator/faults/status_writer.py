@@ -11,11 +11,11 @@ from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.services import Services
 
-_EVENTS_AT_ONCE: Final = 4
+_MAX_CONCURRENT_EVENTS: Final = 4
 """A fault posts an Event on each of its pods. Its status must not wait behind hundreds of them."""
 
 
-class Writer:
+class FaultStatusWriter:
     """Collects changes to one fault's status; `save` writes what differs and posts one Event."""
 
     def __init__(
@@ -27,7 +27,7 @@ class Writer:
         self.fault = fault
         self._posting = posting
         self._services = services
-        self._turn = asyncio.Semaphore(_EVENTS_AT_ONCE)
+        self._event_slots = asyncio.Semaphore(_MAX_CONCURRENT_EVENTS)
 
     @property
     def namespace(self) -> str:
@@ -87,7 +87,7 @@ class Writer:
         """Writes the status if it changed, and posts the Event in the background."""
         status = self.fault.status
         status.observed_generation = self.fault.metadata.generation
-        status.state, status.reason = self._summary()
+        status.state, status.reason = self._summarize()
         document: dict[str, Any] = status.wire()
         await self._services.kube.patch_status(
             self.fault.kind_name, self.namespace, self.name, document, uid=self.fault.metadata.uid
@@ -102,18 +102,18 @@ class Writer:
         kind = "Warning" if warning else "Normal"
 
         async def create() -> None:
-            async with self._turn:
+            async with self._event_slots:
                 await self._services.kube.create_event(about, kind, reason, message)
 
         task = asyncio.create_task(create())
         self._posting.add(task)
         task.add_done_callback(self._posting.discard)
 
-    def _summary(self) -> tuple[State, str | None]:
+    def _summarize(self) -> tuple[State, str | None]:
         """Returns STATE and REASON for `kubectl get`, whose columns cannot choose among conditions."""
         status = self.fault.status
         if awaits_round(self.fault) and not status.is_false("Selected"):
-            return "Paused" if self.fault.spec.paused else "Scheduled", self._problem()
+            return "Paused" if self.fault.spec.paused else "Scheduled", self._find_problem_reason()
         if self.reason("Selected") == "Paused":
             return "Paused", None
         if not status.is_true("Selected"):
@@ -123,12 +123,12 @@ class Writer:
         if status.is_false("Injected"):
             return "Failed", self.reason("Injected")
         if status.healed_at:
-            return "Failed" if status.is_false("Healed") else "Healed", self._problem()
+            return "Failed" if status.is_false("Healed") else "Healed", self._find_problem_reason()
         if self.fault.spec.paused and status.lifted and status.is_true("Lifted"):
-            return "Paused", self._problem()
-        return "Active" if status.injected_at else "Injecting", self._problem()
+            return "Paused", self._find_problem_reason()
+        return "Active" if status.injected_at else "Injecting", self._find_problem_reason()
 
-    def _problem(self) -> str | None:
+    def _find_problem_reason(self) -> str | None:
         status = self.fault.status
         problems = [
             *filter(status.is_false, ("Injected", "HealVerified", "EffectObserved", "Renewed")),

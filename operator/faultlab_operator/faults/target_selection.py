@@ -14,20 +14,20 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.busiest import by_traffic
+from faultlab_operator.faults.busiest import rank_by_traffic
 from faultlab_operator.faults.cluster_ips import find_services
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
-from faultlab_operator.faults.pods import COMPONENT, protection
+from faultlab_operator.faults.pods import COMPONENT, explain_protection
 from faultlab_operator.faults.resource import BY_SYSTEM, ContainerSpec, FaultResource, FaultStatus
-from faultlab_operator.faults.rounds import next_time
-from faultlab_operator.faults.scope import find_scope, in_words, with_container_choices
+from faultlab_operator.faults.rounds import compute_next_time
+from faultlab_operator.faults.scope import find_scope, format_selector, with_container_choices
 from faultlab_operator.faults.state import is_healing, is_wanted
 from faultlab_operator.kube.resources import MANAGED_BY
 from faultlab_operator.services import Services
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
-ANSWERS_WITHIN_S = 0.4
+QUERY_TIMEOUT_S = 0.4
 """How long members may take to report who leads, and agents to report their capabilities.
 
 A member that does not respond does not count as leading.
@@ -42,30 +42,32 @@ async def choose(
     Raises Refusal and NotYet.
     """
     if fault.spec.schedule is not None:  # A dry run has no rounds, but reports an invalid schedule too.
-        next_time(fault.spec.schedule, services.clock.now(), services.clock.now())
+        compute_next_time(fault.spec.schedule, services.clock.now(), services.clock.now())
     try:
         scope = find_scope(fault, services.cache)
     except NotYet as error:
         if error.reason == "NothingSelected":
             await _refuse_non_members(services, fault)
         raise
-    others = _others(services, fault, faults, scope)
-    namespace_services = await services_for_choice(services, fault, scope)
+    others = _find_overlapping(services, fault, faults, scope)
+    namespace_services = await list_services_for_choice(services, fault, scope)
     kind = FAULTS[fault.kind_name]
     problem_by_node: dict[str, str] = {}
 
     async def query_agent(node: str) -> None:
         for needs in kind.capabilities_for(fault):
-            problem_by_node[node] = problem_by_node.get(node) or await why_node_cannot(agents, node, needs)
+            problem_by_node[node] = problem_by_node.get(node) or await explain_missing_capability(
+                agents, node, needs
+            )
 
     scope = with_container_choices(fault, scope, services.cache, namespace_services)
     nodes = {pod.node for pod in scope.pods.values() if kind.needs}
     if fault.spec.needs_node_labels:
-        scope = replace(scope, node_labels={node: await _labels_of(services, node) for node in nodes})
+        scope = replace(scope, node_labels={node: await _read_node_labels(services, node) for node in nodes})
     if fault.spec.needs_traffic:
-        fault.status.by_traffic = await by_traffic(services, agents, scope)
+        fault.status.by_traffic = await rank_by_traffic(services, agents, scope)
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(ANSWERS_WITHIN_S):
+        async with asyncio.timeout(QUERY_TIMEOUT_S):
             await asyncio.gather(
                 services.members.refresh(scope.system), *(query_agent(node) for node in nodes)
             )
@@ -73,7 +75,7 @@ async def choose(
     if kind.api is not None:
         chosen = fault.model_copy(update={"status": status})
         await kind.api.prepare(services.kube, chosen)
-        _describe(chosen)
+        _record_description(chosen)
     for name in sorted(kind.touches(fault.model_copy(update={"status": status})) & scope.pods.keys()):
         node = scope.pods[name].node
         if problem_by_node.get(node):
@@ -82,11 +84,11 @@ async def choose(
             )
     if kind.look_up is not None:
         await kind.look_up(services, agents, fault.model_copy(update={"status": status}), scope)
-    await note_services(services, status, scope)
+    await record_services(services, status, scope)
     return status
 
 
-async def services_for_choice(services: Services, fault: FaultResource, scope: Scope) -> list[Object]:
+async def list_services_for_choice(services: Services, fault: FaultResource, scope: Scope) -> list[Object]:
     """Returns the namespace's Services if the choice of containers may depend on them. Raises NotYet."""
     spec, namespace = fault.spec, scope.system.namespace
     if not isinstance(spec, ContainerSpec) or spec.container or scope.system.kind != EXTERNAL_SYSTEM_KIND:
@@ -100,7 +102,7 @@ async def services_for_choice(services: Services, fault: FaultResource, scope: S
         raise NotYet("NoSystem", f"the Services of namespace {namespace} cannot be read: {error}") from error
 
 
-async def note_services(services: Services, status: FaultStatus, scope: Scope) -> None:
+async def record_services(services: Services, status: FaultStatus, scope: Scope) -> None:
     """Adds the Services in front of the chosen pods; the lab's own systems have none. Raises NotYet."""
     if scope.system.kind == EXTERNAL_SYSTEM_KIND:
         status.services = await find_services(services.kube, status)
@@ -128,7 +130,7 @@ def choose_now(
         kind.choose(chosen, scope, others)
     except NotYet as error:
         if error.reason == "NoLeader" and _is_leaderless(views):
-            client_advice = ", or give your client the method leader" if _speaks_client(views) else ""
+            client_advice = ", or give your client the method leader" if _uses_own_client(views) else ""
             raise Refusal(
                 "Leaderless",
                 f"{scope.system.kind} {scope.system.name} has no leader (no member reports a leader or a "
@@ -138,16 +140,16 @@ def choose_now(
         raise
     for name in sorted(kind.touches(chosen)):
         pod = services.cache.get("Pod", scope.system.namespace, name)
-        if pod is not None and (why := protection(pod)):
+        if pod is not None and (why := explain_protection(pod)):
             raise Refusal("Protected", f"pod {name} {why}, and no fault may affect it: select other pods")
-    _describe(chosen)
+    _record_description(chosen)
     chosen.status.namespace = scope.system.namespace
     chosen.status.leader_at_injection = fault.status.leader_at_injection or scope.leader
     return chosen.status
 
 
 def hand_over(
-    fault: FaultResource, scope: Scope, heirs: Mapping[str, str]
+    fault: FaultResource, scope: Scope, successor_of: Mapping[str, str]
 ) -> tuple[FaultStatus, Scope] | None:
     """Moves a fault on links to the successors of replaced pods, and returns its new status and scope.
 
@@ -159,11 +161,11 @@ def hand_over(
     scope = replace(scope, by_traffic=ranked)
     renamed = replace(
         scope,
-        by_traffic=ranked and [heirs.get(name, name) for name in ranked],
-        members=tuple(heirs.get(name, name) for name in scope.members),
-        leader=scope.leader and heirs.get(scope.leader, scope.leader),
-        places={heirs.get(name, name): place for name, place in scope.places.items()},
-        labels={heirs.get(name, name): labels for name, labels in scope.labels.items()},
+        by_traffic=ranked and [successor_of.get(name, name) for name in ranked],
+        members=tuple(successor_of.get(name, name) for name in scope.members),
+        leader=scope.leader and successor_of.get(scope.leader, scope.leader),
+        places={successor_of.get(name, name): place for name, place in scope.places.items()},
+        labels={successor_of.get(name, name): labels for name, labels in scope.labels.items()},
     )
     kind = FAULTS[fault.kind_name]
     before, after = (
@@ -176,18 +178,18 @@ def hand_over(
         return None
     if (before.status.severed, before.status.degraded) != (fault.status.severed, fault.status.degraded):
         return None
-    _describe(after)
+    _record_description(after)
     chosen = {field: getattr(after.status, field) for field in after.status.model_fields_set}
     return fault.status.model_copy(update={**chosen, "by_traffic": renamed.by_traffic}), renamed
 
 
-def _describe(fault: FaultResource) -> None:
+def _record_description(fault: FaultResource) -> None:
     kind = FAULTS[fault.kind_name]
     does = f"would {kind.describe(fault, 'do')}" if fault.spec.dry_run else kind.describe(fault)
     fault.status.does = does[:1024]
 
 
-async def _labels_of(services: Services, node: str) -> Mapping[str, str]:
+async def _read_node_labels(services: Services, node: str) -> Mapping[str, str]:
     try:
         return (await services.kube.get("Node", "", node))["metadata"].get("labels") or {}
     except KubeError as error:
@@ -217,7 +219,7 @@ async def _refuse_non_members(services: Services, fault: FaultResource) -> None:
         labels = pod["metadata"].get("labels") or {}
         missing = [f"{name}={value}" for name, value in member_labels.items() if labels.get(name) != value]
         if missing:
-            selector_text = in_words(selector.label_selectors or {})
+            selector_text = format_selector(selector.label_selectors or {})
             raise Refusal(
                 "NotMembers",
                 f"pod {pod['metadata']['name']} has the labels {selector_text} but is not in a system of the "
@@ -227,7 +229,7 @@ async def _refuse_non_members(services: Services, fault: FaultResource) -> None:
             )
 
 
-def _others(
+def _find_overlapping(
     services: Services, fault: FaultResource, faults: Iterable[FaultResource], scope: Scope
 ) -> tuple[FaultResource, ...]:
     """Returns the other faults of the same kind that are active on these members, or about to be.
@@ -250,7 +252,7 @@ def _others(
     return tuple(overlapping)
 
 
-async def why_node_cannot(agents: Agents, node: str, needs: str) -> str:
+async def explain_missing_capability(agents: Agents, node: str, needs: str) -> str:
     """Returns why the node lacks the capability `needs`, or an empty string if it has it.
 
     The result is also empty if the agent does not respond, in which case the injection will show any problem.
@@ -259,11 +261,11 @@ async def why_node_cannot(agents: Agents, node: str, needs: str) -> str:
         capabilities = await agents.capabilities(node)
     except AgentError:
         return ""
-    missing = missing_capability(capabilities, needs)
+    missing = find_missing_capability(capabilities, needs)
     return "" if missing is None else missing.message
 
 
-def missing_capability(reported: Capabilities, name: str) -> Capability | None:
+def find_missing_capability(reported: Capabilities, name: str) -> Capability | None:
     """Returns the capability, with the reason, if the node lacks it or its agent does not know it."""
     for capability in reported.capabilities:
         if capability.name == name:
@@ -273,5 +275,5 @@ def missing_capability(reported: Capabilities, name: str) -> Capability | None:
     )
 
 
-def _speaks_client(views: Mapping[str, MemberView]) -> bool:
+def _uses_own_client(views: Mapping[str, MemberView]) -> bool:
     return any(view.status is not None and view.status.system == SPEAKS for view in views.values())

@@ -18,7 +18,7 @@ from faultlab_chaos.contract.wire import AGENT_PORT, PodRef
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.pods import addresses_of, located_network, protection
+from faultlab_operator.faults.pods import explain_protection, get_addresses, locate_network
 from faultlab_operator.metering.traces import NODE, Pod, Traces
 
 log = logging.getLogger(__name__)
@@ -29,14 +29,14 @@ PER_POD_S: Final = 0.02
 
 Many pods are read less often, so that the agents keep their time for faults.
 """
-LONGEST_INTERVAL_S: Final = 4.0
+MAX_INTERVAL_S: Final = 4.0
 TIMEOUT_MS: Final = 3000
 
 
-def pod_of(obj: Object, group: str, *, is_polled: bool = False) -> tuple[Object, Pod]:
+def make_sampled_pod(obj: Object, group: str, *, is_polled: bool = False) -> tuple[Object, Pod]:
     """Pairs a pod object with the `Pod` by which traces identify it, as `TrafficSampler` takes them."""
     metadata = obj["metadata"]
-    return obj, Pod(metadata["name"], metadata.get("uid", ""), addresses_of(obj), group, is_polled)
+    return obj, Pod(metadata["name"], metadata.get("uid", ""), get_addresses(obj), group, is_polled)
 
 
 class TrafficSampler:
@@ -75,10 +75,10 @@ class TrafficSampler:
         pods: list[Pod] = []
         on_node: defaultdict[str, list[PodRef]] = defaultdict(list)
         for obj, pod in self._pods():
-            if protection(obj):
+            if explain_protection(obj):
                 continue
             pods.append(pod)
-            if (location := located_network(obj)) is not None:
+            if (location := locate_network(obj)) is not None:
                 on_node[location.node].append(location.ref)
         readings: dict[str, MeterReading] = {}
         for node_readings in await asyncio.gather(
@@ -96,22 +96,22 @@ class TrafficSampler:
     async def _sample_forever(self) -> None:
         while True:
             count = await self.sample()
-            await asyncio.sleep(min(max(INTERVAL_S, count * PER_POD_S), LONGEST_INTERVAL_S))
+            await asyncio.sleep(min(max(INTERVAL_S, count * PER_POD_S), MAX_INTERVAL_S))
 
     async def _read(self, node: str, pods: list[PodRef]) -> dict[str, MeterReading]:
         assert self._agents is not None
         request = ReadMeters(self._reader, tuple(pods))
         try:
             response = await self._agents.post(node, "/v1/meter", request, MeterReadings, TIMEOUT_MS)
-            own_address = _own_address(self._agents.address(node))
+            own_address = _find_own_address(self._agents.address(node))
         except AgentError as error:
             log.debug("no traffic readings: %s", error)
             return {}
-        watching = {own_address, *chain.from_iterable(map(addresses_of, self._observers()))}
+        watching = {own_address, *chain.from_iterable(map(get_addresses, self._observers()))}
         return {name: _with_observers_as_node(reading, watching) for name, reading in response.pods.items()}
 
 
-def _own_address(towards: str) -> str:
+def _find_own_address(towards: str) -> str:
     """Returns the address from which the operator reaches `towards`.
 
     Connecting a UDP socket sends nothing.

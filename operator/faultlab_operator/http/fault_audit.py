@@ -10,7 +10,7 @@ from faultlab_chaos.contract.wire import NodeAudit
 from faultlab_operator.common.containers import container_statuses
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.leases import OWNER, run_owner
+from faultlab_operator.faults.leases import OWNER, make_run_owner
 from faultlab_operator.faults.state import FaultIndex, is_healing, is_wanted
 from faultlab_operator.services import Services
 
@@ -87,7 +87,7 @@ class FaultAudit:
         running = (
             scenario for scenario in scenarios if (scenario.get("status") or {}).get("phase") != "Done"
         )
-        return {run_owner(scenario["metadata"].get("uid", "")) for scenario in running}
+        return {make_run_owner(scenario["metadata"].get("uid", "")) for scenario in running}
 
     def _describe_location(self, container_id: str) -> str:
         if not container_id:

@@ -15,7 +15,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.missing_agent import NOT_READY, Explanation, explain_missing_agent, is_not_ready
-from faultlab_operator.faults.target_selection import missing_capability
+from faultlab_operator.faults.target_selection import find_missing_capability
 from faultlab_operator.services import Services
 
 MAX_REQUESTS: Final = 32
@@ -87,7 +87,7 @@ def _check_support(
     kind: str, variant: str, needs: tuple[str, ...], capabilities: Capabilities
 ) -> FaultSupport:
     for name in needs:
-        missing = missing_capability(capabilities, name)
+        missing = find_missing_capability(capabilities, name)
         if missing is not None:
             return FaultSupport(kind, variant, "unsupported", missing.message, missing.remedy)
     return FaultSupport(kind, variant, "supported")

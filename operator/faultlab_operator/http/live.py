@@ -9,7 +9,7 @@ from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import CutEdge, LiveView, MemberView, PhaseRecord, RunEvent
 from faultlab.contract.wording import add_missing_weight
 from faultlab_operator.core.clock import parse_rfc3339
-from faultlab_operator.faults.state import is_wanted, parsed
+from faultlab_operator.faults.state import is_wanted, parse_fault
 from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.collection.external_histories import seen_by
@@ -91,7 +91,7 @@ class LiveViews:
         cut: list[CutEdge] = []
         for key in fault_keys(scenario):
             obj = self._services.cache.get(*key)
-            fault = None if obj is None else parsed(obj)
+            fault = None if obj is None else parse_fault(obj)
             if fault is not None and fault.status.injected_at and is_wanted(fault, now):
                 cut += () if fault.status.lifted else fault.status.severed
         return tuple(cut)

@@ -59,7 +59,9 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
     if login is not None:
         # Stripped, as for the lab's own clients: a file from which a Secret is made usually ends with a
         # newline.
-        values |= {variable: _text(secrets[login], key).strip() for key, variable in LOGIN_VARIABLES.items()}
+        values |= {
+            variable: _decode_text(secrets[login], key).strip() for key, variable in LOGIN_VARIABLES.items()
+        }
     if INDEX_VARIABLE in values and not values[INDEX_VARIABLE].strip():
         raise CannotStart(
             "BadSecret",
@@ -140,7 +142,7 @@ def _variables(source: SecretSource, secret: Object) -> dict[str, str]:
         elif not re.fullmatch(VARIABLE_NAME, variable) or len(variable) > LONGEST_VARIABLE_NAME:
             problem = "that is not a variable's name"
         else:
-            values[variable] = _text(secret, key)
+            values[variable] = _decode_text(secret, key)
             continue
         raise CannotStart(
             "BadSecret",
@@ -150,7 +152,7 @@ def _variables(source: SecretSource, secret: Object) -> dict[str, str]:
     return values
 
 
-def _text(secret: Object, key: str) -> str:
+def _decode_text(secret: Object, key: str) -> str:
     """Returns one key of a Secret as text. Raises CannotStart if it is binary."""
     try:
         text = base64.b64decode(secret["data"][key] or "").decode()

@@ -40,7 +40,7 @@ class _Cluster:
         """How often the system was forgotten. A later system of the same name reuses this object."""
         self.closing: set[asyncio.Task[None]] = set()
 
-    def settled(self) -> bool:
+    def is_settled(self) -> bool:
         """Returns whether all members are ready, and all that know a leader agree on it and on the term."""
         views = [follower.view for follower in self.followers.values()]
         statuses = [view.status for view in views if view.reachable and view.status is not None]
@@ -52,7 +52,7 @@ class _Cluster:
         return self.in_a_hurry > 0
 
     def is_unsettled(self) -> bool:
-        return self.is_hurried() or not self.settled()
+        return self.is_hurried() or not self.is_settled()
 
     def drop(self, name: str) -> None:
         """Stops following a member, and closes its follower in the background."""
@@ -177,10 +177,10 @@ class MembersHub:
         follower = None if cluster is None else cluster.followers.get(member)
         return None if follower is None else follower.base
 
-    def settled(self, system: Key) -> bool:
+    def is_settled(self, system: Key) -> bool:
         """Returns whether all members are ready and agree on the leader."""
         cluster = self._clusters.get(system)
-        return cluster is not None and bool(cluster.expected) and cluster.settled()
+        return cluster is not None and bool(cluster.expected) and cluster.is_settled()
 
     def lost_events(self, system: Key) -> int:
         """Returns how many of the members' events never arrived, judging by gaps in their ids."""

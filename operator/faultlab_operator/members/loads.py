@@ -25,7 +25,7 @@ log = logging.getLogger(__name__)
 
 FAST_S: Final = 0.25
 SLOW_S: Final = 1.0
-IDLE_S: Final = 10.0
+IDLE_POLL_S: Final = 10.0
 """The poll interval for a finished load."""
 POLL_TIMEOUT_S: Final = 1.0
 PAGE_TIMEOUT_S: Final = 5.0
@@ -78,7 +78,7 @@ class _Load:
 
     def _interval(self) -> float:
         if self.status is not None and self.status.phase in ("finished", "failed"):
-            return IDLE_S
+            return IDLE_POLL_S
         if self.hurries or self.status is None or self.status.phase in ("starting", "finishing"):
             return FAST_S
         return SLOW_S

@@ -49,7 +49,7 @@ class Survey:
             return False
         return all(stream.nature in ("chatter", "pending") for stream in self._disturbed(fault))
 
-    def by_traffic(self) -> list[str]:
+    def rank_by_traffic(self) -> list[str]:
         """Returns the members that carried more than background traffic, the most recently busy first."""
         now_s = self._traces.now_s
         now = Span(now_s, now_s)

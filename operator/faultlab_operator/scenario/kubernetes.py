@@ -109,7 +109,7 @@ class KubernetesWorld:
             run.diagnostics.observe(run.listening.found, faults.values())
         if scenario.status.phase == "WarmUp":
             run.note_standbys()
-        unready = run.unready(progress_of(scenario.status), (fault.record for fault in faults.values()))
+        unready = run.find_unready(progress_of(scenario.status), (fault.record for fault in faults.values()))
         run.usage.observe(progress_of(scenario.status), faults.values())
         self.observed = Observation(
             systems=await self._see_systems(),

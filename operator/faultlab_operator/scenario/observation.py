@@ -9,7 +9,7 @@ from faultlab.contract.run import FaultGap, FaultRecord
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
-from faultlab_operator.faults.state import is_finished, parsed
+from faultlab_operator.faults.state import is_finished, parse_fault
 from faultlab_operator.scenario.manifests import (
     external_systems,
     fault_keys,
@@ -99,7 +99,7 @@ def see_faults(scenario: Scenario, cache: Cache) -> dict[str, FaultSeen]:
     faults: dict[str, FaultSeen] = {}
     for key in fault_keys(scenario):
         obj = cache.get(*key)
-        if obj is not None and whose(obj, scenario, cache) == "ours" and (fault := parsed(obj)):
+        if obj is not None and whose(obj, scenario, cache) == "ours" and (fault := parse_fault(obj)):
             faults[key.name] = see_fault(fault)
     return faults
 

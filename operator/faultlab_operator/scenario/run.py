@@ -218,7 +218,7 @@ class OngoingRun:
             keys += [(key.namespace, name) for name in SYSTEMS[key.kind].topology.members(manifest)]
         return filter(None, (self._services.cache.get("Pod", *pod_key) for pod_key in dict.fromkeys(keys)))
 
-    def unready(self, progress: Progress, faults: Iterable[FaultRecord]) -> tuple[Unready, ...]:
+    def find_unready(self, progress: Progress, faults: Iterable[FaultRecord]) -> tuple[Unready, ...]:
         """Returns the user's own containers that the faults have left unready. Empty before the settling."""
         healed = progress.started_at("Settle")
         if healed is None or not (onsets := [parse_time(fault.onset) for fault in faults if fault.onset]):
@@ -350,7 +350,7 @@ class OngoingRun:
             traffic=self.traffic.records(faults) or self._earlier_traffic,
             calls=self._earlier_calls or self.relays.records(),
             crashes=crashes([pod for pod in self._pods(scenario) if pod["metadata"]["name"] in members]),
-            unready=self.unready(progress, faults),
+            unready=self.find_unready(progress, faults),
             not_serving=self.not_serving,
             endpoints=self.endpoints.record() or self._earlier_endpoints,
             restarts=self._restarts.record() or self._earlier_restarts,

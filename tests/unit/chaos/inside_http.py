@@ -22,7 +22,7 @@ from faultlab_chaos.contract.http import HttpEffects, HttpMatch, HttpRule
 from faultlab_chaos.contract.metering import MeterReadings, ReadMeters
 from faultlab_chaos.contract.traffic import LOAD_PROBE_PORTS
 from faultlab_chaos.contract.wire import HttpInjection, RelayedPod
-from faultlab_chaos.injectors.http.diversion import Diversion, table_names
+from faultlab_chaos.injectors.http.diversion import Diversion, list_table_names
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 
 from tests.support.deadlines import assert_in_time, retry_if_late_async
@@ -160,7 +160,7 @@ async def lab(machine: Node) -> AsyncIterator[Lab]:
             await machine.put(OWNER)
             await machine.put("run")
         await until(lambda: not made.relays(), "the relay has ended")
-        assert not made.pod.inside(table_names)
+        assert not made.pod.inside(list_table_names)
 
 
 async def test_new_connections_meet_an_http_fault_until_it_heals(lab: Lab) -> None:
@@ -356,7 +356,7 @@ async def test_an_http_fault_ends_with_its_lease_while_the_agent_is_stopped_and_
     await lab.inject(lab.fault("next"))
     assert get(lab.connect()) == 503
     lab.node.end_agent(signal.SIGKILL)
-    await until(lambda: not lab.pod.inside(table_names), "the table is gone")
+    await until(lambda: not lab.pod.inside(list_table_names), "the table is gone")
     assert get(lab.connect()) == 200
 
 

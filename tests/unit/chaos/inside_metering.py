@@ -14,7 +14,7 @@ from faultlab.contract.probe_ports import PROBE_PORTS
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.metering import CONNECT, SCRAPE, MeterReadings, ReadMeters
 from faultlab_chaos.contract.wire import PodRef
-from faultlab_chaos.metering.messages import ONE_GO_S
+from faultlab_chaos.metering.messages import MESSAGE_WINDOW_S
 from faultlab_chaos.metering.tap import FRAMES
 
 from tests.support.polling import until
@@ -46,7 +46,7 @@ class Meter:
 
     async def counts(self):
         """By peer, port, whether the pod is the client, whether it sent, and size."""
-        await asyncio.sleep(1.1 * ONE_GO_S)  # Until then the last message may still grow.
+        await asyncio.sleep(1.1 * MESSAGE_WINDOW_S)  # Until then the last message may still grow.
         reading = (await self.read(self.pod.ref))[self.pod.ref.name]
         return Counter(
             {
@@ -113,7 +113,12 @@ async def test_probes_lookups_and_loopback_are_left_out_and_the_node_is_marked(m
         say(client, server, b"ready?")
     with meter.pod.inside(lambda: socket.socket(type=socket.SOCK_DGRAM)) as sender:
         sender.sendto(b"a lookup", (other.address, 53))
-        for datagram in (traffic.BYPASS + b"1", traffic.TEST + b"1", b"x", b"faultlab.hits:1|c"):
+        for datagram in (
+            traffic.BYPASS_PREFIX + b"1",
+            traffic.TEST_PREFIX + b"1",
+            b"x",
+            b"faultlab.hits:1|c",
+        ):
             sender.sendto(datagram, (other.address, 8125))
     assert await meter.counts() == {
         ("", PORT, False, False, CONNECT): 1,

@@ -222,7 +222,7 @@ async def test_only_matching_names_fail_to_resolve(lab: NetworkLab, ipv6: bool) 
         server.bind(("", dns.PORT))
         client.settimeout(5)
         for name, outcome in (("DB.test", "servfail"), ("db.invalid", "ok")):
-            server.sendto(b"id\x81\x80" + dns.query(b"id", name, dns.TYPE_A)[4:], client.getsockname())
+            server.sendto(b"id\x81\x80" + dns.encode_query(b"id", name, dns.TYPE_A)[4:], client.getsockname())
             assert dns.parse_response(client.recv(512))[:4] == (b"id", name.lower(), dns.TYPE_A, outcome)
     assert await lab.measure(fault) == "100 % of 1 lookup failed"
 

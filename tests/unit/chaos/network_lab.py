@@ -15,7 +15,7 @@ from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network import FAULT, probes
 from faultlab_operator.faults.network.resource import NetworkFault
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 
 from tests.support.fake_cluster_addresses import cluster
 from tests.unit.chaos.pod_lab import Node, Pod
@@ -24,8 +24,8 @@ T = TypeVar("T")
 _uids = itertools.count()
 
 
-def located(pod: Pod) -> PodAt:
-    return PodAt(pod.ref, "node", (pod.address, pod.ipv6))
+def located(pod: Pod) -> PodLocation:
+    return PodLocation(pod.ref, "node", (pod.address, pod.ipv6))
 
 
 def interfaces(pod: Pod) -> set[str]:

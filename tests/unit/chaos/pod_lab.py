@@ -88,7 +88,7 @@ class Pod:
         """What of ours stands in this pod's kernel tables, expired or not."""
 
         def read() -> set[str]:
-            with nftables.kernel() as kernel:
+            with nftables.open_kernel() as kernel:
                 return Partitions(kernel).tables()
 
         return self.inside(read)
@@ -97,7 +97,7 @@ class Pod:
         """Removes everything of ours from this pod's kernel tables, behind the agent's back."""
 
         def remove() -> None:
-            with nftables.kernel() as kernel:
+            with nftables.open_kernel() as kernel:
                 partitions = Partitions(kernel)
                 partitions.heal(partitions.tables())
 

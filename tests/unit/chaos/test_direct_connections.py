@@ -33,7 +33,7 @@ def _require_pidfd_getfd() -> None:
 def test_what_happens_after_the_list_was_made_counts(
     monkeypatch: pytest.MonkeyPatch, then: str, ended: int, left: int
 ) -> None:
-    list_sockets = sock_diag.tcp_sockets
+    list_sockets = sock_diag.iter_tcp_sockets
 
     def outdated_list(*arguments: object) -> Iterator[sock_diag.TcpSocket]:
         yield from list(list_sockets(*arguments))
@@ -52,9 +52,9 @@ def test_what_happens_after_the_list_was_made_counts(
         closing(direct.DirectConnections(server.getsockname()[1], with_loopback=True)) as connections,
     ):
         connections.begin(0)
-        monkeypatch.setattr(sock_diag, "tcp_sockets", outdated_list)
+        monkeypatch.setattr(sock_diag, "iter_tcp_sockets", outdated_list)
         connections.update(0, end=True)
-        assert (connections.ended, connections.ended_in_use, connections.open) == (ended, 0, left)
+        assert (connections.ended, connections.ended_in_use, connections.open_count) == (ended, 0, left)
 
 
 class Older(NamedTuple):
@@ -87,10 +87,10 @@ def fail_with(code: int) -> Callable[..., NoReturn]:
 def test_a_connection_is_reset_at_both_ends_once_the_server_has_accepted_it(older: Older) -> None:
     for now_s in (direct.GRACE_S, 2 * direct.MAX_SEARCH_S):
         older.connections.update(now_s, end=True)
-    assert (older.connections.ended, older.connections.open) == (0, 1)
+    assert (older.connections.ended, older.connections.open_count) == (0, 1)
     with older.server.accept()[0] as accepted:
         older.connections.update(2 * direct.MAX_SEARCH_S, end=True)
-        assert (older.connections.ended, older.connections.open) == (1, 0)
+        assert (older.connections.ended, older.connections.open_count) == (1, 0)
         for end in (accepted, older.caller):
             with pytest.raises(ConnectionResetError):
                 end.recv(1)

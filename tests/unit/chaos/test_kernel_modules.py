@@ -58,9 +58,9 @@ def test_a_node_advises_modprobe_only_for_a_module_that_may_exist(
 
     write_config(tmp_path / "proc/config.gz", WSL_CONFIG + "CONFIG_NFT_FWD_NETDEV=m\n" * is_built)
     monkeypatch.setattr(capabilities, "find_unbuilt", lambda modules: find_unbuilt(modules, tmp_path))
-    monkeypatch.setattr(capabilities, "leave_for_new_network", lambda: None)
+    monkeypatch.setattr(capabilities, "enter_new_network", lambda: None)
     check = NetworkInjector.capability_checks[name]
-    found = capabilities._try(name, check._replace(attempt=refuse))
+    found = capabilities._run_check(name, check._replace(attempt=refuse))
     assert not found.available
     if is_built:
         assert (found.message, found.remedy) == ("nftables refused", check.remedy)

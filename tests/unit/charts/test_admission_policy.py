@@ -51,7 +51,7 @@ class User:
     cluster: Cluster
     token: str
 
-    def refusal(self, obj: Object, method: str = "POST", suffix: str = "") -> str:
+    def find_refusal(self, obj: Object, method: str = "POST", suffix: str = "") -> str:
         """Why the server refuses the write; empty if it accepts it."""
         path = f"{self.cluster.path(obj)}{suffix}?dryRun=All"
         status, answer = self.cluster.api.request(method, path, obj, token=self.token)
@@ -101,7 +101,7 @@ def tenant(cluster: Cluster) -> User:
             )
         )
     user = User(cluster, cluster.token("tenant"))
-    cluster.api.until(lambda: "faultlab-cross-namespace" in user.refusal(fault("lab")))
+    cluster.api.until(lambda: "faultlab-cross-namespace" in user.find_refusal(fault("lab")))
     return user
 
 
@@ -111,11 +111,11 @@ def test_a_fault_for_another_namespace_needs_the_right_to_create_its_kind_there(
 ) -> None:
     foreign = fault("plain", "lab", kind=kind)
     for obj in (foreign, scenario(fault(), foreign)):
-        refusal = tenant.refusal(obj)
+        refusal = tenant.find_refusal(obj)
         assert refusal.startswith("403 "), refusal
         assert f"tenant may not create {FAULTS[kind].resource.plural} in namespace lab," in refusal
-        assert not User(tenant.cluster, ADMINISTRATOR).refusal(obj)
-    assert bool(tenant.refusal(fault(*GRANTED[:4], kind=kind))) is (kind != "ProcessFault")
+        assert not User(tenant.cluster, ADMINISTRATOR).find_refusal(obj)
+    assert bool(tenant.find_refusal(fault(*GRANTED[:4], kind=kind))) is (kind != "ProcessFault")
 
 
 def test_the_operator_finds_the_policy_and_may_create_a_scenarios_faults(tenant: User) -> None:
@@ -125,26 +125,26 @@ def test_the_operator_finds_the_policy_and_may_create_a_scenarios_faults(tenant:
             tenant.cluster.api.request("GET", RESOURCES[kind].path("", POLICY), token=operator.token)[0]
             == 200
         )
-    assert not operator.refusal(fault("lab"))
+    assert not operator.find_refusal(fault("lab"))
 
 
 def test_what_stays_in_its_own_namespace_is_admitted(tenant: User) -> None:
     unaimed = fault()
     del unaimed["spec"]["selector"]
     for obj in (fault(), fault("plain"), scenario(), scenario(unaimed, fault(), fault("plain"))):
-        assert not tenant.refusal(obj)
+        assert not tenant.find_refusal(obj)
 
 
 def test_the_longest_timeline_is_checked_to_its_end_within_the_cost_budget(tenant: User) -> None:
     faults = [fault(*(GRANTED * 3)[start : start + 4]) for start in range(0, 64, 4)]
-    assert not tenant.refusal(scenario(*faults))
-    assert "in namespace lab," in tenant.refusal(scenario(*faults[:15], fault(*GRANTED[:3], "lab")))
+    assert not tenant.find_refusal(scenario(*faults))
+    assert "in namespace lab," in tenant.find_refusal(scenario(*faults[:15], fault(*GRANTED[:3], "lab")))
 
 
 def test_beyond_the_cost_budget_only_an_administrator_is_admitted(tenant: User) -> None:
     wide = scenario(*(fault(*(f"n-{entry}-{each}" for each in range(4))) for entry in range(16)))
-    assert "faultlab-cross-namespace" in tenant.refusal(wide)
-    assert not User(tenant.cluster, ADMINISTRATOR).refusal(wide)
+    assert "faultlab-cross-namespace" in tenant.find_refusal(wide)
+    assert not User(tenant.cluster, ADMINISTRATOR).find_refusal(wide)
 
 
 @pytest.mark.parametrize(
@@ -162,6 +162,6 @@ def test_updates_are_checked_too(tenant: User, obj: Object, subresource: str, sa
     assert status == 201, stored
     try:
         stored["metadata"]["labels"] = {"changed": "yes"}
-        assert says in tenant.refusal(stored, "PUT", f"/cross{subresource}")
+        assert says in tenant.find_refusal(stored, "PUT", f"/cross{subresource}")
     finally:
         api.request("DELETE", f"{path}/cross")

@@ -77,7 +77,7 @@ def author(cluster: Cluster) -> User:
         cluster.api.until(lambda plural=plural: f"'{plural}'" in str(cluster.api.request("GET", served)))
     user = User(cluster, cluster.token("author"))
     cluster.api.until(lambda: cluster.may("author", "patch", "deployments.apps", namespace="may-little"))
-    cluster.api.until(lambda: POLICY_NAME in user.refusal(fault("may-little", "delete")))
+    cluster.api.until(lambda: POLICY_NAME in user.find_refusal(fault("may-little", "delete")))
     return user
 
 
@@ -88,23 +88,25 @@ def test_each_action_needs_the_right_to_do_it_by_hand(author: User, namespace: s
     unaimed = fault(namespace, action)
     del unaimed["spec"]["selector"]
     for obj in (alone, scenario(unaimed), fault(f"may-{action}", action, f"may-{action}", namespace)):
-        refusal = author.refusal(obj)
+        refusal = author.find_refusal(obj)
         if namespace == f"may-{action}":
             assert not refusal
         else:
             assert refusal.startswith("403 "), refusal
             assert f"in namespace {namespace}, so a PodFault may not" in refusal
-        assert not User(author.cluster, ADMINISTRATOR).refusal(obj)
+        assert not User(author.cluster, ADMINISTRATOR).find_refusal(obj)
 
 
 def test_the_longest_timeline_is_checked_to_its_end(author: User) -> None:
     allowed = [fault("may-restart", "restart")] * 15
-    assert not author.refusal(scenario(*allowed, allowed[0]))
-    assert "may not create pods/eviction" in author.refusal(scenario(*allowed, fault("may-restart", "evict")))
+    assert not author.find_refusal(scenario(*allowed, allowed[0]))
+    assert "may not create pods/eviction" in author.find_refusal(
+        scenario(*allowed, fault("may-restart", "evict"))
+    )
 
 
 def test_a_scenario_without_a_pod_fault_needs_no_such_right(author: User) -> None:
-    assert not author.refusal(scenario({**fault("may-little", "kill"), "kind": "ProcessFault"}))
+    assert not author.find_refusal(scenario({**fault("may-little", "kill"), "kind": "ProcessFault"}))
 
 
 @pytest.mark.parametrize("subresource", ["", "/status"])
@@ -116,7 +118,7 @@ def test_nobody_else_can_set_an_administrators_fault_going(
     stored = create(author.cluster, path, obj)
     try:
         stored["metadata"]["annotations"] = {"faultlab.dev/begin-at": "2020-01-01T00:00:00Z"}
-        assert "may not delete pods" in author.refusal(stored, "PUT", f"/hit{subresource}")
+        assert "may not delete pods" in author.find_refusal(stored, "PUT", f"/hit{subresource}")
     finally:
         author.cluster.api.request("DELETE", f"{path}/hit")
 

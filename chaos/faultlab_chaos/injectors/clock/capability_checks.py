@@ -15,24 +15,24 @@ _Factory = Callable[[ContainerFinder, float], Injector[ClockInjection]]
 _HOUR_S: Final = 3600
 
 
-def _clock(create: _Factory) -> None:
+def _try_clock_shift(create: _Factory) -> None:
     with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
         with injected(injector, ClockInjection(NAME, LEASE_MS, (POD,), jump_ms=_HOUR_S * 1000)):
-            _expect(subject.clock_offset_s(), _HOUR_S)
-        _expect(subject.clock_offset_s(), 0)
+            _expect_offset(subject.read_clock_offset_s(), _HOUR_S)
+        _expect_offset(subject.read_clock_offset_s(), 0)
 
 
-def _expect(offset_s: float, expected_s: int) -> None:
+def _expect_offset(offset_s: float, expected_s: int) -> None:
     if abs(offset_s - expected_s) > TIMEOUT_S:
         raise KernelRefused(f"the test process's clock was {offset_s:.0f} s ahead: expected {expected_s} s")
 
 
-def checks(create: _Factory) -> dict[str, CapabilityCheck]:
+def make_checks(create: _Factory) -> dict[str, CapabilityCheck]:
     """Returns the checks by capability. Each check gets a new injector from `create`."""
     return {
         "clock": CapabilityCheck(
             "ClockFault: shift the clocks of running processes",
-            lambda: _clock(create),
+            lambda: _try_clock_shift(create),
             f"use an x86_64 or arm64 node, and {ALLOW_PTRACE}",
         )
     }

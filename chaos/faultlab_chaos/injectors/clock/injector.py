@@ -16,26 +16,26 @@ from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import ClockInjection, InjectionState, Leftover, PodRef
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, KernelRefused, RequestRefused
 from faultlab_chaos.injectors.clock import shifting
-from faultlab_chaos.injectors.clock.capability_checks import checks
-from faultlab_chaos.injectors.clock.note import Note, digest
+from faultlab_chaos.injectors.clock.capability_checks import make_checks
+from faultlab_chaos.injectors.clock.note import Note, hash_names
 from faultlab_chaos.injectors.clock.probe import ClockProbe, Clocks
-from faultlab_chaos.injectors.clock.triggers import shift_at_moment
+from faultlab_chaos.injectors.clock.triggers import shift_at_failpoint
 from faultlab_chaos.injectors.contract import CapabilityCheck
-from faultlab_chaos.injectors.traced import check_trigger, container_only, pending
-from faultlab_chaos.tracing.holds import Hold, Holder
-from faultlab_chaos.tracing.processes import started_ticks
+from faultlab_chaos.injectors.traced import check_trigger, container_only, get_pending_trigger
+from faultlab_chaos.tracing.holds import Attacher, Attachment
+from faultlab_chaos.tracing.processes import read_start_ticks
 
 MAX_PODS: Final = 16
 """The limit is low because each pod is paused for a few ms, one after the other."""
 MAX_JUMP_MS: Final = 366 * 24 * 3_600_000
 MAX_PPM: Final = 1_000_000
-REMEMBERED_S: Final = 30.0
+CHECK_AFTER_END_S: Final = 30.0
 """The period for which clocks are still read after their shift has ended."""
-NEAR_NS: Final = 50_000_000
-TRUE_NS: Final = 5_000_000
-NEAR_PPM: Final = 400
+SHIFT_TOLERANCE_NS: Final = 50_000_000
+HEALED_TOLERANCE_NS: Final = 5_000_000
+DRIFT_TOLERANCE_PPM: Final = 400
 """Tolerance of a 20 ms drift measurement on a busy machine."""
-SAME_NS: Final = 10_000
+MAX_UNSHIFTED_NS: Final = 10_000
 """A clock this close to the true clock counts as unshifted, even while the true clock is being corrected."""
 
 _log = logging.getLogger(__name__)
@@ -58,26 +58,26 @@ class _Shift:
     names: _Names
     note: Note
     container: Container
-    until: int
+    until_ns: int
     """The deadline in monotonic nanoseconds."""
 
 
 class ClockInjector:
     """Shifts the wall and monotonic clocks of containers by patching their vDSO. Implements `Injector`."""
 
-    capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(
+    capability_checks: ClassVar[dict[str, CapabilityCheck]] = make_checks(
         lambda finder, timeout_s: ClockInjector(finder, timeout_s)
     )
 
     def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
         """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
-        self._holder = Holder(timeout_s)
+        self._attacher = Attacher(timeout_s)
         self._probe = ClockProbe(timeout_s)
         self._shifts: dict[_Key, _Shift] = {}
         self._ended: dict[_Key, _Shift] = {}
         self._adopted = False
-        self._armed: dict[_Key, tuple[_Names, Hold]] = {}
+        self._armed: dict[_Key, tuple[_Names, Attachment]] = {}
         self._lock = threading.RLock()
         """Guards this object against the threads that wait for failpoints."""
 
@@ -102,12 +102,12 @@ class ClockInjector:
             for injection in injections:
                 targets += [(injection, pod) for pod in injection.pods]
             wanted = {Note.of(owner, injection, pod).key for injection, pod in targets}
-            for key in [key for key in self._shifts if key[0] == digest(owner) and key not in wanted]:
+            for key in [key for key in self._shifts if key[0] == hash_names(owner) and key not in wanted]:
                 self._end(key)
-            for key in [key for key in self._armed if key[0] == digest(owner) and key not in wanted]:
+            for key in [key for key in self._armed if key[0] == hash_names(owner) and key not in wanted]:
                 self._armed.pop(key)[1].end()
             if injections:
-                self._probe.warm()
+                self._probe.prestart()
             found = self._finder.find({container_only(pod) for _, pod in targets})
             return [
                 self._arm_or_shift(owner, injection, pod, found[container_only(pod)])
@@ -118,15 +118,15 @@ class ClockInjector:
         """Reports the targets' clocks, read from their own code and memory."""
         with self._lock:
             now = time.monotonic_ns()
-            shifts = [shift for shift in self._shifts.values() if shift.until - now >= 1_000_000]
+            shifts = [shift for shift in self._shifts.values() if shift.until_ns - now >= 1_000_000]
             ended = list(self._ended.values())
             readings = self._read_clocks({shift.container for shift in (*shifts, *ended)})
             states = [
-                _state(
+                _make_state(
                     shift.names,
-                    _differs(shift, readings, _as_requested),
-                    (shift.until - now) // 1_000_000,
-                    self._reached_unix_ns(shift.note.key),
+                    _describe_problem(shift, readings, _compare_with_request),
+                    (shift.until_ns - now) // 1_000_000,
+                    self._get_reached_unix_ns(shift.note.key),
                 )
                 for shift in shifts
             ]
@@ -136,10 +136,12 @@ class ClockInjector:
                 if not attachment.ended
             ]
             states += [
-                _state(names, problem or "its clocks are being shifted", 0) for names, problem in waiting
+                _make_state(names, problem or "its clocks are being shifted", 0) for names, problem in waiting
             ]
-            ended_problems = [(shift.names, _differs(shift, readings, _as_true)) for shift in ended]
-            return states + [_state(names, message, 0) for names, message in ended_problems if message]
+            ended_problems = [
+                (shift.names, _describe_problem(shift, readings, _compare_with_true_time)) for shift in ended
+            ]
+            return states + [_make_state(names, message, 0) for names, message in ended_problems if message]
 
     def tidy(self) -> None:
         """Adopts the shifts found in processes' memory, and removes expired ones."""
@@ -148,16 +150,16 @@ class ClockInjector:
                 self._adopted = True
                 self._adopt()
             now = time.monotonic_ns()
-            for key in [key for key, shift in self._shifts.items() if shift.until < now]:
+            for key in [key for key, shift in self._shifts.items() if shift.until_ns < now]:
                 self._end(key)
             self._armed = {
                 key: armed for key, armed in self._armed.items() if key in self._shifts or not armed[1].ended
             }
-            cutoff_ns = now - int(REMEMBERED_S * 1e9)
-            self._ended = {key: shift for key, shift in self._ended.items() if shift.until > cutoff_ns}
-            self._holder.warm()
+            cutoff_ns = now - int(CHECK_AFTER_END_S * 1e9)
+            self._ended = {key: shift for key, shift in self._ended.items() if shift.until_ns > cutoff_ns}
+            self._attacher.prestart()
             if self._shifts:
-                self._probe.warm()
+                self._probe.prestart()
 
     def undo(self) -> None:
         with self._lock:
@@ -168,7 +170,7 @@ class ClockInjector:
     def close(self) -> None:
         with self._lock:
             self._disarm()
-            self._holder.close()
+            self._attacher.close()
             self._probe.close()
 
     def leftovers(self) -> list[Leftover]:
@@ -177,9 +179,9 @@ class ClockInjector:
         An expired patch is harmless.
         """
         found: list[Leftover] = []
-        for container in self._finder.running():
+        for container in self._finder.iter_running():
             with suppress(ChaosError):
-                if (shift := shifting.note_of(container.pid)) and shift[0].key not in self._shifts:
+                if (shift := shifting.read_note(container.pid)) and shift[0].key not in self._shifts:
                     found.append(Leftover(container.container_id, "its clocks are still shifted"))
         return found
 
@@ -188,7 +190,7 @@ class ClockInjector:
         for _, attachment in self._armed.values():
             attachment.end()
 
-    def _reached_unix_ns(self, key: _Key) -> int:
+    def _get_reached_unix_ns(self, key: _Key) -> int:
         """Returns the wall time at which the shift's target reached its failpoint, or 0 if it has not."""
         return self._armed[key][1].report.reached_unix_ns if key in self._armed else 0
 
@@ -197,24 +199,24 @@ class ClockInjector:
     ) -> InjectionState:
         """Shifts the pod's clocks now or, if its failpoint is still to come, arms a tracer to wait for it."""
         names, key = _Names(injection.id, owner, pod), Note.of(owner, injection, pod).key
-        trigger = pending(injection.trigger, pod)
-        if trigger is None or self._reached_unix_ns(key) or isinstance(container, ContainerNotFound):
+        trigger = get_pending_trigger(injection.trigger, pod)
+        if trigger is None or self._get_reached_unix_ns(key) or isinstance(container, ContainerNotFound):
             return self._shift(owner, injection, pod, container)
         if key not in self._armed or self._armed[key][1].ended:
             try:
-                attachment = self._holder.hold(container, injection.lease_ms, trigger=trigger)
+                attachment = self._attacher.attach(container, injection.lease_ms, trigger=trigger)
             except ChaosError as error:
-                return _state(names, str(error), 0)
+                return _make_state(names, str(error), 0)
             self._armed[key] = names, attachment
-            shift_at_moment(attachment, self._lock, lambda: self._shift(owner, injection, pod, container))
+            shift_at_failpoint(attachment, self._lock, lambda: self._shift(owner, injection, pod, container))
         self._armed[key][1].renew(injection.lease_ms)
-        return _state(names, "", injection.lease_ms)
+        return _make_state(names, "", injection.lease_ms)
 
     def _adopt(self) -> None:
         """Starts tracking the shifts that an earlier agent left in running containers."""
-        for container in self._finder.running():
+        for container in self._finder.iter_running():
             try:
-                found = shifting.note_of(container.pid)
+                found = shifting.read_note(container.pid)
             except ChaosError:
                 continue
             if found is not None:
@@ -236,16 +238,16 @@ class ClockInjector:
             self._end(key)
             shift = None
         if isinstance(container, ContainerNotFound):
-            return _state(names, str(container), 0)
+            return _make_state(names, str(container), 0)
         if shift is None:
             shift = _Shift(names, note, container, 0)
         shift.names = names
         until = time.monotonic_ns() + injection.lease_ms * 1_000_000
         try:
-            shifting.shift(self._holder, container, shift.note, until)
+            shifting.shift(self._attacher, container, shift.note, until)
         except ChaosError as error:
-            return _state(shift.names, str(error), 0)
-        shift.until = until
+            return _make_state(shift.names, str(error), 0)
+        shift.until_ns = until
         self._shifts[key] = shift
         # From now on the container's clocks say nothing about faults that have ended.
         self._ended = {
@@ -253,7 +255,7 @@ class ClockInjector:
             for ended_key, old in self._ended.items()
             if ended_key != key and old.container != container
         }
-        return _state(shift.names, "", injection.lease_ms)
+        return _make_state(shift.names, "", injection.lease_ms)
 
     def _end(self, key: _Key) -> None:
         """Ends a shift at once.
@@ -261,18 +263,18 @@ class ClockInjector:
         A process that cannot be stopped keeps its patch, which has no effect any more.
         """
         shift = self._shifts.pop(key)
-        if not _runs(shift.container):
+        if not _is_running(shift.container):
             return
         try:
-            shifting.end(self._holder, shift.container, shift.note)
+            shifting.end(self._attacher, shift.container, shift.note)
         except ChaosError as error:
             _log.info("clocks of pod %s: %s", shift.names.pod.name, error)
-        shift.until = time.monotonic_ns()
+        shift.until_ns = time.monotonic_ns()
         self._ended[key] = shift
 
     def _read_clocks(self, containers: set[Container]) -> dict[Container, Clocks | str]:
         """Returns the clocks of each running container, or the reason why they cannot be read."""
-        running = {container.pid: container for container in containers if _runs(container)}
+        running = {container.pid: container for container in containers if _is_running(container)}
         try:
             clocks = self._probe.read_clocks(list(running))
         except KernelRefused as error:
@@ -280,62 +282,62 @@ class ClockInjector:
         return {container: clocks.get(pid, "its clocks cannot be read") for pid, container in running.items()}
 
 
-class Difference(Protocol):
+class ClockComparison(Protocol):
     """Describes how the clocks deviate from an expectation. Returns an empty string if they do not."""
 
     def __call__(self, note: Note, clocks: Clocks, /) -> str: ...
 
 
-def _differs(shift: _Shift, seen: dict[Container, Clocks | str], difference: Difference) -> str:
+def _describe_problem(
+    shift: _Shift, readings: dict[Container, Clocks | str], compare: ClockComparison
+) -> str:
     """Returns what is wrong with a shift's clocks, or an empty string if nothing is or the container has
     ended.
     """
-    clocks = seen.get(shift.container, "")
-    return clocks if isinstance(clocks, str) else difference(shift.note, clocks)
+    clocks = readings.get(shift.container, "")
+    return clocks if isinstance(clocks, str) else compare(shift.note, clocks)
 
 
-def _as_requested(note: Note, clocks: Clocks) -> str:
+def _compare_with_request(note: Note, clocks: Clocks) -> str:
     """Describes how the clocks differ from the shift in `note`. Returns an empty string if they match."""
     jump_ns = note.jump_ms * 1_000_000
     expected_shift_ns = jump_ns + (time.monotonic_ns() - note.began) * note.drift_ppm // 1_000_000
-    tolerance_ppm = max(NEAR_PPM, abs(note.drift_ppm) // 20)
-    if note.wall and abs(clocks.wall.shift_ns - expected_shift_ns) > NEAR_NS:
-        return (
-            f"its wall clock is {_seconds(clocks.wall.shift_ns)} ahead, and not {_seconds(expected_shift_ns)}"
-        )
-    if note.monotonic and jump_ns and clocks.monotonic.shift_ns < jump_ns - NEAR_NS:
-        return f"its monotonic clock is {_seconds(clocks.monotonic.shift_ns)} ahead, not {_seconds(jump_ns)}"
+    tolerance_ppm = max(DRIFT_TOLERANCE_PPM, abs(note.drift_ppm) // 20)
+    if note.wall and abs(clocks.wall.shift_ns - expected_shift_ns) > SHIFT_TOLERANCE_NS:
+        return f"its wall clock is {_format_seconds(clocks.wall.shift_ns)} ahead, and not {_format_seconds(expected_shift_ns)}"
+    if note.monotonic and jump_ns and clocks.monotonic.shift_ns < jump_ns - SHIFT_TOLERANCE_NS:
+        return f"its monotonic clock is {_format_seconds(clocks.monotonic.shift_ns)} ahead, not {_format_seconds(jump_ns)}"
     for name, should_be_shifted, reading in (
         ("wall", note.wall, clocks.wall),
         ("monotonic", note.monotonic, clocks.monotonic),
     ):
-        if should_be_shifted and abs(reading.shift_ns) <= SAME_NS:
+        if should_be_shifted and abs(reading.shift_ns) <= MAX_UNSHIFTED_NS:
             return f"its {name} clock is not shifted"
         if should_be_shifted and abs(reading.ppm - note.drift_ppm) > tolerance_ppm:
             return f"its {name} clock runs {reading.ppm} ppm faster, and not {note.drift_ppm}"
     return ""
 
 
-def _as_true(_note: Note, clocks: Clocks) -> str:
+def _compare_with_true_time(_note: Note, clocks: Clocks) -> str:
     """Describes the shift that remains after a fault has ended. Returns an empty string if none does."""
-    if abs(clocks.wall.shift_ns) > TRUE_NS:
-        return f"its wall clock is still {_seconds(clocks.wall.shift_ns)} ahead"
-    if abs(clocks.monotonic.ppm) > NEAR_PPM:
+    if abs(clocks.wall.shift_ns) > HEALED_TOLERANCE_NS:
+        return f"its wall clock is still {_format_seconds(clocks.wall.shift_ns)} ahead"
+    if abs(clocks.monotonic.ppm) > DRIFT_TOLERANCE_PPM:
         return f"its monotonic clock still runs {clocks.monotonic.ppm} ppm faster"
     return ""
 
 
-def _seconds(ns: int) -> str:
+def _format_seconds(ns: int) -> str:
     return f"{ns / 1e9:.3f} s"
 
 
-def _runs(container: Container) -> bool:
+def _is_running(container: Container) -> bool:
     try:
-        return started_ticks(container.pid) == container.start_ticks
+        return read_start_ticks(container.pid) == container.start_ticks
     except OSError:
         return False
 
 
-def _state(names: _Names, message: str, lease_ms: int, reached_unix_ns: int = 0) -> InjectionState:
+def _make_state(names: _Names, message: str, lease_ms: int, reached_unix_ns: int = 0) -> InjectionState:
     """Builds a state, which counts as applied if `message` is empty."""
     return InjectionState(*names, not message, message, lease_ms, reached_unix_ns)

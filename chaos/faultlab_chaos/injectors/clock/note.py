@@ -29,9 +29,9 @@ class Note(NamedTuple):
 
     @classmethod
     def of(cls, owner: str, injection: ClockInjection, pod: PodRef, began: int = 0) -> "Note":
-        target = digest(injection.id, pod.namespace, pod.name, pod.container_id)
+        target = hash_names(injection.id, pod.namespace, pod.name, pod.container_id)
         return cls(
-            digest(owner),
+            hash_names(owner),
             target,
             injection.jump_ms,
             injection.drift_ppm,
@@ -54,6 +54,6 @@ class Note(NamedTuple):
         return self.owner, self.target
 
 
-def digest(*names: str) -> bytes:
+def hash_names(*names: str) -> bytes:
     """Returns an 8-byte digest of the names."""
     return hashlib.sha256(msgspec.json.encode(names)).digest()[:8]

@@ -16,19 +16,19 @@ WRONG_KEY: Final = struct.pack("<QII", len("__kernel_clock_gettime"), 0xD35EC75,
 MAX_DATA_BYTES: Final = 32 * 2**20
 
 
-def misses_vdso(process: int) -> bool:
+def misses_vdso(pid: int) -> bool:
     """Returns whether the process is a Go program that failed to find the vDSO. False if it has ended."""
     with suppress(KernelRefused):
         data = next(
             (
                 region
-                for region in memory.regions(process)
+                for region in memory.read_regions(pid)
                 if region.permissions == "rw-p" and region.name[:1] == "/"
             ),
             None,
         )
         if data is not None:  # The program lies below its libraries.
-            content = memory.read(process, data.start, min(data.end - data.start, MAX_DATA_BYTES))
+            content = memory.read(pid, data.start, min(data.end - data.start, MAX_DATA_BYTES))
             if pointer := content.partition(WRONG_KEY)[2][:8]:
-                return memory.read(process, int.from_bytes(pointer, "little"), 8) == bytes(8)
+                return memory.read(pid, int.from_bytes(pointer, "little"), 8) == bytes(8)
     return False

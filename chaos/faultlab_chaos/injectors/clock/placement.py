@@ -19,15 +19,15 @@ from faultlab_chaos.injectors.clock.trampoline import (
     SETTINGS_BYTES,
     Settings,
     Trampoline,
-    decode,
+    decode_patch,
 )
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.architectures import NATIVE, UNSUPPORTED
-from faultlab_chaos.tracing.holds import Hold
+from faultlab_chaos.tracing.holds import Attachment
 from faultlab_chaos.tracing.memory import Region
-from faultlab_chaos.tracing.vdso import Vdso, is_writable, scratch_in, vdso_of
+from faultlab_chaos.tracing.vdso import Vdso, find_scratch, is_writable, read_vdso
 
-_REACH: Final = NATIVE.reach - 2**20
+_MAX_JUMP_DISTANCE: Final = NATIVE.reach - 2**20
 """The range of a relative jump, less a margin for the sizes of the vDSO and the trampoline."""
 _USER_SPACE_END: Final = 2**NATIVE.address_bits - PAGESIZE
 
@@ -42,45 +42,45 @@ class Patch(NamedTuple):
 
 
 @cache
-def trampoline() -> Trampoline:
+def get_trampoline() -> Trampoline:
     """Returns the trampoline for this node's kernel. Raises KernelRefused where clocks cannot be shifted."""
     if UNSUPPORTED:
         raise KernelRefused(f"clocks can only be shifted {UNSUPPORTED}")
-    return Trampoline(vdso_of(os.getpid()).image)
+    return Trampoline(read_vdso(os.getpid()).image)
 
 
-def installed(vdso: Vdso) -> Patch | None:
+def find_patch(vdso: Vdso) -> Patch | None:
     """Finds the trampoline that clock_gettime jumps to, if any. Raises KernelRefused for foreign code."""
-    offset = trampoline().offset_in(vdso.image)
+    offset = get_trampoline().find_patch_offset(vdso.image)
     if offset is None:
         return None
-    patch = _read(vdso, vdso.address + offset)
+    patch = _read_patch(vdso, vdso.address + offset)
     if patch is None:
         raise KernelRefused("another program has changed its vDSO: restart the container")
     return patch
 
 
-def allocate(hold: Hold, vdso: Vdso) -> int:
+def allocate(attachment: Attachment, vdso: Vdso) -> int:
     """Returns an address for the trampoline in a stopped process, mapping pages if needed.
 
     Raises KernelRefused.
     """
-    tail = trampoline().tail
+    tail = get_trampoline().tail
     if tail is not None and is_writable():
         return vdso.address + tail
-    regions = memory.regions(vdso.process)
+    regions = memory.read_regions(vdso.process)
     # Pages are never unmapped, since a signal handler may return into them; later faults reuse them.
     for data, code in itertools.pairwise(regions):
         adjacent = data.end == code.start and (data.permissions, code.permissions) == ("rw-p", "r-xp")
-        near = abs(code.start - vdso.address) < _REACH
-        if adjacent and near and not code.name and (patch := _read(vdso, code.start - SETTINGS_BYTES)):
+        near = abs(code.start - vdso.address) < _MAX_JUMP_DISTANCE
+        if adjacent and near and not code.name and (patch := _read_patch(vdso, code.start - SETTINGS_BYTES)):
             return patch.address
-    address = free_address(regions, vdso.address)
-    hold.map_pages(vdso.process, address, scratch=vdso.address + scratch_in(vdso.image))
+    address = find_free_address(regions, vdso.address)
+    attachment.map_pages(vdso.process, address, scratch=vdso.address + find_scratch(vdso.image))
     return address + PAGESIZE - SETTINGS_BYTES
 
 
-def free_address(regions: Sequence[Region], near: int) -> int:
+def find_free_address(regions: Sequence[Region], near: int) -> int:
     """Returns the address of two unmapped pages within a jump of `near`, away from a growing heap or stack.
 
     Raises KernelRefused if there are none.
@@ -89,16 +89,18 @@ def free_address(regions: Sequence[Region], near: int) -> int:
     candidates = [
         region.end
         for region, limit in zip(regions, limits, strict=False)
-        if limit - region.end >= 2 * PAGESIZE and region.name != "[heap]" and abs(region.end - near) < _REACH
+        if limit - region.end >= 2 * PAGESIZE
+        and region.name != "[heap]"
+        and abs(region.end - near) < _MAX_JUMP_DISTANCE
     ]
     if not candidates:
         raise KernelRefused(f"the process has no free addresses within {NATIVE.reach >> 20} MiB of its vDSO")
     return min(candidates, key=lambda address: abs(address - near))
 
 
-def _read(vdso: Vdso, address: int) -> Patch | None:
+def _read_patch(vdso: Vdso, address: int) -> Patch | None:
     """Returns the patch at this address, or None if the code there is not the trampoline."""
     content = memory.read(vdso.process, address, PATCH_BYTES)
-    if not content.startswith(trampoline().code(address - vdso.address), SETTINGS_BYTES):
+    if not content.startswith(get_trampoline().build_code(address - vdso.address), SETTINGS_BYTES):
         return None
-    return Patch(address, content, *decode(content))
+    return Patch(address, content, *decode_patch(content))

@@ -13,52 +13,52 @@ from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.clock import old_go
 from faultlab_chaos.injectors.clock.note import Note
-from faultlab_chaos.injectors.clock.placement import Patch, allocate, installed, trampoline
+from faultlab_chaos.injectors.clock.placement import Patch, allocate, find_patch, get_trampoline
 from faultlab_chaos.injectors.clock.trampoline import (
-    CLOCKS,
-    MONOTONIC,
+    CLOCK_COUNT,
+    MONOTONIC_CLOCK_IDS,
     PATCH_BYTES,
-    WALL,
+    WALL_CLOCK_IDS,
     Settings,
-    clock_update,
-    deadline_update,
+    make_clock_write,
+    make_deadline_write,
 )
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.architectures import NATIVE
-from faultlab_chaos.tracing.holds import Hold, Holder, state_of
-from faultlab_chaos.tracing.processes import tree_of
-from faultlab_chaos.tracing.vdso import Vdso, vdso_of
+from faultlab_chaos.tracing.holds import Attacher, Attachment, read_process_state
+from faultlab_chaos.tracing.processes import read_process_tree
+from faultlab_chaos.tracing.vdso import Vdso, read_vdso
 
-TRIES: Final = 5
+MAX_ATTEMPTS: Final = 5
 """How often to try a shift. An attempt fails if a thread is reading a clock just as it is stopped."""
-SOON_NS: Final = 5_000_000
+END_LEAD_NS: Final = 5_000_000
 """How far in the future a shift's end is set, so that the write lands first and no clock runs backwards."""
-RATE_1: Final = 1 << 32
+RATE_SCALE: Final = 1 << 32
 FROZEN_PPM: Final = -1_000_000
-CORRECTED_NS: Final = 1_000_000
+MIN_CORRECTION_NS: Final = 1_000_000
 """The smallest correction of the true wall clock that is passed on to a shifted one."""
 
 
-class _Reading(KernelRefused):
+class _ClockBusy(KernelRefused):
     """A thread is just reading the clock that is to be changed."""
 
 
-def note_of(process: int) -> tuple[Note, int] | None:
+def read_note(pid: int) -> tuple[Note, int] | None:
     """Returns the note and deadline of the process's shift, or None if it has none. Raises KernelRefused."""
-    patch = installed(vdso_of(process))
+    patch = find_patch(read_vdso(pid))
     if patch is None or patch.note is None or patch.settings.until <= time.monotonic_ns():
         return None
     return patch.note, patch.settings.until
 
 
-def shift(holder: Holder, container: Container, note: Note, until: int) -> None:
+def shift(attacher: Attacher, container: Container, note: Note, until_ns: int) -> None:
     """Shifts the clocks of all the container's processes until `until_ns` on the monotonic clock.
 
     Renews the shift where it exists, and installs it in processes that started since the last call. Raises
     KernelRefused.
     """
-    for attempts_left in reversed(range(TRIES)):
-        unshifted = _go_on(container, note, until)
+    for attempts_left in reversed(range(MAX_ATTEMPTS)):
+        unshifted = _renew(container, note, until_ns)
         if not unshifted:
             return
         if NATIVE.name == "arm64" and any(old_go.misses_vdso(vdso.process) for vdso in unshifted):
@@ -67,136 +67,140 @@ def shift(holder: Holder, container: Container, note: Note, until: int) -> None:
                 "system call: use a build with a current Go"
             )
         try:
-            with holder.still(container) as attachment:
-                for vdso in _go_on(container, note, until):
-                    _write(attachment, vdso, note, until)
+            with attacher.pause_briefly(container) as attachment:
+                for vdso in _renew(container, note, until_ns):
+                    _install_patch(attachment, vdso, note, until_ns)
             return
-        except _Reading:
+        except _ClockBusy:
             if not attempts_left:
                 raise
-        holder.warm()
+        attacher.prestart()
         time.sleep(0.002)
 
 
-def end(holder: Holder, container: Container, note: Note) -> None:
+def end(attacher: Attacher, container: Container, note: Note) -> None:
     """Restores the true time in the container. A monotonic clock keeps the time that it has gained.
 
     Raises KernelRefused if the patch could not be removed. The shift has ended even then.
     """
     if _expire(container, note):
         # Only the jumps are removed: a thread may still return into the code from a signal handler.
-        with holder.still(container) as attachment:
+        with attacher.pause_briefly(container) as attachment:
             for vdso in _expire(container, note):
                 attachment.write(
                     vdso.process,
-                    {vdso.address + offset: code for offset, code in trampoline().originals.items()},
+                    {vdso.address + offset: code for offset, code in get_trampoline().originals.items()},
                 )
 
 
 def _expire(container: Container, note: Note) -> list[Vdso]:
     """Moves the deadline to now; returns the processes that no longer need the trampoline."""
     done: list[Vdso] = []
-    for vdso, patch in _patches(container):
+    for vdso, patch in _iter_patches(container):
         if patch is None or patch.note != note:
             continue
         settings, now = patch.settings, time.monotonic_ns()
-        if settings.until > now + SOON_NS:
-            settings = settings.lasting(now + SOON_NS)
-            memory.write(vdso.process, *deadline_update(patch.address, settings))
+        if settings.until > now + END_LEAD_NS:
+            settings = settings.with_deadline(now + END_LEAD_NS)
+            memory.write(vdso.process, *make_deadline_write(patch.address, settings))
         if not settings.left:
             done.append(vdso)
     return done
 
 
-def _patches(container: Container) -> Iterator[tuple[Vdso, Patch | None]]:
+def _iter_patches(container: Container) -> Iterator[tuple[Vdso, Patch | None]]:
     """Yields the vDSO of each running process of the container, with its patch or None."""
-    for pid in tree_of(container.pid):
+    for pid in read_process_tree(container.pid):
         vdso = None
         try:
-            vdso = vdso_of(pid)
-            yield vdso, installed(vdso)
+            vdso = read_vdso(pid)
+            yield vdso, find_patch(vdso)
         except KernelRefused:
-            if pid == container.pid or (vdso is not None and state_of(pid) not in ("", "Z")):
+            if pid == container.pid or (vdso is not None and read_process_state(pid) not in ("", "Z")):
                 raise
 
 
-def _go_on(container: Container, note: Note, until: int) -> list[Vdso]:
+def _renew(container: Container, note: Note, until_ns: int) -> list[Vdso]:
     """Renews the shift in the processes that have it, and returns the vDSOs of the other processes."""
     unshifted: list[Vdso] = []
-    for vdso, patch in _patches(container):
-        if patch is None or patch.settings.until <= time.monotonic_ns() + SOON_NS:
+    for vdso, patch in _iter_patches(container):
+        if patch is None or patch.settings.until <= time.monotonic_ns() + END_LEAD_NS:
             unshifted.append(vdso)
         elif patch.note == note:
-            memory.write(vdso.process, *deadline_update(patch.address, patch.settings.lasting(until)))
-            _correct(vdso.process, note, patch)
+            memory.write(
+                vdso.process, *make_deadline_write(patch.address, patch.settings.with_deadline(until_ns))
+            )
+            _follow_time_corrections(vdso.process, note, patch)
         else:
             raise KernelRefused("another fault has shifted its clock, and a process can only have one")
     return unshifted
 
 
-def _correct(process: int, note: Note, patch: Patch) -> None:
+def _follow_time_corrections(pid: int, note: Note, patch: Patch) -> None:
     """Applies a time service's corrections to a shifted wall clock too, unless that is frozen."""
     if not note.wall or note.drift_ppm == FROZEN_PPM:
         return
-    readings = _settings(note, patch.settings.began, 0).shown
-    if abs(readings[time.CLOCK_REALTIME] - patch.settings.shown[time.CLOCK_REALTIME]) > CORRECTED_NS:
-        for clock in WALL:
-            memory.write(process, *clock_update(patch.address, clock, readings[clock]))
+    readings = _make_settings(note, patch.settings.began, 0).shown
+    if abs(readings[time.CLOCK_REALTIME] - patch.settings.shown[time.CLOCK_REALTIME]) > MIN_CORRECTION_NS:
+        for clock in WALL_CLOCK_IDS:
+            memory.write(pid, *make_clock_write(patch.address, clock, readings[clock]))
 
 
-def _write(hold: Hold, vdso: Vdso, note: Note, until: int) -> None:
+def _install_patch(attachment: Attachment, vdso: Vdso, note: Note, until_ns: int) -> None:
     """Writes the patch into a stopped process.
 
     Raises `_ClockBusy` if a thread is in the code that would change.
     """
-    patch = installed(vdso)
+    patch = find_patch(vdso)
     for thread in Path(f"/proc/{vdso.process}/task").iterdir():
-        resume_address = _place_of(thread)
+        resume_address = _read_resume_address(thread)
         in_trampoline = patch is not None and (
             0 <= resume_address - vdso.address < len(vdso.image)
             or 0 <= resume_address - patch.address < PATCH_BYTES
         )
-        if in_trampoline or trampoline().is_between(resume_address - vdso.address):
-            raise _Reading(f"process {vdso.process} reads its clock all the time")
-    address = allocate(hold, vdso) if patch is None else patch.address
+        if in_trampoline or get_trampoline().is_inside_jump(resume_address - vdso.address):
+            raise _ClockBusy(f"process {vdso.process} reads its clock all the time")
+    address = allocate(attachment, vdso) if patch is None else patch.address
     now = time.monotonic_ns()
-    if until <= now:
+    if until_ns <= now:
         raise KernelRefused("the lease ran out before the clock was shifted")
-    ahead = 0 if patch is None else patch.settings.ahead(now)
+    ahead = 0 if patch is None else patch.settings.get_monotonic_offset(now)
     if note.monotonic and (patch is None or patch.note != note):
         ahead += note.jump_ms * 1_000_000
-    writes = trampoline().writes(address - vdso.address, _settings(note, now, ahead).lasting(until), note)
-    hold.write(vdso.process, {vdso.address + offset: content for offset, content in writes.items()})
+    writes = get_trampoline().build_writes(
+        address - vdso.address, _make_settings(note, now, ahead).with_deadline(until_ns), note
+    )
+    attachment.write(vdso.process, {vdso.address + offset: content for offset, content in writes.items()})
 
 
-def _place_of(thread: Path) -> int:
+def _read_resume_address(thread: Path) -> int:
     """Returns the address at which a stopped thread will resume."""
     try:
         syscall_fields = (thread / "syscall").read_text().split()
     except OSError as error:
         raise KernelRefused(f"cannot find out where thread {thread.name} is: {error.strerror}") from error
     if syscall_fields[0] == "running":
-        raise _Reading(f"thread {thread.name} is still running")
+        raise _ClockBusy(f"thread {thread.name} is still running")
     return int(syscall_fields[-1], 16)
 
 
-def _settings(note: Note, now: int, ahead: int) -> Settings:
+def _make_settings(note: Note, now: int, ahead: int) -> Settings:
     """Builds settings that take effect at `now`, with the monotonic clock `ahead` of the true one by that
     many ns.
 
     All processes of a container share one wall clock, however late they were started.
     """
-    rate = note.drift_ppm * RATE_1 // 1_000_000
+    rate = note.drift_ppm * RATE_SCALE // 1_000_000
     moved = note.jump_ms * 1_000_000 + ((now - note.began) * rate >> 32)
-    readings = [0] * CLOCKS
-    for clock in WALL if note.wall else ():
-        readings[clock] = now + _from_monotonic(clock) + moved
-    for clock in MONOTONIC if note.monotonic else ():
-        readings[clock] = now + _from_monotonic(clock) + ahead
+    readings = [0] * CLOCK_COUNT
+    for clock in WALL_CLOCK_IDS if note.wall else ():
+        readings[clock] = now + _measure_offset_from_monotonic(clock) + moved
+    for clock in MONOTONIC_CLOCK_IDS if note.monotonic else ():
+        readings[clock] = now + _measure_offset_from_monotonic(clock) + ahead
     return Settings(tuple(readings), now, rate, 0, ahead)
 
 
-def _from_monotonic(clock: int) -> int:
+def _measure_offset_from_monotonic(clock: int) -> int:
     """Measures this clock's offset from the monotonic clock, using the least disturbed sample."""
     # Clocks 5 and 6 are the coarse variants, whose precise counterparts are measured instead.
     precise = {5: time.CLOCK_REALTIME, 6: time.CLOCK_MONOTONIC}.get(clock, clock)

@@ -12,16 +12,16 @@ from typing import Final, NamedTuple
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.clock.note import NOTE_BYTES, Note
 from faultlab_chaos.tracing.architectures import NATIVE
-from faultlab_chaos.tracing.vdso import functions
+from faultlab_chaos.tracing.vdso import parse_functions
 
 CODE: Final = Path(__file__).with_name(f"trampoline-{NATIVE.name}.bin").read_bytes()
-WALL: Final = (0, 5, 11)
+WALL_CLOCK_IDS: Final = (0, 5, 11)
 """CLOCK_REALTIME, CLOCK_REALTIME_COARSE and CLOCK_TAI."""
-MONOTONIC: Final = (1, 4, 6, 7)
+MONOTONIC_CLOCK_IDS: Final = (1, 4, 6, 7)
 """CLOCK_MONOTONIC, CLOCK_MONOTONIC_RAW, CLOCK_MONOTONIC_COARSE and CLOCK_BOOTTIME."""
-CLOCKS: Final = 12
+CLOCK_COUNT: Final = 12
 
-_SETTINGS: Final = struct.Struct(f"<{CLOCKS}qqqQq")
+_SETTINGS: Final = struct.Struct(f"<{CLOCK_COUNT}qqqQq")
 SETTINGS_BYTES: Final = _SETTINGS.size
 PATCH_BYTES: Final = len(CODE) + NOTE_BYTES
 ORIGINAL: Final = 128
@@ -49,13 +49,13 @@ class Settings(NamedTuple):
     def until(self) -> int:
         return self.began + self.span
 
-    def ahead(self, now: int) -> int:
+    def get_monotonic_offset(self, now: int) -> int:
         """Returns how far the shifted monotonic clock is ahead of the true one at `now`."""
         if not self.shown[1] or now >= self.until:
             return self.left
         return self.shown[1] - self.began + ((now - self.began) * self.rate >> 32)
 
-    def lasting(self, until: int) -> "Settings":
+    def with_deadline(self, until: int) -> "Settings":
         """Returns these settings with the deadline `until`.
 
         After the deadline, a monotonic clock keeps the time that it gained, and catches up on time that it
@@ -63,7 +63,7 @@ class Settings(NamedTuple):
         """
         left = self.left
         if self.shown[1]:
-            left = max(0, self._replace(span=until - self.began + 1).ahead(until))
+            left = max(0, self._replace(span=until - self.began + 1).get_monotonic_offset(until))
         return self._replace(span=until - self.began, left=left)
 
 
@@ -75,7 +75,7 @@ class Trampoline:
 
         Raises KernelRefused if a function is missing or begins with unknown instructions.
         """
-        function_offsets = functions(pristine)
+        function_offsets = parse_functions(pristine)
         entries = {NATIVE.vdso_prefix + name: _ENTRIES[name] for name in NATIVE.vdso_clocks}
         missing = [name for name in entries if name not in function_offsets]
         if missing:
@@ -85,32 +85,32 @@ class Trampoline:
         self.tail = tail if tail + PATCH_BYTES <= len(pristine) else None
         """The offset of the vDSO's unused end; None if a patch does not fit there."""
         self._clock = function_offsets[NATIVE.vdso_prefix + "clock_gettime"]
-        self._hook = NATIVE.hook(pristine, self._clock)
-        self.code(0)  # Refuses unknown instructions before any process is stopped.
+        self._hook = NATIVE.find_hook(pristine, self._clock)
+        self.build_code(0)  # Refuses unknown instructions before any process is stopped.
         # clock_gettime comes last: a patch counts as installed once that one jumps to it.
         hooks = [
-            (NATIVE.hook(pristine, function_offsets[name]), entry_offset)
+            (NATIVE.find_hook(pristine, function_offsets[name]), entry_offset)
             for name, entry_offset in reversed(entries.items())
         ]
         self._targets = {hook.site: entry_offset - hook.lead for hook, entry_offset in hooks}
         self.originals = {site: pristine[site : site + NATIVE.jump_bytes] for site in self._targets}
         """The original bytes that the jumps to a patch replace, by offset."""
 
-    def code(self, offset: int) -> bytes:
+    def build_code(self, offset: int) -> bytes:
         """Returns the code between the settings and the note of a patch at `offset`."""
-        moved = NATIVE.original(self.pristine, self._clock, offset + ORIGINAL)
+        moved = NATIVE.relocate_original(self.pristine, self._clock, offset + ORIGINAL)
         return moved + CODE[ORIGINAL + len(moved) :]
 
-    def writes(self, offset: int, settings: Settings, note: Note) -> dict[int, bytes]:
+    def build_writes(self, offset: int, settings: Settings, note: Note) -> dict[int, bytes]:
         """Returns the bytes that install a patch at `offset`, by offset and in the order in which to write
         them.
         """
-        patch = _SETTINGS.pack(*settings.shown, *settings[1:]) + self.code(offset) + note.encode()
+        patch = _SETTINGS.pack(*settings.shown, *settings[1:]) + self.build_code(offset) + note.encode()
         return {offset: patch} | {
             site: NATIVE.jump(site, offset + target) for site, target in self._targets.items()
         }
 
-    def offset_in(self, image: bytes) -> int | None:
+    def find_patch_offset(self, image: bytes) -> int | None:
         """Returns the offset of the patch in a process's vDSO image, or None if the image is unpatched.
 
         Raises KernelRefused if the vDSO is not this kernel's, or if another program has changed it.
@@ -125,21 +125,21 @@ class Trampoline:
             raise KernelRefused("another program has changed its vDSO: restart the container")
         return target - self._targets[site]
 
-    def is_between(self, offset: int) -> bool:
+    def is_inside_jump(self, offset: int) -> bool:
         """Returns whether a thread at this offset would resume in the middle of one of the patch's jumps."""
         return any(site < offset < site + NATIVE.jump_bytes for site in self._targets)
 
 
-def decode(patch: bytes) -> tuple[Settings, Note | None]:
+def decode_patch(patch: bytes) -> tuple[Settings, Note | None]:
     values = _SETTINGS.unpack_from(patch)
-    return Settings(values[:CLOCKS], *values[CLOCKS:]), Note.decode(patch[len(CODE) :])
+    return Settings(values[:CLOCK_COUNT], *values[CLOCK_COUNT:]), Note.decode(patch[len(CODE) :])
 
 
-def deadline_update(address: int, settings: Settings) -> tuple[int, bytes]:
+def make_deadline_write(address: int, settings: Settings) -> tuple[int, bytes]:
     """Returns the address and bytes that change only the deadline of the patch at `address`."""
     return address + SETTINGS_BYTES - 16, struct.pack("<Qq", settings.span, settings.left)
 
 
-def clock_update(address: int, clock: int, shown: int) -> tuple[int, bytes]:
+def make_clock_write(address: int, clock: int, reading_ns: int) -> tuple[int, bytes]:
     """Returns the address and bytes that change only one clock's reading at `began`."""
-    return address + 8 * clock, struct.pack("<q", shown)
+    return address + 8 * clock, struct.pack("<q", reading_ns)

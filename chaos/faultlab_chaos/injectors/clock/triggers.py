@@ -5,12 +5,12 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from faultlab_chaos.tracing.holds import Hold
+from faultlab_chaos.tracing.holds import Attachment
 
 POLL_S: Final = 0.01
 
 
-def shift_at_moment(pause: Hold, lock: "threading.RLock", shift: Callable[[], object]) -> None:
+def shift_at_failpoint(pause: Attachment, lock: "threading.RLock", shift: Callable[[], object]) -> None:
     """Starts a thread that waits until `pause` reaches its failpoint, calls `shift` under `lock`, and ends
     the pause.
     """

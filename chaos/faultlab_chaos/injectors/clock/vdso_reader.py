@@ -22,7 +22,7 @@ ORIGINAL, ENTRY, CLOCK_GETTIME = map(int, sys.argv[1:4])
 FAR_JUMP = bytes.fromhex(sys.argv[4])
 CLOCKS = (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC)
 SAMPLE_INTERVAL_S = 0.02
-TRIES = 40
+READS_PER_SAMPLE = 40
 
 Sample = dict[int, tuple[int, int, int]]
 """Three times in ns for each clock id: the true monotonic time, the clock's offset from that time, and its
@@ -36,32 +36,33 @@ _libc = ctypes.CDLL(None)
 _timespec = (ctypes.c_long * 2)()
 
 
-def true_ns(clock: int) -> int:
+def read_true_ns(clock: int) -> int:
     """Reads a clock from the kernel: libc's `syscall` bypasses the vDSO."""
     _libc.syscall(CLOCK_GETTIME, clock, _timespec)
     return _timespec[0] * 1_000_000_000 + _timespec[1]
 
 
-def ahead(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
+def measure_offset(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
     """Returns the true time and the shifted clock's offset, in ns, from the least disturbed sample."""
     samples: list[tuple[int, int, int]] = []
-    for _ in range(TRIES):
-        before = true_ns(true_clock)
+    for _ in range(READS_PER_SAMPLE):
+        before = read_true_ns(true_clock)
         shifted = read(clock)
-        after = true_ns(true_clock)
+        after = read_true_ns(true_clock)
         samples.append((after - before, (before + after) // 2, shifted))
     _, true, shifted = min(samples)
     return true, shifted - true
 
 
-def sample(read: Reader) -> Sample:
+def take_sample(read: Reader) -> Sample:
     """Samples the clocks of one process."""
     return {
-        clock: (*ahead(read, clock, time.CLOCK_MONOTONIC), ahead(read, clock, clock)[1]) for clock in CLOCKS
+        clock: (*measure_offset(read, clock, time.CLOCK_MONOTONIC), measure_offset(read, clock, clock)[1])
+        for clock in CLOCKS
     }
 
 
-def seen(first: Sample, last: Sample) -> dict[int, tuple[int, int]]:
+def compute_shift_and_drift(first: Sample, last: Sample) -> dict[int, tuple[int, int]]:
     """Returns each clock's offset in ns and drift in ppm, from two samples of the same clocks."""
     readings: dict[int, tuple[int, int]] = {}
     for clock, (now, after, shift) in last.items():
@@ -70,7 +71,7 @@ def seen(first: Sample, last: Sample) -> dict[int, tuple[int, int]]:
     return readings
 
 
-class Copy:
+class PatchCopy:
     """A `Reader` that runs a patch in a page of this process."""
 
     def __init__(self, patch: bytes) -> None:
@@ -94,12 +95,15 @@ def main() -> None:
     print("ready", flush=True)
     for line in sys.stdin:
         readers: dict[str, Reader] = {
-            process: Copy(bytes.fromhex(patch)) if patch else time.clock_gettime_ns
+            process: PatchCopy(bytes.fromhex(patch)) if patch else time.clock_gettime_ns
             for process, patch in json.loads(line).items()
         }
-        first = {process: sample(read) for process, read in readers.items()}
+        first = {process: take_sample(read) for process, read in readers.items()}
         time.sleep(SAMPLE_INTERVAL_S)
-        readings = {process: seen(first[process], sample(read)) for process, read in readers.items()}
+        readings = {
+            process: compute_shift_and_drift(first[process], take_sample(read))
+            for process, read in readers.items()
+        }
         print(json.dumps(readings), flush=True)
 
 

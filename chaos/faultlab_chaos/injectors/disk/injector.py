@@ -10,7 +10,14 @@ from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import DiskInjection, PodRef
 from faultlab_chaos.errors import KernelRefused, RequestRefused
 from faultlab_chaos.injectors.contract import ALLOW_PTRACE, CapabilityCheck
-from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, measured, running_subject
+from faultlab_chaos.injectors.subject import (
+    LEASE_MS,
+    NAME,
+    POD,
+    TIMEOUT_S,
+    inject_and_measure,
+    running_subject,
+)
 from faultlab_chaos.injectors.traced import EffectRequest, TracedInjector
 from faultlab_chaos.tracing.holds import Report
 
@@ -23,7 +30,7 @@ MAX_PATH_LENGTH: Final = 255
 def _check_capability() -> None:
     with running_subject() as subject, closing(DiskInjector(subject, TIMEOUT_S)) as injector:
         unreadable = DiskInjection(NAME, LEASE_MS, (POD,), action="error", calls=("read",))
-        with measured(injector, unreadable):
+        with inject_and_measure(injector, unreadable):
             if subject.read_error() != errno.EIO:
                 raise KernelRefused("the fault was accepted but has no effect")
 
@@ -43,7 +50,7 @@ class DiskInjector(TracedInjector[DiskInjection]):
         super().check(injection)
         volumes = list(chain.from_iterable(injection.volumes.values()))
         expectations = {
-            "absolute paths without ..": all(map(_is_plain, (injection.path, *volumes))),
+            "absolute paths without ..": all(map(_is_safe_path, (injection.path, *volumes))),
             f"a delayMs of 1 to {MAX_DELAY_MS}": injection.action != "slow"
             or 0 < injection.delay_ms <= MAX_DELAY_MS,
             "the name of an errno": injection.error in errno.errorcode.values(),
@@ -82,7 +89,7 @@ class DiskInjector(TracedInjector[DiskInjection]):
         }
 
 
-def _is_plain(path: str) -> bool:
+def _is_safe_path(path: str) -> bool:
     """Returns whether the path is absolute, printable, not too long, and free of `..`."""
     return (
         path.startswith("/")

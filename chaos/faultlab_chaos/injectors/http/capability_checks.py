@@ -19,15 +19,15 @@ from faultlab_chaos.injectors.subject import LEASE_MS, TIMEOUT_S
 from faultlab_chaos.kernel_modules import HTTP_MODULES
 
 
-def _server() -> socket.socket:
+def _listen_on_loopback() -> socket.socket:
     with IPRoute() as route:
         route.link("set", index=socket.if_nametoindex("lo"), state="up")
     return socket.create_server(("127.0.0.1", 0))
 
 
-def _divert() -> None:
+def _try_diversion() -> None:
     with (
-        _server() as server,
+        _listen_on_loopback() as server,
         closing(Diversion(server.getsockname()[1], with_loopback=True)) as diversion,
         closing(DirectConnections(server.getsockname()[1], with_loopback=True)) as direct,
     ):
@@ -45,9 +45,9 @@ def _divert() -> None:
                 raise KernelRefused("the kernel accepted the fault, but a connection went around it")
 
 
-def _end_connection() -> None:
+def _try_ending_connection() -> None:
     with (
-        _server() as server,
+        _listen_on_loopback() as server,
         socket.create_connection(server.getsockname(), TIMEOUT_S),
         closing(DirectConnections(server.getsockname()[1], with_loopback=True)) as direct,
     ):
@@ -67,13 +67,13 @@ def _end_connection() -> None:
 CHECKS: Final = {
     "http": CapabilityCheck(
         "HttpFault: lead a pod's new connections through a relay",
-        _divert,
+        _try_diversion,
         f"use Linux 5.12 or later, and on the node run `modprobe -a {' '.join(HTTP_MODULES)}`",
         HTTP_MODULES,
     ),
     "endConnections": CapabilityCheck(
         "HttpFault: end the connections that are older",
-        _end_connection,
+        _try_ending_connection,
         f"{ALLOW_PTRACE}; or write openConnections: keep",
     ),
 }

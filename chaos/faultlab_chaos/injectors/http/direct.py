@@ -22,9 +22,9 @@ MAX_SEARCH_S: Final = 5.0
 _QUIET_MS: Final = 50
 """After this much silence, an answer is taken to be complete."""
 _QUIET_IF_UNSURE_MS: Final = 500
-_KEEP: Final = "write openConnections: keep to leave older connections alone"
+_KEEP_ADVICE: Final = "write openConnections: keep to leave older connections alone"
 
-_INFO: Final = struct.Struct("=44xI4xI64xQQ")
+_TCP_INFO: Final = struct.Struct("=44xI4xI64xQQ")
 """Unpacks from `tcp_info` the milliseconds since data was last sent and received, and the bytes sent and
 received.
 """
@@ -38,7 +38,7 @@ class _Connection(NamedTuple):
 
 
 @dataclass
-class _Known:
+class _TrackedConnection:
     since_s: float
     received_bytes: int
     unowned_since_s: float | None = None
@@ -61,18 +61,18 @@ class DirectConnections:
         self.bypassed_bytes = 0
         self._port = port
         self._with_loopback = with_loopback
-        self._known: dict[bytes, _Known] = {}
+        self._known: dict[bytes, _TrackedConnection] = {}
         self._network_inode = os.stat("/proc/thread-self/ns/net").st_ino
         self._netlink = Netlink(SOCK_DIAG)
 
     @property
-    def open(self) -> int:
+    def open_count(self) -> int:
         return len(self._known)
 
     def find_listeners(self) -> set[IPv4Address | IPv6Address]:
         """Returns the addresses on which a server listens now, with 0.0.0.0 and :: for all of a family."""
         addresses: set[IPv4Address | IPv6Address] = set()
-        for listener in sock_diag.tcp_sockets(self._netlink, (LISTEN,), self._port):
+        for listener in sock_diag.iter_tcp_sockets(self._netlink, (LISTEN,), self._port):
             addresses.add(listener.own)
             if listener.own.is_unspecified and not listener.is_v6_only:
                 addresses.add(IPv4Address(0))
@@ -82,8 +82,8 @@ class DirectConnections:
     def begin(self, now_s: float) -> None:
         """Notes the connections that are open now. Call it before the first one is diverted."""
         self._known = {
-            connection.socket.id: _Known(now_s, connection.received_bytes)
-            for connection in self._connections()
+            connection.socket.id: _TrackedConnection(now_s, connection.received_bytes)
+            for connection in self._iter_connections()
             if self._with_loopback or not connection.is_local
         }
 
@@ -94,11 +94,13 @@ class DirectConnections:
         """
         earlier, self._known = self._known, {}
         due: list[TcpSocket] = []
-        for connection in self._connections():
+        for connection in self._iter_connections():
             if connection.is_local and connection.socket.id not in earlier:
                 continue
-            known = self._known[connection.socket.id] = earlier.get(connection.socket.id) or _Known(now_s, 0)
-            self._count(connection, known)
+            known = self._known[connection.socket.id] = earlier.get(
+                connection.socket.id
+            ) or _TrackedConnection(now_s, 0)
+            self._count_new_bytes(connection, known)
             # A connection that the server has not accepted yet has no descriptor, and has to wait.
             if end and connection.socket.inode and _is_due(connection, known, now_s):
                 due.append(connection.socket)
@@ -109,25 +111,27 @@ class DirectConnections:
     def close(self) -> None:
         self._netlink.close()
 
-    def _count(self, connection: _Connection, known: _Known) -> None:
+    def _count_new_bytes(self, connection: _Connection, known: _TrackedConnection) -> None:
         self.bypassed_bytes += connection.received_bytes - known.received_bytes
         known.received_bytes = connection.received_bytes
 
     def _end_if_due(self, listed: TcpSocket, descriptor: Descriptor | None, now_s: float) -> None:
         """Reads a connection again, and resets it if it is still idle or overdue. Raises KernelRefused."""
         # A request may have arrived since the list was made, above all on a busy machine.
-        current = sock_diag.look_again(self._netlink, listed)
+        current = sock_diag.refresh_socket(self._netlink, listed)
         if current is None or current.state != ESTABLISHED:
             del self._known[listed.id]
             return
-        connection, known = _connection(current), self._known[listed.id]
-        self._count(connection, known)
+        connection, known = _parse_connection(current), self._known[listed.id]
+        self._count_new_bytes(connection, known)
         if not _is_due(connection, known, now_s):
             return
         try:
             is_ended = descriptor is not None and disconnect(descriptor)
         except OSError as error:
-            advice = f"{ALLOW_PTRACE}, or {_KEEP}" if isinstance(error, PermissionError) else _KEEP
+            advice = (
+                f"{ALLOW_PTRACE}, or {_KEEP_ADVICE}" if isinstance(error, PermissionError) else _KEEP_ADVICE
+            )
             raise KernelRefused(f"cannot end an older connection ({error.strerror}): {advice}") from error
         if is_ended:
             del self._known[listed.id]
@@ -137,29 +141,29 @@ class DirectConnections:
             known.unowned_since_s = now_s  # The server may be passing it to another process.
         elif now_s - known.unowned_since_s >= MAX_SEARCH_S:
             raise KernelRefused(
-                f"cannot end an older connection, as no process that the agent may inspect holds it: {_KEEP}"
+                f"cannot end an older connection, as no process that the agent may inspect holds it: {_KEEP_ADVICE}"
             )
 
-    def _connections(self) -> Iterator[_Connection]:
+    def _iter_connections(self) -> Iterator[_Connection]:
         """Yields the port's established connections, except the relay's and probes that have sent nothing."""
-        for tcp_socket in sock_diag.tcp_sockets(self._netlink, (ESTABLISHED,), self._port):
+        for tcp_socket in sock_diag.iter_tcp_sockets(self._netlink, (ESTABLISHED,), self._port):
             if not tcp_socket.is_transparent:  # Transparent sockets are the relay's.
-                connection = _connection(tcp_socket)
+                connection = _parse_connection(tcp_socket)
                 if connection.received_bytes or not is_probe_port(tcp_socket.peer_port):
                     yield connection
 
 
-def _is_due(connection: _Connection, known: _Known, now_s: float) -> bool:
+def _is_due(connection: _Connection, known: _TrackedConnection, now_s: float) -> bool:
     """Returns whether the connection should be ended now, because it is idle or its grace period is over."""
     return connection.is_idle or now_s - known.since_s >= GRACE_S
 
 
-def _connection(found: TcpSocket) -> _Connection:
-    sent_ms, received_ms, sent_bytes, received_bytes = _INFO.unpack_from(found.tcp_info)
-    has_work = found.unread_bytes or found.unsent_bytes or (received_bytes and not sent_bytes)
+def _parse_connection(tcp_socket: TcpSocket) -> _Connection:
+    sent_ms, received_ms, sent_bytes, received_bytes = _TCP_INFO.unpack_from(tcp_socket.tcp_info)
+    has_work = tcp_socket.unread_bytes or tcp_socket.unsent_bytes or (received_bytes and not sent_bytes)
     is_idle = not has_work and _has_answered(sent_ms, received_ms)
-    is_local = found.own_address == found.peer_address or found.peer.is_loopback
-    return _Connection(found, is_local, is_idle, received_bytes)
+    is_local = tcp_socket.own_address == tcp_socket.peer_address or tcp_socket.peer.is_loopback
+    return _Connection(tcp_socket, is_local, is_idle, received_bytes)
 
 
 def _has_answered(sent_ms: int, received_ms: int) -> bool:

@@ -46,8 +46,8 @@ from faultlab_chaos.netlink import (
     Message,
     Netlink,
     attribute,
-    attributes_of,
     nested,
+    parse_attributes,
 )
 
 NAME_PREFIX: Final = "faultlab-http-"
@@ -98,10 +98,10 @@ class Diversion:
             ports = {_IPV4: self._listen(_IPV4)}
             with suppress(OSError):  # A pod without IPv6.
                 ports[_IPV6] = self._listen(_IPV6)
-            self._netlink.request(nft.transaction(list(self._table(ports, with_loopback))))
+            self._netlink.request(nft.transaction(list(self._build_table(ports, with_loopback))))
         except OSError as error:
             self.close()
-            raise _refused(error) from error
+            raise _make_refusal_error(error) from error
 
     def renew(
         self, lease_ms: int, listeners: Collection[IPv4Address | IPv6Address], loads: Collection[str]
@@ -127,7 +127,7 @@ class Diversion:
         try:
             self._netlink.request(nft.transaction(messages))
         except OSError as error:
-            raise _refused(error) from error
+            raise _make_refusal_error(error) from error
 
     def close(self) -> None:
         """Removes the table and closes the listeners. May be called repeatedly."""
@@ -150,7 +150,7 @@ class Diversion:
         self.listeners.append(listener)
         return int(listener.getsockname()[1])
 
-    def _table(self, ports: Mapping[_Family, int], with_loopback: bool) -> Iterator[Message]:
+    def _build_table(self, ports: Mapping[_Family, int], with_loopback: bool) -> Iterator[Message]:
         yield self._build_message(nft.NEW_TABLE, nft.number(2, nft.TABLE_OWNER))
         sets = [(_LEASED, _PORT_TYPE, 2), (_CLOSED, _PORT_TYPE, 2)]
         for family in (_IPV4, _IPV6):
@@ -165,10 +165,10 @@ class Diversion:
             exceptions = _build_exceptions(family, with_loopback)
             divert += [*exceptions, *_build_diversions(family, port)]
             refuse += [*exceptions, _build_refusal(family)]
-        yield from self._chain("divert", _PREROUTING, divert)
-        yield from self._chain("refuse", _INPUT, refuse)
+        yield from self._build_chain("divert", _PREROUTING, divert)
+        yield from self._build_chain("refuse", _INPUT, refuse)
 
-    def _chain(self, name: str, hook: int, rules: list[bytes]) -> Iterator[Message]:
+    def _build_chain(self, name: str, hook: int, rules: list[bytes]) -> Iterator[Message]:
         attached = nested(4, nft.number(1, hook), nft.number(2, 0))
         yield self._build_message(nft.NEW_CHAIN, attribute(3, name), attached, attribute(7, "filter"))
         for rule in rules:
@@ -180,11 +180,11 @@ class Diversion:
         return nft.message(_INET, kind, self.name, *attributes, flags=flags)
 
 
-def table_names() -> list[str]:
+def list_table_names() -> list[str]:
     """Returns the names of the diversion tables in the calling thread's network namespace. Raises OSError."""
     with closing(Netlink(NETFILTER)) as netlink:
         entries = netlink.dump(nft.SUBSYSTEM << 8 | nft.GET_TABLE, struct.pack("!BBH", _INET, 0, 0))
-    names = (dict(attributes_of(entry[4:]))[1].rstrip(b"\0").decode(errors="replace") for entry in entries)
+    names = (dict(parse_attributes(entry[4:]))[1].rstrip(b"\0").decode(errors="replace") for entry in entries)
     return [name for name in names if name.startswith(NAME_PREFIX)]
 
 
@@ -245,7 +245,7 @@ def _mask(bits: bytes) -> bytes:
     return nft.expression("bitwise", *registers, *operands)
 
 
-def _refused(error: OSError) -> KernelRefused:
+def _make_refusal_error(error: OSError) -> KernelRefused:
     advice = "the node needs Linux 5.12 or later with the modules nf_tables, nft_tproxy and nft_reject_inet"
     if error.errno == errno.EPERM:
         advice = "the agent needs CAP_NET_ADMIN in the pod's network (a privileged container)"

@@ -11,25 +11,25 @@ from typing import ClassVar, Final, NamedTuple
 from faultlab_chaos import relay
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count, check_pod
-from faultlab_chaos.agent.namespaces import host_namespaces
+from faultlab_chaos.agent.namespaces import read_host_inodes
 from faultlab_chaos.contract.wire import HttpInjection, InjectionState, Leftover, RelayedPod
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, NamespaceRefused, RequestRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_chaos.injectors.http.capability_checks import CHECKS
-from faultlab_chaos.injectors.http.diversion import table_names
+from faultlab_chaos.injectors.http.diversion import list_table_names
 from faultlab_chaos.injectors.http.interceptor import Interceptor, Lease, LeaseKey
 
 MAX_RELAYS: Final = 32
 """The maximum number of relays on one node, including those that are draining. Each is a process."""
 MAX_ADDRESSES: Final = 1024
 MAX_PROBES: Final = 32
-_KEPT_RESULTS: Final = 256
+_MAX_KEPT_RESULTS: Final = 256
 _WAIT_S: Final = 0.3
 """How long to wait for the interceptors. It is short, because the other injectors' leases wait meanwhile."""
 _STOP_S: Final = 2.0
 
 
-class _Place(NamedTuple):
+class _PodPort(NamedTuple):
     """One port of one pod.
 
     It names no container, because a pod keeps its network when a container restarts.
@@ -52,11 +52,11 @@ class HttpInjector:
 
     def __init__(self, finder: ContainerFinder) -> None:
         self._finder = finder
-        self._host = host_namespaces()
-        self._current: dict[_Place, Interceptor] = {}
-        self._all: list[Interceptor] = []
+        self._host_inodes = read_host_inodes()
+        self._current: dict[_PodPort, Interceptor] = {}
+        self._interceptors: list[Interceptor] = []
         """All interceptors, including replaced ones until they have drained."""
-        self._ended: deque[InjectionState] = deque(maxlen=_KEPT_RESULTS)
+        self._ended: deque[InjectionState] = deque(maxlen=_MAX_KEPT_RESULTS)
 
     def check(self, injection: HttpInjection) -> None:
         callers = injection.rule.match.callers or ()
@@ -77,11 +77,11 @@ class HttpInjector:
 
     def apply(self, owner: str, injections: Sequence[HttpInjection]) -> list[InjectionState]:
         now_s = time.monotonic()
-        targets: dict[_Place, RelayedPod] = {}
-        wanted: dict[_Place, dict[LeaseKey, Lease]] = {}
+        targets: dict[_PodPort, RelayedPod] = {}
+        wanted: dict[_PodPort, dict[LeaseKey, Lease]] = {}
         for injection in injections:
             for target in injection.pods:
-                pod_port = _Place(target.pod.namespace, target.pod.name, target.pod.uid, target.port)
+                pod_port = _PodPort(target.pod.namespace, target.pod.name, target.pod.uid, target.port)
                 targets[pod_port] = target
                 lease = Lease(injection, now_s + injection.lease_ms / 1000)
                 wanted.setdefault(pod_port, {})[LeaseKey(owner, injection.id)] = lease
@@ -89,57 +89,61 @@ class HttpInjector:
         for pod_port, interceptor in self._current.items():
             others = {key: lease for key, lease in interceptor.leases.items() if key.owner != owner}
             if pod_port not in wanted and others != interceptor.leases:
-                interceptor.want(others)
+                interceptor.set_leases(others)
 
         refused: list[InjectionState] = []
         found = self._finder.find({target.pod for target in targets.values()})
         for pod_port, target in targets.items():
             try:
-                self._lease(pod_port, target, found[target.pod], owner, wanted[pod_port])
+                self._assign_leases(pod_port, target, found[target.pod], owner, wanted[pod_port])
             except ChaosError as error:
                 refused += [
                     InjectionState(key.injection_id, owner, target.pod, False, str(error))
                     for key in wanted[pod_port]
                 ]
         ids = {injection.id for injection in injections}
-        return refused + [state for state in self._states() if state.owner == owner and state.id in ids]
+        return refused + [
+            state for state in self._collect_states() if state.owner == owner and state.id in ids
+        ]
 
     def active(self) -> list[InjectionState]:
-        for interceptor in self._all:
+        for interceptor in self._interceptors:
             interceptor.refresh()
-        return self._states()
+        return self._collect_states()
 
     def ended(self) -> list[InjectionState]:
         return list(self._ended.copy())
 
     def leftovers(self) -> list[Leftover]:
         """Finds diversion tables and relay processes that belong to no interceptor."""
-        relays = list(_relay_processes())
+        relays = list(_iter_relay_processes())
         found: dict[str, str] = {}
-        for container in self._finder.running():
+        for container in self._finder.iter_running():
             with suppress(ChaosError, OSError), self._finder.open(container) as namespace:
-                if namespace.inode in self._host:
+                if namespace.inode in self._host_inodes:
                     continue
-                tables = set(namespace.run(table_names)) - {interceptor.table for interceptor in self._all}
+                tables = set(namespace.run(list_table_names)) - {
+                    interceptor.table for interceptor in self._interceptors
+                }
                 pids = {pid for pid, inode in relays if inode == namespace.inode}
-                pids -= {interceptor.relay_pid for interceptor in self._all}
+                pids -= {interceptor.relay_pid for interceptor in self._interceptors}
                 found |= {f"nftables table {name}": container.container_id for name in tables}
                 found |= {f"HTTP relay with process id {pid}": container.container_id for pid in pids}
         return [Leftover(container_id, description) for description, container_id in found.items()]
 
     def tidy(self) -> None:
-        self._all = [interceptor for interceptor in self._all if not interceptor.is_over]
+        self._interceptors = [interceptor for interceptor in self._interceptors if not interceptor.is_over]
         self._current = {
             pod_port: interceptor
             for pod_port, interceptor in self._current.items()
-            if interceptor in self._all
+            if interceptor in self._interceptors
         }
 
     def undo(self) -> None:
-        for interceptor in self._all:
+        for interceptor in self._interceptors:
             interceptor.stop()
         deadline_s = time.monotonic() + _STOP_S
-        for interceptor in self._all:
+        for interceptor in self._interceptors:
             interceptor.join(max(0.0, deadline_s - time.monotonic()))
         self.tidy()
 
@@ -147,55 +151,55 @@ class HttpInjector:
         """Ends all injections too, because no other agent could take over the relays."""
         self.undo()
 
-    def _states(self) -> list[InjectionState]:
+    def _collect_states(self) -> list[InjectionState]:
         """Waits briefly for the interceptors to catch up, and returns the states of all their leases."""
         deadline_s = time.monotonic() + _WAIT_S
-        for interceptor in self._all:
+        for interceptor in self._interceptors:
             interceptor.wait(deadline_s)
         states: list[InjectionState] = []
-        for interceptor in self._all:
+        for interceptor in self._interceptors:
             states += interceptor.states()
         return states
 
-    def _lease(
+    def _assign_leases(
         self,
-        place: _Place,
+        pod_port: _PodPort,
         target: RelayedPod,
         container: Container | ContainerNotFound,
         owner: str,
-        own: dict[LeaseKey, Lease],
+        owner_leases: dict[LeaseKey, Lease],
     ) -> None:
         """Gives the owner's leases to the port's interceptor, or to a new interceptor. Raises ChaosError."""
-        current = self._current.get(place)
+        current = self._current.get(pod_port)
         before = {} if current is None else current.leases
-        leases = {key: lease for key, lease in before.items() if key.owner != owner} | own
+        leases = {key: lease for key, lease in before.items() if key.owner != owner} | owner_leases
         # After a relay has failed, a new fault gets a new relay. The fault under which it failed keeps
         # reporting the failure.
-        can_reuse = current is not None and not (current.failure and own.keys() - before.keys())
+        can_reuse = current is not None and not (current.failure and owner_leases.keys() - before.keys())
         if (
             current is not None
             and can_reuse
             and not self._has_moved(container, current)
-            and current.want(leases)
+            and current.set_leases(leases)
         ):
             return
         if isinstance(container, ContainerNotFound):
             raise container
         self.tidy()
-        if len(self._all) >= MAX_RELAYS:
+        if len(self._interceptors) >= MAX_RELAYS:
             raise ChaosError(f"this node already runs {MAX_RELAYS} HTTP relays: choose fewer pods")
         namespace = self._finder.open(container)
-        if namespace.inode in self._host:
+        if namespace.inode in self._host_inodes:
             namespace.close()
             raise NamespaceRefused(
                 f"container {container.container_id} is in the node's own network (hostNetwork), so the "
                 "fault would hit the node: select pods with a network of their own"
             )
         if current is not None:
-            current.want({})
-        interceptor = self._current[place] = Interceptor(namespace, target, self._ended.append)
-        self._all.append(interceptor)
-        interceptor.want(leases)
+            current.set_leases({})
+        interceptor = self._current[pod_port] = Interceptor(namespace, target, self._ended.append)
+        self._interceptors.append(interceptor)
+        interceptor.set_leases(leases)
 
     def _has_moved(self, container: Container | ContainerNotFound, interceptor: Interceptor) -> bool:
         """Returns whether the pod has a new network namespace.
@@ -208,7 +212,7 @@ class HttpInjector:
         return False
 
 
-def _relay_processes() -> Iterator[tuple[int, int]]:
+def _iter_relay_processes() -> Iterator[tuple[int, int]]:
     """Yields the pid and the network namespace's inode of each relay on the node."""
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):

@@ -29,7 +29,7 @@ _log = logging.getLogger(__name__)
 
 DRAIN_S: Final = 30.0
 """How long the connections of a relay that is no longer needed may take to finish their requests."""
-STARTING: Final = "its relay is still starting"
+STARTING_MESSAGE: Final = "its relay is still starting"
 _START_TIMEOUT_S: Final = 60.0
 _ANSWER_TIMEOUT_S: Final = 0.5
 _TICK_S: Final = 0.25
@@ -52,7 +52,7 @@ class Lease(NamedTuple):
 
 
 @dataclass
-class _Account:
+class _LeaseStats:
     """The measurements of one lease so far."""
 
     series: int
@@ -63,7 +63,7 @@ class _Account:
     report: RelayReport
 
 
-class _Parts(NamedTuple):
+class _Components(NamedTuple):
     relay: RelayClient
     diversion: Diversion
     direct: DirectConnections
@@ -85,15 +85,15 @@ class Interceptor:
         self.failure = ""
         self._namespace, self._target, self._on_end = namespace, target, on_end
         self._thread = threading.Thread(target=self._run, name="interceptor", daemon=True)
-        self._hurry = threading.Event()
+        self._skip_drain = threading.Event()
         self._counts = RelayCounts()
         self._next_watch_s = 0.0
 
         self._changed = threading.Condition()
         """Guards the attributes below."""
         self._leases: dict[LeaseKey, Lease] = {}
-        self._accounts: dict[LeaseKey, _Account] = {}
-        self._asked = self._answered = 0
+        self._stats: dict[LeaseKey, _LeaseStats] = {}
+        self._requested_generation = self._applied_generation = 0
         self._is_starting, self._is_retired = True, False
 
     @property
@@ -105,7 +105,7 @@ class Interceptor:
     def is_over(self) -> bool:
         return not self._thread.is_alive()
 
-    def want(self, leases: Mapping[LeaseKey, Lease]) -> bool:
+    def set_leases(self, leases: Mapping[LeaseKey, Lease]) -> bool:
         """Replaces all leases.
 
         Returns False, and does nothing, if the interceptor has retired after its last lease.
@@ -114,7 +114,7 @@ class Interceptor:
             if self._is_retired:
                 return False
             self._leases = dict(leases)
-            if not self._asked:
+            if not self._requested_generation:
                 self._thread.start()
             self.refresh()
             return True
@@ -122,7 +122,7 @@ class Interceptor:
     def refresh(self) -> None:
         """Asks the thread to apply the leases and read new counters; see `wait`."""
         with self._changed:
-            self._asked += 1
+            self._requested_generation += 1
             self._changed.notify_all()
 
     def wait(self, deadline_s: float) -> None:
@@ -132,30 +132,34 @@ class Interceptor:
         """
         with self._changed:
             self._changed.wait_for(
-                lambda: self._answered >= self._asked or self._is_starting or self._is_done,
+                lambda: (
+                    self._applied_generation >= self._requested_generation
+                    or self._is_starting
+                    or self._is_done
+                ),
                 deadline_s - time.monotonic(),
             )
 
     def states(self) -> list[InjectionState]:
         """Returns a state for each lease, and for each rule that the relay has not yet dropped."""
         with self._changed:
-            return [self._state(key) for key in self._leases.keys() | self._accounts.keys()]
+            return [self._make_state(key) for key in self._leases.keys() | self._stats.keys()]
 
     def stop(self) -> None:
         """Ends all leases, and gives the relay's connections little time to drain. See `join`."""
-        self._hurry.set()
-        self.want({})
+        self._skip_drain.set()
+        self.set_leases({})
 
     def join(self, timeout_s: float) -> None:
         self._thread.join(timeout_s)
 
     @property
     def _is_done(self) -> bool:
-        return self._is_retired and not self._accounts
+        return self._is_retired and not self._stats
 
-    def _state(self, key: LeaseKey) -> InjectionState:
-        lease, stats = self._leases.get(key), self._accounts.get(key)
-        problem = self.failure or ("" if stats else STARTING)
+    def _make_state(self, key: LeaseKey) -> InjectionState:
+        lease, stats = self._leases.get(key), self._stats.get(key)
+        problem = self.failure or ("" if stats else STARTING_MESSAGE)
         remaining_ms = 0 if lease is None else max(0, int((lease.until_s - time.monotonic()) * 1000))
         state = InjectionState(
             key.injection_id, key.owner, self._target.pod, not problem, problem, remaining_ms
@@ -167,7 +171,7 @@ class Interceptor:
             with ExitStack() as stack:
                 with self._namespace:
                     components = self._namespace.run(lambda: self._start(stack))
-                self._counts = components.relay.ask(messages.Request(), _START_TIMEOUT_S).counts
+                self._counts = components.relay.call(messages.Request(), _START_TIMEOUT_S).counts
                 self._serve(components)
                 self._drain(components.relay)
         except (ChaosError, OSError) as error:
@@ -176,7 +180,7 @@ class Interceptor:
             _log.exception("the interceptor of pod %s failed", self._target.pod.name)
             self._fail(f"{type(error).__name__}: {error}")
 
-    def _start(self, stack: ExitStack) -> _Parts:
+    def _start(self, stack: ExitStack) -> _Components:
         port, with_loopback = self._target.port, self._target.with_loopback
         direct = stack.enter_context(closing(DirectConnections(port, with_loopback=with_loopback)))
         diversion = stack.enter_context(closing(Diversion(port, with_loopback=with_loopback)))
@@ -185,126 +189,134 @@ class Interceptor:
         self.relay_pid = relay.pid
         stack.callback(relay.close)
         stack.callback(diversion.close)  # First, so that no connection waits for a relay that is ending.
-        return _Parts(relay, diversion, direct)
+        return _Components(relay, diversion, direct)
 
-    def _serve(self, parts: _Parts) -> None:
+    def _serve(self, components: _Components) -> None:
         """Applies the current leases to the relay and the diversion on every tick, until no lease is left."""
         pause_s = 0.0
         while True:
-            leases, generation = self._next_leases(pause_s)
+            leases, generation = self._wait_for_leases(pause_s)
             if not leases:
-                parts.diversion.close()
+                components.diversion.close()
             stats_by_lease = {
-                key: self._accounts.get(key) or self._new_account(parts.direct) for key in leases
+                key: self._stats.get(key) or self._start_stats(components.direct) for key in leases
             }
-            rules = tuple(self._rule(lease, stats_by_lease[key]) for key, lease in leases.items())
-            self._counts = _ask(parts.relay, messages.Request(leases=rules))
+            rules = tuple(self._make_relay_lease(lease, stats_by_lease[key]) for key, lease in leases.items())
+            self._counts = _call_relay(components.relay, messages.Request(leases=rules))
             ends_connections = any(lease.injection.ends_connections for lease in leases.values())
-            listeners = parts.direct.find_listeners()
+            listeners = components.direct.find_listeners()
             if leases:
-                self._divert(parts, leases, listeners, ends_connections)
-            self._publish(stats_by_lease, generation, parts.direct)
+                self._divert(components, leases, listeners, ends_connections)
+            self._publish(stats_by_lease, generation, components.direct)
             if not leases:
                 return
-            pause_s = _FAST_TICK_S if not listeners or (ends_connections and parts.direct.open) else _TICK_S
+            pause_s = (
+                _FAST_TICK_S
+                if not listeners or (ends_connections and components.direct.open_count)
+                else _TICK_S
+            )
 
-    def _next_leases(self, pause_s: float) -> tuple[dict[LeaseKey, Lease], int]:
+    def _wait_for_leases(self, pause_s: float) -> tuple[dict[LeaseKey, Lease], int]:
         """Waits up to `pause_s` for a change.
 
         Returns the unexpired leases and the change's generation number.
         """
         with self._changed:
-            self._changed.wait_for(lambda: self._asked > self._answered, pause_s)
+            self._changed.wait_for(lambda: self._requested_generation > self._applied_generation, pause_s)
             now_s = time.monotonic()
             self._leases = {key: lease for key, lease in self._leases.items() if lease.until_s > now_s}
             self._is_retired = not self._leases
-            return dict(self._leases), self._asked
+            return dict(self._leases), self._requested_generation
 
-    def _rule(self, lease: Lease, account: _Account) -> messages.Lease:
+    def _make_relay_lease(self, lease: Lease, stats: _LeaseStats) -> messages.Lease:
         """Converts a lease for the relay, with a seed that is specific to this pod.
 
         With one seed for all pods, each would choose the same requests, and a retry would fail again.
         """
         rule = lease.injection.rule
         seed = rule.seed + zlib.crc32(self._target.pod.name.encode())
-        return messages.Lease(replace(rule, id=str(account.series), seed=seed), lease.until_s)
+        return messages.Lease(replace(rule, id=str(stats.series), seed=seed), lease.until_s)
 
     def _divert(
         self,
-        parts: _Parts,
+        components: _Components,
         leases: Mapping[LeaseKey, Lease],
         listeners: set[IPv4Address | IPv6Address],
-        ends: bool,
+        ends_connections: bool,
     ) -> None:
         """Renews the diversion, and measures or ends the connections that bypass the relay."""
         now_s = time.monotonic()
         lease_ms = int((max(lease.until_s for lease in leases.values()) - now_s) * 1000)
         if self._is_starting:
-            parts.direct.begin(now_s)
+            components.direct.begin(now_s)
         loads: set[str] = set()
         for lease in leases.values():
             loads.update(lease.injection.loads)
-        parts.diversion.renew(lease_ms, listeners, loads)
-        if parts.direct.open or now_s >= self._next_watch_s:
-            parts.direct.update(now_s, end=ends)
+        components.diversion.renew(lease_ms, listeners, loads)
+        if components.direct.open_count or now_s >= self._next_watch_s:
+            components.direct.update(now_s, end=ends_connections)
             self._next_watch_s = now_s + _WATCH_EVERY_S
 
-    def _new_account(self, direct: DirectConnections) -> _Account:
-        baseline, report = _totals(self._counts, direct), RelayReport(self._target.port)
-        return _Account(secrets.randbits(48), time.monotonic(), baseline, self._counts.cpu_seconds, report)
+    def _start_stats(self, direct: DirectConnections) -> _LeaseStats:
+        baseline, report = _compute_totals(self._counts, direct), RelayReport(self._target.port)
+        return _LeaseStats(secrets.randbits(48), time.monotonic(), baseline, self._counts.cpu_seconds, report)
 
-    def _publish(self, accounts: dict[LeaseKey, _Account], asked: int, direct: DirectConnections) -> None:
+    def _publish(
+        self, stats_by_lease: dict[LeaseKey, _LeaseStats], generation: int, direct: DirectConnections
+    ) -> None:
         """Updates each lease's report from the latest counters, and makes the result visible to other
         threads.
         """
         with self._changed:
-            for stats in (self._accounts | accounts).values():
-                stats.report = _report(stats, self._counts, direct)
-            self._replace_accounts(accounts, asked)
+            for stats in (self._stats | stats_by_lease).values():
+                stats.report = _make_report(stats, self._counts, direct)
+            self._replace_stats(stats_by_lease, generation)
 
-    def _replace_accounts(self, accounts: dict[LeaseKey, _Account], asked: int) -> None:
+    def _replace_stats(self, stats_by_lease: dict[LeaseKey, _LeaseStats], generation: int) -> None:
         """Reports the leases that have ended to `on_end`, and wakes the threads in `wait`."""
-        for key in self._accounts.keys() - accounts.keys():
-            self._on_end(replace(self._state(key), applied=False, message="", lease_remaining_ms=0))
-        self._accounts, self._answered, self._is_starting = accounts, asked, False
+        for key in self._stats.keys() - stats_by_lease.keys():
+            self._on_end(replace(self._make_state(key), applied=False, message="", lease_remaining_ms=0))
+        self._stats, self._applied_generation, self._is_starting = stats_by_lease, generation, False
         self._changed.notify_all()
 
     def _drain(self, relay: RelayClient) -> None:
         """Lets the relay's open connections finish, for at most `DRAIN_S` or until `stop` is called."""
         deadline_s = time.monotonic() + DRAIN_S
-        counts = _ask(relay, messages.Request(drain_until=deadline_s))
-        while counts.open_connections and time.monotonic() < deadline_s and not self._hurry.wait(_TICK_S):
-            counts = _ask(relay, messages.Request())
+        counts = _call_relay(relay, messages.Request(drain_until=deadline_s))
+        while (
+            counts.open_connections and time.monotonic() < deadline_s and not self._skip_drain.wait(_TICK_S)
+        ):
+            counts = _call_relay(relay, messages.Request())
 
     def _fail(self, reason: str) -> None:
         """Reports the failure for as long as there are leases."""
         _log.warning("pod %s: %s", self._target.pod.name, reason)
         with self._changed:
             self.failure = reason
-            for stats in self._accounts.values():
+            for stats in self._stats.values():
                 stats.report = replace(stats.report, lost=True)
         while not self._is_done:
-            leases, generation = self._next_leases(_TICK_S)
+            leases, generation = self._wait_for_leases(_TICK_S)
             with self._changed:
-                self._replace_accounts(
-                    {key: stats for key, stats in self._accounts.items() if key in leases}, generation
+                self._replace_stats(
+                    {key: stats for key, stats in self._stats.items() if key in leases}, generation
                 )
 
 
-def _ask(relay: RelayClient, request: messages.Request) -> RelayCounts:
+def _call_relay(relay: RelayClient, request: messages.Request) -> RelayCounts:
     """Sends a request to the relay and returns its counters, retrying while it is busy.
 
     Raises KernelRefused once the relay has ended or counts as stuck.
     """
     while relay.is_alive():
         try:
-            return relay.ask(request, _ANSWER_TIMEOUT_S).counts
+            return relay.call(request, _ANSWER_TIMEOUT_S).counts
         except KernelRefused:
             continue
     raise KernelRefused("its relay has ended, so new connections go straight to the server")
 
 
-def _totals(counts: RelayCounts, direct: DirectConnections) -> dict[str, int]:
+def _compute_totals(counts: RelayCounts, direct: DirectConnections) -> dict[str, int]:
     """Returns the counters that all leases share, by their field names in `RelayReport`."""
     callers = {address: count for address, count in counts.callers.items() if address != OTHER_CALLERS}
     return {
@@ -316,14 +328,14 @@ def _totals(counts: RelayCounts, direct: DirectConnections) -> dict[str, int]:
     }
 
 
-def _report(account: _Account, counts: RelayCounts, direct: DirectConnections) -> RelayReport:
+def _make_report(stats: _LeaseStats, counts: RelayCounts, direct: DirectConnections) -> RelayReport:
     own_counts = next(
-        (rule_counts for rule_counts in counts.rules if rule_counts.id == str(account.series)), RuleCounts("")
+        (rule_counts for rule_counts in counts.rules if rule_counts.id == str(stats.series)), RuleCounts("")
     )
     # Over less than a second, a short burst would look like overload.
-    seconds = max(time.monotonic() - account.began_s, 1.0)
+    seconds = max(time.monotonic() - stats.began_s, 1.0)
     return replace(
-        account.report,
+        stats.report,
         listening=direct.listening,
         seen=own_counts.seen,
         matched=own_counts.matched,
@@ -331,7 +343,7 @@ def _report(account: _Account, counts: RelayCounts, direct: DirectConnections) -
         skipped=own_counts.skipped,
         tls_connections=own_counts.tls_connections,
         other_connections=own_counts.other_connections,
-        direct_connections=direct.open,
-        cpu_percent=round(100 * (counts.cpu_seconds - account.cpu_before_s) / seconds),
-        **{name: value - account.baseline[name] for name, value in _totals(counts, direct).items()},
+        direct_connections=direct.open_count,
+        cpu_percent=round(100 * (counts.cpu_seconds - stats.cpu_before_s) / seconds),
+        **{name: value - stats.baseline[name] for name, value in _compute_totals(counts, direct).items()},
     )

@@ -20,7 +20,7 @@ from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, Subject, injec
 from faultlab_chaos.linux_calls import memfd_create
 
 MAX_LIARS: Final = 16
-_REMEMBERED_MS: Final = 30_000
+_REPORT_ENDED_MS: Final = 30_000
 """How long an ended order is still reported."""
 
 
@@ -46,12 +46,12 @@ class _Order:
     pod: PodRef
     container: Container
     page: Page
-    told_before: int
+    lies_before: int
     """The member's count of lies when the order was given."""
     ended_ms: int | None = None
 
     @property
-    def in_force(self) -> bool:
+    def is_in_force(self) -> bool:
         return self.ended_ms is None and self.page.remaining_ms > 0
 
     def end(self) -> None:
@@ -59,10 +59,16 @@ class _Order:
             self.page.revoke()
             self.ended_ms = now_ms()
 
-    def state(self, message: str = "") -> InjectionState:
-        counters = {"told": float(self.page.told - self.told_before)}
+    def make_state(self, message: str = "") -> InjectionState:
+        counters = {"told": float(self.page.lie_count - self.lies_before)}
         return InjectionState(
-            self.id, self.owner, self.pod, self.in_force, message, self.page.remaining_ms, counters=counters
+            self.id,
+            self.owner,
+            self.pod,
+            self.is_in_force,
+            message,
+            self.page.remaining_ms,
+            counters=counters,
         )
 
 
@@ -79,7 +85,7 @@ class LieInjector:
         """The latest order of each container."""
 
     def check(self, injection: LieInjection) -> None:
-        if max(len(injection.pods), len(injection.liars)) > MAX_LIARS or len(_order(injection)) >= (
+        if max(len(injection.pods), len(injection.liars)) > MAX_LIARS or len(_encode_order(injection)) >= (
             pages.PAGE_BYTES - pages.ORDER
         ):
             raise RequestRefused(
@@ -98,12 +104,12 @@ class LieInjector:
         for injection in injections:
             for pod in injection.pods:
                 try:
-                    states.append(self._give(owner, injection, pod, found[pod]).state())
+                    states.append(self._give_order(owner, injection, pod, found[pod]).make_state())
                 except (ContainerNotFound, KernelRefused, OSError) as error:
                     states.append(InjectionState(injection.id, owner, pod, False, str(error)))
         return states
 
-    def _give(
+    def _give_order(
         self, owner: str, injection: LieInjection, pod: PodRef, container: Container | ContainerNotFound
     ) -> _Order:
         """Gives or renews one container's order. Raises ContainerNotFound, KernelRefused or OSError."""
@@ -111,7 +117,7 @@ class LieInjector:
             raise container
         order = self._orders.get(container)
         if order is None or (order.owner, order.id, order.ended_ms) != (owner, injection.id, None):
-            if order is not None and order.in_force:
+            if order is not None and order.is_in_force:
                 raise KernelRefused(f"it already lies for {order.id}")
             page = Page.of(container.pid)
             if page is None:
@@ -121,34 +127,38 @@ class LieInjector:
                 raise KernelRefused(f"its program does not know the lie {injection.lie}")
             if order is not None:
                 order.page.close()
-            order = self._orders[container] = _Order(injection.id, owner, pod, container, page, page.told)
-        order.page.order(_order(injection), injection.lease_ms)
+            order = self._orders[container] = _Order(
+                injection.id, owner, pod, container, page, page.lie_count
+            )
+        order.page.write_order(_encode_order(injection), injection.lease_ms)
         return order
 
     def active(self) -> list[InjectionState]:
-        return [order.state() for order in self._orders.values() if order.in_force]
+        return [order.make_state() for order in self._orders.values() if order.is_in_force]
 
     def ended(self) -> list[InjectionState]:
         """Returns the states of ended orders, with a message until the member confirms the end at its next
         tick.
         """
         return [
-            order.state("it has not confirmed the end" if order.page.lying and _runs(order) else "")
+            order.make_state(
+                "it has not confirmed the end" if order.page.is_lying and _is_running(order) else ""
+            )
             for order in self._orders.values()
-            if not order.in_force
+            if not order.is_in_force
         ]
 
     def tidy(self) -> None:
         for container, order in list(self._orders.items()):
-            if order.ended_ms is None and not order.in_force:
+            if order.ended_ms is None and not order.is_in_force:
                 order.end()
-            elif order.ended_ms is not None and now_ms() - order.ended_ms > _REMEMBERED_MS:
+            elif order.ended_ms is not None and now_ms() - order.ended_ms > _REPORT_ENDED_MS:
                 self._orders.pop(container).page.close()
 
     def undo(self) -> None:
         for order in self._orders.values():
             order.end()
-        for container in self._finder.running():  # An earlier agent may have given orders.
+        for container in self._finder.iter_running():  # An earlier agent may have given orders.
             if (page := Page.of(container.pid)) is not None:
                 with closing(page):
                     page.revoke()
@@ -158,9 +168,9 @@ class LieInjector:
             self._orders.popitem()[1].page.close()
 
 
-def _order(injection: LieInjection) -> bytes:
+def _encode_order(injection: LieInjection) -> bytes:
     return msgspec.json.encode({"lie": injection.lie, "liars": injection.liars})
 
 
-def _runs(order: _Order) -> bool:
+def _is_running(order: _Order) -> bool:
     return os.path.exists(f"/proc/{order.container.pid}")

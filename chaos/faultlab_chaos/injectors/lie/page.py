@@ -5,7 +5,7 @@ import struct
 from contextlib import suppress
 from typing import Final
 
-from faultlab_chaos.tracing.processes import tree_of
+from faultlab_chaos.tracing.processes import read_process_tree
 
 NAME: Final = "faultlab-lies"
 PAGE_BYTES: Final = 4096
@@ -27,13 +27,16 @@ class Page:
         self._descriptor = descriptor
 
     @classmethod
-    def of(cls, process: int) -> "Page | None":
+    def of(cls, pid: int) -> "Page | None":
         """Opens the page of a process or of one of its descendants, if there is one."""
-        for descendant in tree_of(process):
+        for descendant in read_process_tree(pid):
             with suppress(OSError), os.scandir(f"/proc/{descendant}/fd") as links:
                 for link in links:
                     with suppress(OSError):
-                        if os.readlink(link) == _LINK and (descriptor := _open(link.path)) is not None:
+                        if (
+                            os.readlink(link) == _LINK
+                            and (descriptor := _open_if_page(link.path)) is not None
+                        ):
                             return cls(descriptor)
         return None
 
@@ -44,19 +47,19 @@ class Page:
 
     @property
     def remaining_ms(self) -> int:
-        return max(0, self._number(UNTIL_MS) - now_ms())
+        return max(0, self._read_number(UNTIL_MS) - now_ms())
 
     @property
-    def told(self) -> int:
+    def lie_count(self) -> int:
         """The number of messages that the member has forged or withheld since it started."""
-        return self._number(TOLD)
+        return self._read_number(TOLD)
 
     @property
-    def lying(self) -> bool:
+    def is_lying(self) -> bool:
         """Whether the member found an order when it last checked."""
         return self._read(LYING, 1) != b"\0"
 
-    def order(self, order: bytes, lease_ms: int) -> None:
+    def write_order(self, order: bytes, lease_ms: int) -> None:
         """Gives or renews an order. Raises OSError."""
         os.pwrite(self._descriptor, order + b"\0", ORDER)
         os.pwrite(self._descriptor, _NUMBER.pack(now_ms() + lease_ms), UNTIL_MS)
@@ -68,14 +71,14 @@ class Page:
     def close(self) -> None:
         os.close(self._descriptor)
 
-    def _number(self, offset: int) -> int:
+    def _read_number(self, offset: int) -> int:
         return int(_NUMBER.unpack(self._read(offset, _NUMBER.size))[0])
 
     def _read(self, offset: int, size: int) -> bytes:
         return os.pread(self._descriptor, size, offset).ljust(size, b"\0")
 
 
-def _open(link: str) -> int | None:
+def _open_if_page(link: str) -> int | None:
     """Opens the file behind a /proc descriptor link, or returns None if it is not a lie page.
 
     Pins the file before checking it, because the pod can replace its descriptor meanwhile.

@@ -9,7 +9,7 @@ from typing import Final
 from pyroute2 import IPRoute
 
 from faultlab_chaos.agent.containers import ContainerFinder
-from faultlab_chaos.agent.namespaces import leave_for_new_network
+from faultlab_chaos.agent.namespaces import enter_new_network
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_chaos.contract.effects import Corrupt
 from faultlab_chaos.contract.wire import NetworkInjection, ShapedPod
@@ -23,30 +23,30 @@ from faultlab_chaos.shaping.ruleset import Device
 from faultlab_chaos.traffic import dns
 
 _SENDER, _RECEIVER = "192.0.2.1", "192.0.2.2"
-_LOAD_MODULES: Final = (
+_LOAD_MODULES_ADVICE: Final = (
     f"use Linux 5.12 or later, and on the node run `modprobe -a {' '.join(SHAPING_MODULES)}`"
 )
 _SO_NO_CHECK: Final = 11
 _RETRY_S: Final = 0.1
 
 
-def checks(
+def make_checks(
     create: Callable[[ContainerFinder, float], Injector[NetworkInjection]],
 ) -> dict[str, CapabilityCheck]:
     """Returns the checks by capability."""
 
     def shape() -> None:
         with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
-            leave_for_new_network()
+            enter_new_network()
             with IPRoute() as route:
                 peer = {"ifname": "trial", "net_ns_pid": subject.process.pid}
                 route.link("add", ifname="trial", kind="veth", peer=peer)
             with (
                 subject.open(subject.container) as pod,
-                pod.run(lambda: _socket_at(_RECEIVER)) as receiver,
-                _socket_at(_SENDER) as sender,
+                pod.run(lambda: _open_socket_at(_RECEIVER)) as receiver,
+                _open_socket_at(_SENDER) as sender,
             ):
-                leave_for_new_network()  # The injector refuses an address of its own network.
+                enter_new_network()  # The injector refuses an address of its own network.
                 fault = NetworkInjection(NAME, LEASE_MS, (ShapedPod(POD, ((_SENDER,),)),), (Corrupt(1),))
                 with injected(injector, fault):
                     if _transmit(b"intact", sender, receiver) == b"intact":
@@ -56,28 +56,28 @@ def checks(
         "shaping": CapabilityCheck(
             "NetworkFault: delay, drop and change the packets that pods receive",
             shape,
-            _LOAD_MODULES,
+            _LOAD_MODULES_ADVICE,
             SHAPING_MODULES,
         ),
         "external": CapabilityCheck(
             "NetworkFault: act on what pods receive from hosts outside the cluster",
-            partial(_takes_the_rules, outgoing=False),
-            _LOAD_MODULES,
+            partial(_try_ruleset, outgoing=False),
+            _LOAD_MODULES_ADVICE,
             SHAPING_MODULES,
         ),
         "egress": CapabilityCheck(
             "NetworkFault: act on what pods send to hosts outside the cluster",
-            partial(_takes_the_rules, outgoing=True),
+            partial(_try_ruleset, outgoing=True),
             "use Linux 5.17 or later with CONFIG_NETFILTER_EGRESS, or write direction: in",
             SHAPING_MODULES,
         ),
         "dns": CapabilityCheck(
-            "NetworkFault: fail the answers of the cluster's name server", _has_name_server
+            "NetworkFault: fail the answers of the cluster's name server", _require_name_server
         ),
     }
 
 
-def _socket_at(address: str) -> socket.socket:
+def _open_socket_at(address: str) -> socket.socket:
     """Gives the test interface this address, and returns a UDP socket on it that sends no checksums."""
     with IPRoute() as route:
         index = socket.if_nametoindex("trial")
@@ -101,7 +101,7 @@ def _transmit(message: bytes, sender: socket.socket, receiver: socket.socket) ->
     raise KernelRefused("no packet came back from the shaper")
 
 
-def _takes_the_rules(*, outgoing: bool) -> None:
+def _try_ruleset(*, outgoing: bool) -> None:
     """Raises KernelRefused if the kernel rejects the shaper's nftables rules.
 
     The shaper has its own check.
@@ -118,8 +118,8 @@ def _takes_the_rules(*, outgoing: bool) -> None:
             raise KernelRefused(f"nftables refused ({error.strerror}): it needs Linux {advice}") from error
 
 
-def _has_name_server() -> None:
-    if not dns.resolver_of("self").servers:
+def _require_name_server() -> None:
+    if not dns.read_resolver("self").servers:
         raise KernelRefused(
             "pods here have no name server (the embedded world keeps names in /etc/hosts), so no lookup can "
             "be made to fail: run DNS faults on a Kubernetes cluster"

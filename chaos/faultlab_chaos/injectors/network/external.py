@@ -33,25 +33,25 @@ def check(injection_id: str, hosts: ExternalHosts) -> None:
         raise RequestRefused(f"{injection_id} names hosts that are no addresses: {error}") from error
 
 
-def node_addresses() -> tuple[str, ...]:
+def list_node_addresses() -> tuple[str, ...]:
     """Returns the addresses of all interfaces in the calling thread's network. Raises OSError."""
     with closing(netlink.Netlink(netlink.ROUTE)) as route:
         entries = route.dump(_RTM_GETADDR, bytes(_ADDRESS_HEADER_BYTES))
     found: list[str] = []
     for entry in entries:
         if entry[0] in (socket.AF_INET, socket.AF_INET6):
-            fields = dict(netlink.attributes_of(entry[_ADDRESS_HEADER_BYTES:]))
+            fields = dict(netlink.parse_attributes(entry[_ADDRESS_HEADER_BYTES:]))
             found.append(socket.inet_ntop(entry[0], fields.get(_IFA_LOCAL) or fields[_IFA_ADDRESS]))
     return tuple(found)
 
 
-def ranges(hosts: ExternalHosts, of_node: Iterable[str], pid: int) -> Ranges:
+def compute_ranges(hosts: ExternalHosts, own_addresses: Iterable[str], pid: int) -> Ranges:
     """Returns the address ranges that a fault on `hosts` covers in the pod of process `pid`.
 
     Leaves out the exempt hosts, the node's addresses (`own_addresses`) and the pod's name servers.
     """
-    exempt = [*hosts.exempt, *of_node]
-    for server in dns.resolver_of(pid).servers:
+    exempt = [*hosts.exempt, *own_addresses]
+    for server in dns.read_resolver(pid).servers:
         with suppress(ValueError):
             exempt.append(str(ip_address(server.partition("%")[0])))
     covered = AddressSet.of(hosts.networks) - AddressSet.of(exempt) - NEVER_EXTERNAL

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count, check_pod
-from faultlab_chaos.agent.namespaces import host_namespaces
+from faultlab_chaos.agent.namespaces import read_host_inodes
 from faultlab_chaos.contract.effects import Dns, Effect
 from faultlab_chaos.contract.wire import Counters, InjectionState, Leftover, NetworkInjection, ShapedPod
 from faultlab_chaos.errors import (
@@ -21,10 +21,10 @@ from faultlab_chaos.errors import (
     NamespaceRefused,
     RequestRefused,
 )
-from faultlab_chaos.injectors.addresses import why_protected
+from faultlab_chaos.injectors.addresses import explain_protection
 from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_chaos.injectors.network import external
-from faultlab_chaos.injectors.network.capability_checks import checks
+from faultlab_chaos.injectors.network.capability_checks import make_checks
 from faultlab_chaos.shaping.detour import NAME_PREFIX
 from faultlab_chaos.shaping.messages import Lease, Reply, Request, Rule
 from faultlab_chaos.shaping.shaper_client import ShaperClient
@@ -41,14 +41,14 @@ _TIMEOUT_S: Final = 0.7
 class NetworkInjector:
     """Delays, drops or changes the packets of pods, through the shaper process. Implements `Injector`."""
 
-    capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(
+    capability_checks: ClassVar[dict[str, CapabilityCheck]] = make_checks(
         lambda finder, timeout_s: NetworkInjector(finder, timeout_s)
     )
 
     def __init__(self, finder: ContainerFinder, timeout_s: float = _TIMEOUT_S) -> None:
         self._finder = finder
         self._timeout_s = timeout_s
-        self._host = host_namespaces()
+        self._host_inodes = read_host_inodes()
         self._shaper: ShaperClient | None = None
         self._owners: set[str] = set()
         """The owners that may have leases with the shaper."""
@@ -68,15 +68,15 @@ class NetworkInjector:
         for shaped in injection.pods:
             check_pod(shaped.pod)
             check_count(
-                f"peers of {injection.id}", sum(len(peer) or 1 for peer in _peers(shaped)), MAX_ADDRESSES
+                f"peers of {injection.id}", sum(len(peer) or 1 for peer in _get_peers(shaped)), MAX_ADDRESSES
             )
 
     def apply(self, owner: str, injections: Sequence[NetworkInjection]) -> list[InjectionState]:
         if not injections and owner not in self._owners:
             return []
-        leases, refused = self._leases(owner, injections)
+        leases, refused = self._make_leases(owner, injections)
         try:
-            reply = self._ask(Request(owner=owner, leases=tuple(leases)), start=bool(leases))
+            reply = self._call_shaper(Request(owner=owner, leases=tuple(leases)), start=bool(leases))
         except (ChaosError, OSError) as error:
             self._owners.add(owner)
             return refused + [
@@ -87,12 +87,12 @@ class NetworkInjector:
 
     def active(self) -> list[InjectionState]:
         with suppress(KernelRefused):
-            return list(self._ask(Request()).states) if self._owners else []
+            return list(self._call_shaper(Request()).states) if self._owners else []
         return []
 
     def counters(self, injection_id: str) -> Counters | None:
         with suppress(KernelRefused):
-            return self._ask(Request(counters_of=injection_id)).counters
+            return self._call_shaper(Request(counters_of=injection_id)).counters
         return None
 
     def leftovers(self) -> list[Leftover]:
@@ -101,14 +101,14 @@ class NetworkInjector:
         A table never outlasts its interface, so none is searched for.
         """
         found: dict[str, Container] = {}
-        for container in self._finder.running():
+        for container in self._finder.iter_running():
             with suppress(ChaosError, OSError), self._finder.open(container) as namespace:
-                if namespace.inode not in self._host:
+                if namespace.inode not in self._host_inodes:
                     names = (name for _, name in namespace.run(socket.if_nameindex))
                     found |= {name: container for name in names if name.startswith(NAME_PREFIX)}
         in_use: tuple[str, ...] = ()
         with suppress(KernelRefused):
-            in_use = self._ask(Request()).interfaces if found else ()
+            in_use = self._call_shaper(Request()).interfaces if found else ()
         return [
             Leftover(container.container_id, f"network interface {name}")
             for name, container in found.items()
@@ -118,7 +118,7 @@ class NetworkInjector:
     def tidy(self) -> None:
         """Starts the shaper ahead of the first fault, but only once the agent itself is up."""
         self._sweeps += 1
-        self._running(start=self._sweeps == 2)
+        self._get_shaper(start=self._sweeps == 2)
 
     def undo(self) -> None:
         if self._shaper is not None:
@@ -130,7 +130,7 @@ class NetworkInjector:
         """Ends all injections too, because no other agent could take over the shaper."""
         self.undo()
 
-    def _running(self, *, start: bool) -> ShaperClient | None:
+    def _get_shaper(self, *, start: bool) -> ShaperClient | None:
         """Returns the live shaper.
 
         If there is none, starts one if `start` is true, and otherwise returns None.
@@ -141,15 +141,15 @@ class NetworkInjector:
             self._shaper = ShaperClient()
         return self._shaper
 
-    def _ask(self, request: Request, *, start: bool = False) -> Reply:
+    def _call_shaper(self, request: Request, *, start: bool = False) -> Reply:
         """Sends a request to the shaper, and returns an empty reply if no shaper runs.
 
         Raises KernelRefused.
         """
-        shaper = self._running(start=start)
-        return Reply(0) if shaper is None else shaper.ask(request, self._timeout_s)
+        shaper = self._get_shaper(start=start)
+        return Reply(0) if shaper is None else shaper.call(request, self._timeout_s)
 
-    def _leases(
+    def _make_leases(
         self, owner: str, injections: Sequence[NetworkInjection]
     ) -> tuple[list[Lease], list[InjectionState]]:
         """Returns the leases, and the states of the pods that get none."""
@@ -160,7 +160,7 @@ class NetworkInjector:
         locations = {pod: self._locate(container) for pod, container in found.items()}
         protected = _find_protected([shaped for _, shaped in targets])
         has_external = any(injection.external for injection in injections)
-        own_addresses = external.node_addresses() if has_external else ()
+        own_addresses = external.list_node_addresses() if has_external else ()
 
         leases: list[Lease] = []
         refused: list[InjectionState] = []
@@ -168,12 +168,14 @@ class NetworkInjector:
         for injection, shaped in targets:
             refusals: list[str] = []
             if protected:
-                refusals = [protected[address] for address in _addresses(shaped) if address in protected]
+                refusals = [
+                    protected[address] for address in _list_peer_addresses(shaped) if address in protected
+                ]
             location_or_error = refusals[0] if refusals else locations[shaped.pod]
             if isinstance(location_or_error, tuple):
                 pid, inode = location_or_error
                 until = now + injection.lease_ms / 1000
-                rules = _rules(injection, shaped, pid, own_addresses)
+                rules = _make_rules(injection, shaped, pid, own_addresses)
                 leases += [Lease(rule, pid, inode, until) for rule in rules]
             else:
                 refused.append(InjectionState(injection.id, owner, shaped.pod, False, str(location_or_error)))
@@ -187,7 +189,7 @@ class NetworkInjector:
             return container
         try:
             with self._finder.open(container) as namespace:
-                if namespace.inode not in self._host:
+                if namespace.inode not in self._host_inodes:
                     return container.pid, namespace.inode
         except ChaosError as error:
             return error
@@ -202,41 +204,43 @@ def _find_protected(pods: Sequence[ShapedPod]) -> dict[str, str]:
     addresses: set[str] = set()
     service_addresses: set[str] = set()
     for shaped in pods:
-        addresses.update(_addresses(shaped))
+        addresses.update(_list_peer_addresses(shaped))
         service_addresses.update(*shaped.services)
     return {
         address: reason
         for address in addresses
-        if (reason := why_protected(address, of_service=address in service_addresses))
+        if (reason := explain_protection(address, is_service=address in service_addresses))
     }
 
 
-def _rules(injection: NetworkInjection, shaped: ShapedPod, pid: int, of_node: Sequence[str]) -> list[Rule]:
+def _make_rules(
+    injection: NetworkInjection, shaped: ShapedPod, pid: int, own_addresses: Sequence[str]
+) -> list[Rule]:
     """Returns the shaper's rules for one pod: one for its peers, or one per direction for external hosts."""
-    effects = tuple(_for_process(effect, pid) for effect in injection.effects)
-    rule = Rule(injection.id, shaped.pod, _peers(shaped), injection.ports, effects, injection.seed)
+    effects = tuple(_add_search_domains(effect, pid) for effect in injection.effects)
+    rule = Rule(injection.id, shaped.pod, _get_peers(shaped), injection.ports, effects, injection.seed)
     hosts = injection.external
     if hosts is None:
         return [rule]
-    rule = replace(rule, peers=(), ranges=external.ranges(hosts, of_node, pid))
+    rule = replace(rule, peers=(), ranges=external.compute_ranges(hosts, own_addresses, pid))
     return [replace(rule, outgoing=direction == "out") for direction in sorted(set(hosts.directions))]
 
 
-def _peers(shaped: ShapedPod) -> tuple[tuple[str, ...], ...]:
+def _get_peers(shaped: ShapedPod) -> tuple[tuple[str, ...], ...]:
     return (*shaped.peers, *shaped.services)
 
 
-def _addresses(shaped: ShapedPod) -> list[str]:
-    return list(chain.from_iterable(_peers(shaped)))
+def _list_peer_addresses(shaped: ShapedPod) -> list[str]:
+    return list(chain.from_iterable(_get_peers(shaped)))
 
 
-def _for_process(effect: Effect, pid: int) -> Effect:
+def _add_search_domains(effect: Effect, pid: int) -> Effect:
     """Extends the patterns of a DNS effect with the pod's search domains. Returns other effects unchanged.
 
     A query for a short name such as `db` is sent with one of those domains appended.
     """
     if not isinstance(effect, Dns):
         return effect
-    suffixes = ["", *(f".{domain}" for domain in dns.resolver_of(pid).search)]
+    suffixes = ["", *(f".{domain}" for domain in dns.read_resolver(pid).search)]
     names = [pattern.rstrip(".").lower() for pattern in effect.patterns]
     return replace(effect, patterns=tuple(name + suffix for name, suffix in product(names, suffixes)))

@@ -13,7 +13,7 @@ from typing import Final
 from pyroute2 import IPRoute
 
 from faultlab_chaos.agent.containers import ContainerFinder
-from faultlab_chaos.agent.namespaces import NetworkNamespace, leave_for_new_network
+from faultlab_chaos.agent.namespaces import NetworkNamespace, enter_new_network
 from faultlab_chaos.contract.wire import DropRule, PartitionInjection
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck, Injector
@@ -25,18 +25,18 @@ _LOOPBACK_INDEX: Final = 1
 _IFA_F_NODAD: Final = 2
 
 
-def _setns() -> None:
+def _try_setns() -> None:
     with NetworkNamespace("/proc/thread-self/ns/net") as here:
         here.run(lambda: None)
 
 
-def _drops(create: _Factory, source: str) -> Callable[[], None]:
+def _make_drop_attempt(create: _Factory, source: str) -> Callable[[], None]:
     """Returns a check that packets from `source` are dropped during a partition, and arrive after it."""
     ipv6 = ":" in source
     rule = DropRule(POD, (), (source,)) if ipv6 else DropRule(POD, (source,))
 
     def attempt() -> None:
-        leave_for_new_network()
+        enter_new_network()
         with IPRoute() as route:
             route.link("set", index=_LOOPBACK_INDEX, state="up")
             prefix = 128 if ipv6 else 32
@@ -47,7 +47,7 @@ def _drops(create: _Factory, source: str) -> Callable[[], None]:
             closing(create(subject)) as injector,
         ):
             probe.bind((source, 0))
-            leave_for_new_network()  # The injector refuses to cut an address of its own network.
+            enter_new_network()  # The injector refuses to cut an address of its own network.
             with injected(injector, PartitionInjection(NAME, LEASE_MS, (rule,))):
                 probe.sendto(b"cut", probe.getsockname())
             probe.sendto(b"healed", probe.getsockname())
@@ -59,18 +59,18 @@ def _drops(create: _Factory, source: str) -> Callable[[], None]:
     return attempt
 
 
-def checks(create: _Factory) -> dict[str, CapabilityCheck]:
+def make_checks(create: _Factory) -> dict[str, CapabilityCheck]:
     """Returns the checks by capability. Each check that needs an injector gets a new one from `create`."""
     return {
-        "setns": CapabilityCheck("enter the network namespaces of pods", _setns),
+        "setns": CapabilityCheck("enter the network namespaces of pods", _try_setns),
         "nftables": CapabilityCheck(
             "NetworkPartition: drop by source, with timeouts in the kernel",
-            _drops(create, "192.0.2.1"),
+            _make_drop_attempt(create, "192.0.2.1"),
             "on the node run `modprobe nf_tables`, and keep the agent privileged",
         ),
         "nftables-ipv6": CapabilityCheck(
             "NetworkPartition: the same for pods with IPv6 addresses",
-            _drops(create, "2001:db8::1"),
+            _make_drop_attempt(create, "2001:db8::1"),
             "enable IPv6 and CONFIG_NF_TABLES_IPV6 on the node; pods with only IPv4 addresses need neither",
         ),
     }

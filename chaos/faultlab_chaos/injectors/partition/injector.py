@@ -25,19 +25,26 @@ from functools import partial
 from typing import ClassVar, Final, TypeVar
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
-from faultlab_chaos.agent.namespaces import NetworkNamespace, host_namespaces
+from faultlab_chaos.agent.namespaces import NetworkNamespace, read_host_inodes
 from faultlab_chaos.contract.wire import DropRule, InjectionState, Leftover, PartitionInjection, PodRef
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, NamespaceRefused
-from faultlab_chaos.injectors.addresses import why_protected
+from faultlab_chaos.injectors.addresses import explain_protection
 from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_chaos.injectors.nftables import Family
-from faultlab_chaos.injectors.partition.capability_checks import checks
+from faultlab_chaos.injectors.partition.capability_checks import make_checks
 from faultlab_chaos.injectors.partition.limits import (
     MAX_TABLES_PER_POD,
     all_sources,
     check_partition,
 )
-from faultlab_chaos.injectors.partition.tables import Cut, Label, Partitions, of_owner, pod_of, table_name
+from faultlab_chaos.injectors.partition.tables import (
+    InstalledPartition,
+    Label,
+    Partitions,
+    filter_by_owner,
+    make_pod_ref,
+    make_table_name,
+)
 from faultlab_chaos.injectors.partition.workers import PodWorkers
 
 T = TypeVar("T")
@@ -89,11 +96,13 @@ class PartitionInjector:
         injector.close()
     """
 
-    capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(lambda finder: PartitionInjector(finder))
+    capability_checks: ClassVar[dict[str, CapabilityCheck]] = make_checks(
+        lambda finder: PartitionInjector(finder)
+    )
 
     def __init__(self, finder: ContainerFinder) -> None:
         self._finder = finder
-        self._host_inodes = host_namespaces()
+        self._host_inodes = read_host_inodes()
         self._workers = PodWorkers()
         self._tracked: dict[int, _TrackedNamespace] = {}
         """The namespaces that contain this agent's tables, by inode."""
@@ -115,7 +124,7 @@ class PartitionInjector:
         """Reads the partitions whose lease has not expired from the kernel, in all tracked namespaces."""
         states: list[InjectionState] = []
         for inode, tracked in list(self._tracked.items()):
-            cuts: list[Cut] = self._run_in_tracked(inode, Partitions.read) or []
+            cuts: list[InstalledPartition] = self._run_in_tracked(inode, Partitions.read) or []
             states += [_make_active_state(cut, tracked.container) for cut in cuts if cut.remaining_ms > 0]
         return states
 
@@ -169,7 +178,7 @@ class PartitionInjector:
     def _adopt_tables(self, namespace: NetworkNamespace, container: Container) -> None:
         """Starts tracking the active tables of one namespace, and deletes its expired tables."""
 
-        def read_and_sweep(partitions: Partitions) -> list[Cut]:
+        def read_and_sweep(partitions: Partitions) -> list[InstalledPartition]:
             cuts = partitions.read()
             _delete_if_expired(partitions, {cut.table for cut in cuts})
             return cuts
@@ -185,7 +194,7 @@ class PartitionInjector:
         Each namespace is closed before the next is opened. Pods in the node's own network are skipped.
         """
         skipped_inodes = set(self._host_inodes)
-        for container in self._finder.running():
+        for container in self._finder.iter_running():
             try:
                 with self._finder.open(container) as namespace:
                     if namespace.inode not in skipped_inodes:
@@ -323,14 +332,14 @@ class _ApplyOperation:
     def _plan_drop_rule(self, injection: PartitionInjection, rule: DropRule) -> None:
         """Adds the rule's addresses to the injection's table in the namespace of the rule's pod."""
         planned_tables = self._plan.setdefault(self._inode_by_pod[rule.pod], {})
-        name = table_name(self._owner, injection.id)
+        name = make_table_name(self._owner, injection.id)
         planned = planned_tables.setdefault(name, _PlannedTable(injection, rule.pod))
         planned.sources.update(all_sources(rule))
 
     def _open_stale_namespaces(self) -> None:
         """Opens the namespaces that contain tables of the owner, although no drop rule names their pod."""
         for inode, tracked in list(self._tracked.items()):
-            if inode in self._open_namespaces or not of_owner(self._owner, tracked.lease_ends_s):
+            if inode in self._open_namespaces or not filter_by_owner(self._owner, tracked.lease_ends_s):
                 continue
             namespace = _reopen_namespace(self._finder, inode, tracked.container)
             if namespace is None:
@@ -365,12 +374,12 @@ class _ApplyOperation:
         lease_ends_s = self._tracked[inode].lease_ends_s
 
         # Delete first, so that unplanned tables do not count against the pod's limit.
-        installed = partitions.families()
-        unplanned = of_owner(self._owner, installed) - set(planned_tables)
+        installed = partitions.read_families()
+        unplanned = filter_by_owner(self._owner, installed) - set(planned_tables)
         if unplanned:
             partitions.heal(unplanned)
             installed = {name: families for name, families in installed.items() if name not in unplanned}
-        for name in of_owner(self._owner, lease_ends_s) - set(planned_tables):
+        for name in filter_by_owner(self._owner, lease_ends_s) - set(planned_tables):
             del lease_ends_s[name]
 
         states: list[InjectionState] = []
@@ -428,7 +437,7 @@ def _check_sources(injection: PartitionInjection) -> None:
         sources.update(all_sources(rule))
         service_addresses.update(rule.services)
     for source in sorted(sources):
-        if reason := why_protected(source, of_service=source in service_addresses):
+        if reason := explain_protection(source, is_service=source in service_addresses):
             raise ChaosError(reason)
 
 
@@ -452,13 +461,13 @@ def _delete_if_expired(partitions: Partitions, tables: set[str]) -> None:
     partitions.heal(cut.table for cut in partitions.read() if cut.table in tables and cut.remaining_ms == 0)
 
 
-def _make_active_state(cut: Cut, container: Container) -> InjectionState:
+def _make_active_state(cut: InstalledPartition, container: Container) -> InjectionState:
     """Returns the state of an installed table. Without a label, the table's name serves as the id."""
     label = cut.label
     return InjectionState(
         id=label.injection if label else cut.table,
         owner=label.owner if label else "",
-        pod=pod_of(label, container.container_id),
+        pod=make_pod_ref(label, container.container_id),
         applied=True,
         lease_remaining_ms=cut.remaining_ms,
     )

@@ -5,14 +5,14 @@ from typing import Final
 from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import DropRule, PartitionInjection
 
-MAX_DEAF_PODS: Final = 512
+MAX_DROP_RULES: Final = 512
 MAX_SOURCES: Final = 1024
 MAX_TABLES_PER_POD: Final = 64
 
 
 def check_partition(injection: PartitionInjection) -> None:
     """Raises RequestRefused if the partition has too many drop rules or addresses, or an invalid pod name."""
-    check_count(f"deaf pods of {injection.id}", len(injection.deaf), MAX_DEAF_PODS)
+    check_count(f"deaf pods of {injection.id}", len(injection.deaf), MAX_DROP_RULES)
     for rule in injection.deaf:
         check_pod(rule.pod)
         check_count(f"sources of {injection.id}", len(all_sources(rule)), MAX_SOURCES)

@@ -48,7 +48,7 @@ class Label(msgspec.Struct, frozen=True, array_like=True):
     pod: str
 
 
-class Cut(NamedTuple):
+class InstalledPartition(NamedTuple):
     """One injection as installed in the kernel."""
 
     table: str
@@ -59,11 +59,11 @@ class Cut(NamedTuple):
     """The time until the first of its addresses is unblocked, or 0 if all are unblocked."""
 
 
-def table_name(owner: str, injection: str) -> str:
+def make_table_name(owner: str, injection: str) -> str:
     return f"{_owner_prefix(owner)}{_digest(injection, 16)}"
 
 
-def of_owner(owner: str, tables: Iterable[str]) -> set[str]:
+def filter_by_owner(owner: str, tables: Iterable[str]) -> set[str]:
     """Returns the names in `tables` that belong to this owner."""
     prefix = _owner_prefix(owner)
     return {table for table in tables if table.startswith(prefix)}
@@ -77,9 +77,9 @@ class Partitions:
 
     def tables(self) -> set[str]:
         """Returns the names of all partition tables in the namespace, whichever agent made them."""
-        return set(self.families())
+        return set(self.read_families())
 
-    def families(self) -> dict[str, frozenset[Family]]:
+    def read_families(self) -> dict[str, frozenset[Family]]:
         """Returns the address families in which each partition table exists, by table name."""
         found: dict[str, frozenset[Family]] = {}
         for family, name in self._kernel.tables():
@@ -87,14 +87,16 @@ class Partitions:
                 found[name] = found.get(name, frozenset()) | {family}
         return found
 
-    def read(self) -> list[Cut]:
+    def read(self) -> list[InstalledPartition]:
         """Returns the installed partitions, including expired ones."""
-        cuts: dict[str, Cut] = {}
-        for table, comment in sorted(self._kernel.set_comments(_SET).items()):
+        cuts: dict[str, InstalledPartition] = {}
+        for table, comment in sorted(self._kernel.read_set_comments(_SET).items()):
             if not table.name.startswith(TABLE_PREFIX):
                 continue
-            remaining_ms = self._kernel.elements(table, _SET)
-            cut = Cut(table.name, _label(comment), tuple(remaining_ms), min(remaining_ms.values(), default=0))
+            remaining_ms = self._kernel.read_elements(table, _SET)
+            cut = InstalledPartition(
+                table.name, _parse_label(comment), tuple(remaining_ms), min(remaining_ms.values(), default=0)
+            )
             other = cuts.get(table.name)
             if other is not None:
                 first_ms = min(cut.remaining_ms, other.remaining_ms)
@@ -158,14 +160,14 @@ class Partitions:
             self._kernel.commit([nftables.delete_table(table) for table in present])
 
 
-def pod_of(label: Label | None, container_id: str) -> PodRef:
+def make_pod_ref(label: Label | None, container_id: str) -> PodRef:
     """Returns the pod that a table's label names. Without a label, only the container id is set."""
     if label is None:
         return msgspec.structs.replace(_UNLABELLED_POD, container_id=container_id)
     return PodRef(namespace=label.namespace, name=label.pod, container_id=container_id)
 
 
-def _label(comment: bytes) -> Label | None:
+def _parse_label(comment: bytes) -> Label | None:
     try:
         return msgspec.json.decode(comment, type=Label)
     except (msgspec.DecodeError, UnicodeDecodeError):

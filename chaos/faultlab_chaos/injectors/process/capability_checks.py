@@ -11,20 +11,20 @@ from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, inj
 _Factory = Callable[[ContainerFinder, float], Injector[ProcessInjection]]
 
 
-def _ptrace(create: _Factory) -> None:
+def _try_pause_and_kill(create: _Factory) -> None:
     with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
         pause = ProcessInjection(NAME, LEASE_MS, held=(POD,))
         kill = ProcessInjection(NAME, LEASE_MS, killed=(POD,), unseen=True)
         for injection in (pause, kill):
-            subject.clock_offset_s()  # It answers only while it runs.
+            subject.read_clock_offset_s()  # It answers only while it runs.
             with injected(injector, injection):
                 pass
 
 
-def checks(create: _Factory) -> dict[str, CapabilityCheck]:
+def make_checks(create: _Factory) -> dict[str, CapabilityCheck]:
     """Returns the checks by capability. Each check gets a new injector from `create`."""
     return {
         "ptrace": CapabilityCheck(
-            "ProcessFault: pause and kill processes", lambda: _ptrace(create), ALLOW_PTRACE
+            "ProcessFault: pause and kill processes", lambda: _try_pause_and_kill(create), ALLOW_PTRACE
         )
     }

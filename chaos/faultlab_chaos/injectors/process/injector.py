@@ -18,18 +18,18 @@ from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import InjectionState, Leftover, PodRef, ProcessInjection, Trigger
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck
-from faultlab_chaos.injectors.process.capability_checks import checks
-from faultlab_chaos.injectors.process.successors import Successors, Watch
+from faultlab_chaos.injectors.process.capability_checks import make_checks
+from faultlab_chaos.injectors.process.successors import SuccessorWatcher, Watch
 from faultlab_chaos.injectors.subject import POD as SUBJECT_POD
-from faultlab_chaos.injectors.traced import check_trigger, container_only, pending
-from faultlab_chaos.tracing.holds import Hold, Holder, state_of, stray_tracer
+from faultlab_chaos.injectors.traced import check_trigger, container_only, get_pending_trigger
+from faultlab_chaos.tracing.holds import Attacher, Attachment, describe_stray_tracer, read_process_state
 from faultlab_chaos.tracing.moments import UNNAMED
 
 MAX_PODS: Final = 64
 MAX_SIGNAL: Final = 64
-GONE_S: Final = 0.5
+EXIT_TIMEOUT_S: Final = 0.5
 """Timeout after which a killed container is reported as still running."""
-ENDED: Final = ("", "Z")
+EXITED_STATES: Final = ("", "Z")
 """The states of a process that has exited."""
 
 _log = logging.getLogger(__name__)
@@ -44,17 +44,17 @@ class _Target:
     kill: bool
     until: float = 0.0
     """The lease's expiry on the monotonic clock."""
-    hold: Hold | None = None
-    process: int = 0
+    attachment: Attachment | None = None
+    pid: int = 0
     trigger: Trigger | None = None
     error: str = ""
 
     @property
     def reached_unix_ns(self) -> int:
-        return self.hold.report.reached_unix_ns if self.hold else 0
+        return self.attachment.report.reached_unix_ns if self.attachment else 0
 
     @property
-    def waiting(self) -> bool:
+    def is_waiting(self) -> bool:
         """Whether the container has yet to reach its failpoint."""
         return self.trigger is not None and not self.reached_unix_ns
 
@@ -63,31 +63,31 @@ class _Target:
         """Why the container is not paused or dead as requested, according to the kernel. Empty if it is."""
         if self.error:
             return self.error
-        if self.waiting and self.hold is not None:
-            return self.hold.report.problem
-        if state_of(self.process) in (ENDED if self.kill else ("t",)):
+        if self.is_waiting and self.attachment is not None:
+            return self.attachment.report.problem
+        if read_process_state(self.pid) in (EXITED_STATES if self.kill else ("t",)):
             return ""
-        return f"process {self.process} is still {'alive' if self.kill else 'running'}"
+        return f"process {self.pid} is still {'alive' if self.kill else 'running'}"
 
     def release(self) -> None:
-        if self.hold is not None:
-            self.hold.end()
+        if self.attachment is not None:
+            self.attachment.end()
 
 
 class ProcessInjector:
     """Pauses and kills containers. Implements `Injector`."""
 
-    capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(
+    capability_checks: ClassVar[dict[str, CapabilityCheck]] = make_checks(
         lambda finder, timeout_s: ProcessInjector(finder, timeout_s)
     )
 
     def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
         """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
-        self._holder = Holder(timeout_s)
-        self._gone_s = timeout_s or GONE_S
+        self._attacher = Attacher(timeout_s)
+        self._exit_timeout_s = timeout_s or EXIT_TIMEOUT_S
         self._targets: dict[_Key, _Target] = {}
-        self._successors = Successors(finder)
+        self._successors = SuccessorWatcher(finder)
         self._watches: dict[tuple[str, str, str], Watch] = {}
         """The watches by owner, injection id and pod name.
 
@@ -118,27 +118,30 @@ class ProcessInjector:
             pod = key[2]
             target = self._targets.setdefault(key, _Target(kill=pod in injection.killed))
             trigger = injection.trigger or (Trigger(UNNAMED) if injection.mark else None)
-            target.trigger, target.error = pending(trigger, pod), ""
+            target.trigger, target.error = get_pending_trigger(trigger, pod), ""
             inject = self._kill if target.kill else self._pause
             try:
                 inject(injection, pod, target, found[container_only(pod)])
             except ChaosError as error:
                 target.error = str(error)
             target.until = time.monotonic() + injection.lease_ms / 1000
-            states.append(_state(key, target, target.error, injection.lease_ms))
+            states.append(_make_state(key, target, target.error, injection.lease_ms))
         return states
 
     def active(self) -> list[InjectionState]:
         now = time.monotonic()
         return [
-            _state(key, target, target.problem, int((target.until - now) * 1000))
+            _make_state(key, target, target.problem, int((target.until - now) * 1000))
             for key, target in self._targets.items()
-            if target.until > now and (target.kill or (target.hold is not None and not target.hold.ended))
+            if target.until > now
+            and (target.kill or (target.attachment is not None and not target.attachment.ended))
         ]
 
     def leftovers(self) -> list[Leftover]:
         """Finds stray tracers, whichever kind of fault they served."""
-        found = ((running.container_id, stray_tracer(running)) for running in self._finder.running())
+        found = (
+            (running.container_id, describe_stray_tracer(running)) for running in self._finder.iter_running()
+        )
         return [Leftover(container, description) for container, description in found if description]
 
     def tidy(self) -> None:
@@ -146,7 +149,7 @@ class ProcessInjector:
             self._targets.pop(key).release()
         for member in [member for member, watch in self._watches.items() if watch.until < time.monotonic()]:
             self._successors.end(self._watches.pop(member))
-        self._holder.warm()
+        self._attacher.prestart()
 
     def undo(self) -> None:
         while self._targets:
@@ -157,7 +160,7 @@ class ProcessInjector:
     def close(self) -> None:
         """Resumes all containers, because no other agent could renew their pauses."""
         self.undo()
-        self._holder.close()
+        self._attacher.close()
 
     def _watch_successors(self, owner: str, wanted: Mapping[_Key, ProcessInjection]) -> None:
         """Starts, renews and ends the watches that keep this owner's killed containers down.
@@ -167,21 +170,23 @@ class ProcessInjector:
         down = {
             (owner, injection.id, pod.name): (injection, pod)
             for (_, _, pod), injection in wanted.items()
-            if injection.keeps_down and pod in injection.killed and not pending(injection.trigger, pod)
+            if injection.keeps_down
+            and pod in injection.killed
+            and not get_pending_trigger(injection.trigger, pod)
         }
         for member in [member for member in self._watches if member[0] == owner and member not in down]:
             self._successors.end(self._watches.pop(member))
-        attachers: dict[tuple[str, str, str], tuple[str, Holder]] = {}
+        attachers: dict[tuple[str, str, str], tuple[str, Attacher]] = {}
         for member, (injection, pod) in down.items():
             if member not in self._watches:
                 # After a restart of the agent, only a successor is left to tell the name.
                 refs = (ref for ref in (pod, *injection.held) if ref.name == pod.name)
-                names = (self._finder.name_of(ref.container_id) for ref in refs)
+                names = (self._finder.read_name(ref.container_id) for ref in refs)
                 if name := next(filter(None, names), ""):
-                    attachers[member] = name, self._holder.split()
-        deadline = time.monotonic() + self._gone_s
+                    attachers[member] = name, self._attacher.split()
+        deadline = time.monotonic() + self._exit_timeout_s
         for member, (name, attacher) in attachers.items():
-            attacher.wait_until_warm(deadline)
+            attacher.wait_until_ready(deadline)
             self._watches[member] = self._successors.watch(name, attacher, down[member][0].lease_ms)
         for member, (injection, _) in down.items():
             if watch := self._watches.get(member):
@@ -197,11 +202,11 @@ class ProcessInjector:
         """Pauses the container, or renews its pause. Raises ChaosError."""
         if isinstance(container, ContainerNotFound):
             raise container
-        if target.hold is None or target.hold.ended or target.hold.container != container:
+        if target.attachment is None or target.attachment.ended or target.attachment.container != container:
             target.release()
-            target.hold = self._holder.hold(container, injection.lease_ms, trigger=target.trigger)
-            target.process = container.pid
-        target.hold.renew(injection.lease_ms)
+            target.attachment = self._attacher.attach(container, injection.lease_ms, trigger=target.trigger)
+            target.pid = container.pid
+        target.attachment.renew(injection.lease_ms)
 
     def _kill(
         self,
@@ -214,33 +219,35 @@ class ProcessInjector:
 
         A tracer is attached only if it has to wait for the failpoint or hide the exit.
         """
-        needs_tracer = injection.unseen or target.waiting
-        if target.hold is not None:
-            target.hold.renew(injection.lease_ms)
-            if not needs_tracer or target.hold.ended:
+        needs_tracer = injection.unseen or target.is_waiting
+        if target.attachment is not None:
+            target.attachment.renew(injection.lease_ms)
+            if not needs_tracer or target.attachment.ended:
                 target.release()
         if isinstance(container, ContainerNotFound):
-            target.process = 0
-            if target.waiting:
+            target.pid = 0
+            if target.is_waiting:
                 target.error = "its container ended before it reached the moment"
             return
-        target.process = container.pid
-        if needs_tracer and (target.hold is None or target.hold.ended):
+        target.pid = container.pid
+        if needs_tracer and (target.attachment is None or target.attachment.ended):
             settings = {"signal": injection.signal, "hides_exit": injection.unseen}
-            target.hold = self._holder.hold(container, injection.lease_ms, "kill", settings, target.trigger)
-        elif not target.waiting:
+            target.attachment = self._attacher.attach(
+                container, injection.lease_ms, "kill", settings, target.trigger
+            )
+        elif not target.is_waiting:
             with suppress(ProcessLookupError):
                 os.kill(container.pid, injection.signal)
-        if target.waiting:
+        if target.is_waiting:
             return
         if pod != SUBJECT_POD:
             _log.info("sent signal %d to process %d of pod %s", injection.signal, container.pid, pod.name)
-        deadline = time.monotonic() + self._gone_s
+        deadline = time.monotonic() + self._exit_timeout_s
         while target.problem and time.monotonic() < deadline:
             time.sleep(0.005)
         target.error = target.problem
 
 
-def _state(key: _Key, target: _Target, problem: str, lease_ms: int) -> InjectionState:
+def _make_state(key: _Key, target: _Target, problem: str, lease_ms: int) -> InjectionState:
     owner, injection, pod = key
     return InjectionState(injection, owner, pod, not problem, problem, lease_ms, target.reached_unix_ns)

@@ -13,16 +13,16 @@ from typing import Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.errors import ChaosError
-from faultlab_chaos.tracing.holds import Hold, Holder
+from faultlab_chaos.tracing.holds import Attacher, Attachment
 
-IDLE_S: Final = 0.05
+IDLE_POLL_S: Final = 0.05
 """The polling interval while every successor is paused."""
-EXPECTING_S: Final = 0.01
+EXPECTING_POLL_S: Final = 0.01
 """The polling interval while a successor is expected.
 
 Runtimes take longer than this between creating the state directory and writing the state file.
 """
-STARTING_S: Final = 0.001
+STARTING_POLL_S: Final = 0.001
 """The polling interval while a successor is expected and some container is being created."""
 CREATION_S: Final = 2.0
 """How long a directory without a running container counts as one that is being created."""
@@ -36,19 +36,19 @@ class Watch:
 
     name: str
     """The name that the container shares with its successors; see `ContainerFinder.read_name`."""
-    holder: Holder
+    attacher: Attacher
     until: float
     """The lease's expiry on the monotonic clock."""
     exit_hidden: bool = False
-    hold: Hold | None = None
+    attachment: Attachment | None = None
 
     @property
-    def vacant(self) -> bool:
+    def is_vacant(self) -> bool:
         """Whether no successor is paused at present."""
-        return self.hold is None or self.hold.ended
+        return self.attachment is None or self.attachment.ended
 
 
-class Successors:
+class SuccessorWatcher:
     """Watches for the successors of killed containers, and pauses them.
 
     Its thread runs only while there is a watch. Call the methods from one other thread.
@@ -64,14 +64,14 @@ class Successors:
         self._settled: set[str] = set()
         """The containers that need no further check: they existed before, are paused, or match no watch."""
 
-    def watch(self, name: str, holder: Holder, lease_ms: int) -> Watch:
+    def watch(self, name: str, attacher: Attacher, lease_ms: int) -> Watch:
         """Pauses every container of this name that is created from now on. Takes ownership of `attacher`."""
-        watch = Watch(name, holder, time.monotonic() + lease_ms / 1000)
+        watch = Watch(name, attacher, time.monotonic() + lease_ms / 1000)
         with self._lock:
             if self._running:
-                self._look()  # Or a container that has just started would pass for its own successor.
+                self._poll()  # Or a container that has just started would pass for its own successor.
             else:
-                self._settled = self._finder.listed()
+                self._settled = self._finder.list_ids()
                 threading.Thread(target=self._run, name="successors", daemon=True).start()
                 self._running = True
             self._watches.append(watch)
@@ -80,18 +80,18 @@ class Successors:
     def renew(self, watch: Watch, lease_ms: int, *, exit_hidden: bool) -> None:
         with self._lock:
             watch.until, watch.exit_hidden = time.monotonic() + lease_ms / 1000, exit_hidden
-            if watch.hold is not None:
-                watch.hold.renew(lease_ms)
-            if watch.vacant:
+            if watch.attachment is not None:
+                watch.attachment.renew(lease_ms)
+            if watch.is_vacant:
                 self._wake.set()
 
     def end(self, watch: Watch) -> None:
         """Ends a watch. When this returns, the paused successor runs, and no other will be paused."""
         with self._lock:
             self._watches.remove(watch)
-        if watch.hold is not None:
-            watch.hold.end()
-        watch.holder.close()
+        if watch.attachment is not None:
+            watch.attachment.end()
+        watch.attacher.close()
 
     def _run(self) -> None:
         while True:
@@ -101,23 +101,23 @@ class Successors:
                     return
                 self._wake.clear()
                 try:
-                    interval_s = self._look()
+                    interval_s = self._poll()
                 except Exception:
                     _log.exception("the search for successors of killed containers failed")
                     interval_s = CREATION_S
             self._wake.wait(interval_s)
 
-    def _look(self) -> float:
+    def _poll(self) -> float:
         """Pauses new containers that match a watch, and returns the seconds until the next poll."""
-        now, listed = time.monotonic(), self._finder.listed()
+        now, listed = time.monotonic(), self._finder.list_ids()
         watches = [watch for watch in self._watches if watch.until > now]
         self._settled &= listed
         for container_id in listed - self._settled:
-            name = self._finder.name_of(container_id)
+            name = self._finder.read_name(container_id)
             if name is None:
                 continue
             matching = [watch for watch in watches if watch.name == name]
-            container = self._finder.by_id(container_id) if matching else None
+            container = self._finder.find_by_id(container_id) if matching else None
             if container is not None:
                 for watch in matching:
                     _pause(watch, container)
@@ -126,13 +126,13 @@ class Successors:
         self._first_seen = {
             pending_id: self._first_seen.get(pending_id, now) for pending_id in listed - self._settled
         }
-        expecting = [watch for watch in watches if not watch.exit_hidden and watch.vacant]
+        expecting = [watch for watch in watches if not watch.exit_hidden and watch.is_vacant]
         for watch in expecting:
-            watch.holder.warm()
+            watch.attacher.prestart()
         if not expecting:
-            return IDLE_S
+            return IDLE_POLL_S
         newest = max(self._first_seen.values(), default=-math.inf)
-        return STARTING_S if now - newest < CREATION_S else EXPECTING_S
+        return STARTING_POLL_S if now - newest < CREATION_S else EXPECTING_POLL_S
 
 
 def _pause(watch: Watch, container: Container) -> None:
@@ -141,9 +141,9 @@ def _pause(watch: Watch, container: Container) -> None:
     A failure is not retried: the operator's own request for the container will report it.
     """
     lease_ms = int((watch.until - time.monotonic()) * 1000)
-    earlier = watch.hold
+    earlier = watch.attachment
     try:
-        watch.hold = watch.holder.hold(container, lease_ms, "pauseAtStart")
+        watch.attachment = watch.attacher.attach(container, lease_ms, "pauseAtStart")
     except ChaosError as error:
         _log.warning("cannot pause the new container of %s: %s", watch.name, error)
         return

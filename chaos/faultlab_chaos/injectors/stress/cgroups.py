@@ -7,7 +7,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from faultlab_chaos.agent.cgroups import membership
+from faultlab_chaos.agent.cgroups import parse_membership
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.tracing.cgroup_namespace import enter_node_cgroup_namespace
@@ -65,7 +65,7 @@ class Cgroups:
                 "a process to a container's cgroup"
             ) from error
 
-    def own(self, container: Container, controller: str) -> Path | None:
+    def find_own(self, container: Container, controller: str) -> Path | None:
         """Returns the container's cgroup for a controller, or None if it has none of its own.
 
         A cgroup qualifies only if it is named after the container and lists its process.
@@ -80,15 +80,15 @@ class Cgroups:
             paths.update(dict.fromkeys(controllers.split(","), cgroup_path))
         hierarchy = controller if controller in paths else ""
         path = paths.get(hierarchy, "")
-        if not _names(f"::{path}", container):
+        if not _is_named_after(f"::{path}", container):
             return None
-        for candidate in _candidates(self._root / hierarchy, Path(path)):
+        for candidate in _iter_candidates(self._root / hierarchy, Path(path)):
             with suppress(OSError):
                 if str(container.pid) in (candidate / "cgroup.procs").read_text().split():
                     return candidate
         return None
 
-    def memory_limit(self, container: Container, stressed: Iterable[Container] = ()) -> MemoryLimit:
+    def read_safe_memory_limit(self, container: Container, stressed: Iterable[Container] = ()) -> MemoryLimit:
         """Returns the container's memory limit, after checking that it protects the node.
 
         Raises KernelRefused unless this container and those that are already `stressed` would all reach their
@@ -98,7 +98,7 @@ class Cgroups:
         for other in set(stressed) - {container}:
             with suppress(KernelRefused):  # It has ended.
                 reserved += self._read_limit(other).unused
-        if found.unused > (available := max(0, self._available() - reserved)):
+        if found.unused > (available := max(0, self._read_available_bytes() - reserved)):
             beside = " beside the other containers under memory stress" if reserved else ""
             raise KernelRefused(
                 f"its memory limit of {found.limit >> 20} MiB does not protect the node, which has "
@@ -107,7 +107,7 @@ class Cgroups:
         return found
 
     def _read_limit(self, container: Container) -> MemoryLimit:
-        cgroup = self.own(container, "memory")
+        cgroup = self.find_own(container, "memory")
         if cgroup is None:
             raise KernelRefused(
                 "its container has no memory cgroup of its own, so the node's memory would be used up: "
@@ -121,21 +121,21 @@ class Cgroups:
             if limit >= _UNLIMITED:
                 break
             # Not always the parent: crun puts the processes one level below the container's cgroup.
-            pod = next(parent for parent in cgroup.parents if not _names(f"::{parent}", container))
+            pod = next(parent for parent in cgroup.parents if not _is_named_after(f"::{parent}", container))
             return MemoryLimit(cgroup, limit, cgroup / events_file, pod / events_file, limit - usage)
         raise KernelRefused("its container has no memory limit: set resources.limits.memory")
 
-    def _available(self) -> int:
+    def _read_available_bytes(self) -> int:
         return int((self._proc / "meminfo").read_text().partition("MemAvailable:")[2].split()[0]) * 1024
 
 
-def _names(line: str, container: Container) -> bool:
+def _is_named_after(line: str, container: Container) -> bool:
     """Returns whether the innermost container in a line of `/proc/PID/cgroup` is this container."""
-    member = membership(line)
+    member = parse_membership(line)
     return member is not None and member.containers[-1:] == (container.container_id,)
 
 
-def _candidates(root: Path, path: Path) -> Iterator[Path]:
+def _iter_candidates(root: Path, path: Path) -> Iterator[Path]:
     """Yields the directories under `root` that may be the cgroup `path`.
 
     The path is relative to the agent's cgroup namespace, whose root may be above or below the mount's.

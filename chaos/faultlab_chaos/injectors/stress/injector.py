@@ -7,12 +7,19 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
-from faultlab_chaos.agent.namespaces import host_namespaces
+from faultlab_chaos.agent.namespaces import read_host_inodes
 from faultlab_chaos.contract.wire import PodRef, StressInjection
 from faultlab_chaos.errors import ChaosError, KernelRefused, RequestRefused
 from faultlab_chaos.injectors.contract import ALLOW_PTRACE, CapabilityCheck
 from faultlab_chaos.injectors.stress.cgroups import Cgroups
-from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, measured, running_subject
+from faultlab_chaos.injectors.subject import (
+    LEASE_MS,
+    NAME,
+    POD,
+    TIMEOUT_S,
+    inject_and_measure,
+    running_subject,
+)
 from faultlab_chaos.injectors.traced import EffectRequest, TracedInjector
 from faultlab_chaos.tracing.holds import Report
 
@@ -24,9 +31,9 @@ def _check_capability() -> None:
     with (
         running_subject() as subject,
         closing(StressInjector(subject, TIMEOUT_S)) as injector,
-        measured(injector, StressInjection(NAME, LEASE_MS, (POD,), held_percent=50)),
+        inject_and_measure(injector, StressInjection(NAME, LEASE_MS, (POD,), held_percent=50)),
     ):
-        subject.clock_offset_s()
+        subject.read_clock_offset_s()
 
 
 class StressInjector(TracedInjector[StressInjection]):
@@ -76,14 +83,17 @@ class StressInjector(TracedInjector[StressInjection]):
         if injection.held_percent:
             return "throttle", {"share": injection.held_percent / 100}
         if cores := injection.cores:
-            if cpu := self._cgroups.own(container, "cpu"):
+            if cpu := self._cgroups.find_own(container, "cpu"):
                 controllers = ("cpuacct", "cpuset")
-                cgroups = {cpu, *(self._cgroups.own(container, controller) for controller in controllers)}
+                cgroups = {
+                    cpu,
+                    *(self._cgroups.find_own(container, controller) for controller in controllers),
+                }
                 return "cpuHogs", {"cgroups": [str(cgroup) for cgroup in cgroups if cgroup], "cores": cores}
             # Without a CPU cgroup, take the share that one busy thread would lose to this many competitors on
             # one core.
             return "throttle", {"share": cores / (cores + 1)}
-        memory = self._cgroups.memory_limit(container, self.containers_under("memoryHog"))
+        memory = self._cgroups.read_safe_memory_limit(container, self.list_containers_with("memoryHog"))
         limit = memory.limit
         size = injection.memory_bytes or limit * injection.memory_percent // 100
         if size > limit:
@@ -103,17 +113,17 @@ class StressInjector(TracedInjector[StressInjection]):
         """
         if injection.descriptors:
             with suppress(ChaosError, OSError), self._finder.open(container) as network:
-                if network.inode not in host_namespaces() and (port := _listening_port(container.pid)):
+                if network.inode not in read_host_inodes() and (port := _find_listening_port(container.pid)):
                     with network.run(socket.socket) as client:
                         client.settimeout(0.05)
                         client.connect(("127.0.0.1", port))
 
 
-def _listening_port(process: int) -> int | None:
+def _find_listening_port(pid: int) -> int | None:
     """Returns a port on which this process, and not a sidecar, listens. Raises OSError."""
-    own_sockets = {os.readlink(link) for link in Path(f"/proc/{process}/fd").iterdir()}
+    own_sockets = {os.readlink(link) for link in Path(f"/proc/{pid}/fd").iterdir()}
     for table in ("tcp", "tcp6"):
-        for row in map(str.split, Path(f"/proc/{process}/net/{table}").read_text().splitlines()[1:]):
+        for row in map(str.split, Path(f"/proc/{pid}/net/{table}").read_text().splitlines()[1:]):
             if row[3] == _LISTENING and f"socket:[{row[9]}]" in own_sockets:
                 return int(row[1].partition(":")[2], 16)
     return None

@@ -5,11 +5,11 @@ from collections.abc import Generator
 
 from faultlab_chaos.contract.http import MAX_PATCHED_BODY
 from faultlab_chaos.relay.http1.framing import Body, Head, HeadReader, NotHttp
-from faultlab_chaos.relay.link import PATIENCE_S, Alarm, Link, Peer, Steps
+from faultlab_chaos.relay.link import MAX_HOLDBACK_S, Alarm, Link, Peer, Steps
 from faultlab_chaos.relay.matching import Headers
 
 
-class Ended(Exception):
+class InputEnded(Exception):
     """The peer's bytes ended inside a message, or before one."""
 
 
@@ -49,7 +49,7 @@ class Direction:
                 self._reader = None
                 return head
         if source.ended and not source.inbox:
-            raise Ended
+            raise InputEnded
         return None
 
     def release(self) -> None:
@@ -71,7 +71,7 @@ class Direction:
             if source.inbox and not sink.full:
                 sink.outbox += source.take(body.feed(source.inbox))
             elif source.ended and not source.inbox:
-                raise Ended
+                raise InputEnded
             else:
                 yield
 
@@ -82,7 +82,7 @@ class Direction:
         """
         source = self.source
         content = bytearray()
-        deadline = self._link.now() + PATIENCE_S
+        deadline = self._link.now() + MAX_HOLDBACK_S
         while not body.done:
             if len(content) > MAX_PATCHED_BODY or len(self.held) > 2 * MAX_PATCHED_BODY:
                 return None
@@ -90,9 +90,9 @@ class Direction:
                 self.held += source.take(body.feed(source.inbox, content))
             elif source.ended:
                 if source.broken or not body.until_close:
-                    raise Ended
+                    raise InputEnded
                 body.done = True
-            elif self.alarm.reached(deadline):
+            elif self.alarm.is_due(deadline):
                 return None
             else:
                 yield
@@ -108,7 +108,7 @@ class Direction:
                     source.take(body.feed(source.inbox))
                 except NotHttp:
                     return
-            elif source.ended or (deadline < math.inf and self.alarm.reached(deadline)):
+            elif source.ended or (deadline < math.inf and self.alarm.is_due(deadline)):
                 return
             else:
                 yield

@@ -10,8 +10,8 @@ from typing import Final
 
 import httptools
 
-from faultlab_chaos.relay.link import MAX_HEAD
-from faultlab_chaos.relay.matching import Fields, Headers, fields_of
+from faultlab_chaos.relay.link import MAX_HEAD_BYTES
+from faultlab_chaos.relay.matching import Fields, Headers, to_fields
 
 _END_OF_HEAD: Final = re.compile(rb"\n\r?\n")
 _NOT_ASCII: Final = re.compile(rb"[\x80-\xff]")
@@ -53,14 +53,14 @@ class Head:
 
     def with_headers(self, headers: Headers) -> bytearray:
         """Returns the original start line, followed by these headers."""
-        return self.raw[: self.raw.index(b"\n") + 1] + _header_lines(headers)
+        return self.raw[: self.raw.index(b"\n") + 1] + _format_headers(headers)
 
 
-def response_head(status: int, headers: Headers) -> bytes:
-    return b"HTTP/1.1 %d %s\r\n%s" % (status, _REASONS.get(status, b"Unknown"), _header_lines(headers))
+def format_response_head(status: int, headers: Headers) -> bytes:
+    return b"HTTP/1.1 %d %s\r\n%s" % (status, _REASONS.get(status, b"Unknown"), _format_headers(headers))
 
 
-def _header_lines(headers: Headers) -> bytes:
+def _format_headers(headers: Headers) -> bytes:
     return b"".join(b"%s: %s\r\n" % header for header in headers) + b"\r\n"
 
 
@@ -87,7 +87,7 @@ class HeadReader:
         end = _END_OF_HEAD.search(overlap + data)
         if end:
             data = data[: end.end() - len(overlap)]
-        if len(head.raw) + len(data) > MAX_HEAD:
+        if len(head.raw) + len(data) > MAX_HEAD_BYTES:
             raise NotHttp
         try:
             self._parser.feed_data(data if self._start_line else self._read_start_line(data))
@@ -99,7 +99,7 @@ class HeadReader:
             raise NotHttp
         head.raw += data
         if end:
-            head.fields = fields_of(head.headers)
+            head.fields = to_fields(head.headers)
             head.is_http_10 = self._parser.get_http_version() == "1.0"
             if isinstance(self._parser, httptools.HttpRequestParser):
                 head.method = self._parser.get_method()
@@ -160,7 +160,7 @@ class ChunkedBody(Body):
             else:
                 end = data.find(b"\n", position) + 1 or len(data)
                 self._line += data[position:end]
-                if len(self._line) > MAX_HEAD:
+                if len(self._line) > MAX_HEAD_BYTES:
                     raise NotHttp
                 if self._line.endswith(b"\n"):
                     self._end_line()
@@ -184,7 +184,7 @@ class ChunkedBody(Body):
             raise NotHttp
 
 
-def body_of(head: Head) -> Body:
+def make_body(head: Head) -> Body:
     """Returns the body reader that a head's framing headers call for, given that the message may have a body.
 
     llhttp has already rejected lengths that are invalid or in conflict.

@@ -9,11 +9,11 @@ from collections.abc import Generator
 from dataclasses import dataclass
 from typing import Final
 
-from faultlab_chaos.relay.http1.direction import Direction, Ended
-from faultlab_chaos.relay.http1.framing import Body, Head, NotHttp, body_of, response_head
+from faultlab_chaos.relay.http1.direction import Direction, InputEnded
+from faultlab_chaos.relay.http1.framing import Body, Head, NotHttp, format_response_head, make_body
 from faultlab_chaos.relay.http2.session import Http2
 from faultlab_chaos.relay.link import (
-    PATIENCE_S,
+    MAX_HOLDBACK_S,
     Alarm,
     Close,
     Link,
@@ -25,7 +25,7 @@ from faultlab_chaos.relay.link import (
 )
 from faultlab_chaos.relay.matching import Headers
 from faultlab_chaos.relay.plan import Choice, Plan, may_have_body
-from faultlab_chaos.relay.rules import Unreadable
+from faultlab_chaos.relay.rules import UnreadableCounter
 
 _MAX_PIPELINED: Final = 32
 """The maximum number of unanswered requests on a connection. Further requests wait."""
@@ -64,7 +64,7 @@ class Http1(Session):
         self._server_keeps_alive = True
         self._reading = True
         self._upgraded = False
-        self._unreadable = Unreadable(link.rules, link.address, "other")
+        self._unreadable = UnreadableCounter(link.rules, link.address, "other")
         self._successor: Session | None = None
         self._requests = self._carry_requests()
         self._responses = self._carry_responses()
@@ -82,7 +82,7 @@ class Http1(Session):
                 self.buffered = len(self._up.held) + len(self._down.held)
                 return self._successor
 
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         if not self._reading:
             return self._link.caller.finished
         return not (self._exchanges or self._in_request or self._up.held or self._link.caller.inbox)
@@ -108,22 +108,22 @@ class Http1(Session):
                 else:
                     yield
         except NotHttp:
-            self._unreadable.carried_bytes()
-        except Ended:
+            self._unreadable.record_traffic()
+        except InputEnded:
             pass
         self._in_request = self._withholding = False
         self._withheld_until = 0
         up.release()
         while True:
             if link.caller.inbox and not self._upgraded and not link.caller.finished:
-                self._unreadable.carried_bytes()
+                self._unreadable.record_traffic()
             if link.caller.inbox or not self.has_delayed_request():
                 pass_on(link.caller, link.server)
             yield
 
     def _carry_request(self, head: Head) -> Steps:
         link, up = self._link, self._up
-        body = body_of(head)
+        body = make_body(head)
         plan, response_plan = link.rules.admit(link.address, head.method, head.target, head.fields)
         exchange = _Exchange(head, body, response_plan)
         self._in_request = True
@@ -140,7 +140,7 @@ class Http1(Session):
                 if link.caller.ended:
                     self._delay.record_cancellation()
                 yield from self._delay.wait()
-            if ending := plan.ending():
+            if ending := plan.find_ending():
                 yield from self._withhold(_Exchange(head, body, plan, ending))
             else:
                 yield from self._change_request(exchange, plan)
@@ -158,7 +158,7 @@ class Http1(Session):
         self._withholding = False
         self._exchanges.append(exchange)
         yield from self._up.discard_body(exchange.body)
-        if exchange.ending.effects.reset or not exchange.body.done or not _reusable(exchange.request):
+        if exchange.ending.effects.reset or not exchange.body.done or not _is_reusable(exchange.request):
             while self._exchanges and self._reading:
                 yield
             raise Close
@@ -166,13 +166,13 @@ class Http1(Session):
     def _change_request(self, exchange: _Exchange, plan: Plan) -> Steps:
         up, head, body = self._up, exchange.request, exchange.body
         new_body = None
-        if change := plan.body_change(possible=head.method != b"CONNECT"):
+        if change := plan.decide_body_change(possible=head.method != b"CONNECT"):
             if head.expects_continue and not self._exchanges:
-                self._link.caller.outbox += response_head(100, [])
+                self._link.caller.outbox += format_response_head(100, [])
             old_body = (yield from up.collect_body(body)) if change == "patch" else None
-            new_body = plan.new_body(old_body, head.fields.get(b"content-encoding", b""))
+            new_body = plan.make_new_body(old_body, head.fields.get(b"content-encoding", b""))
         self._send_to_server(exchange)
-        up.release_changed(head, plan.new_headers(head.headers, new_body), new_body)
+        up.release_changed(head, plan.make_new_headers(head.headers, new_body), new_body)
         if new_body is None:
             yield from up.pass_body(body)
         else:
@@ -182,16 +182,16 @@ class Http1(Session):
 
     def _send_to_server(self, exchange: _Exchange) -> None:
         server = self._link.server
-        if (server.ended or server.inbox) and self._hides_close() and self._server_is_unasked():
+        if (server.ended or server.inbox) and self._should_hide_close() and self._has_no_request_at_server():
             self._link.reconnect()
         self._withholding = False
         self._withheld_until = 0
         self._exchanges.append(exchange)
 
-    def _server_is_unasked(self) -> bool:
+    def _has_no_request_at_server(self) -> bool:
         return all(exchange.ending for exchange in self._exchanges)
 
-    def _hides_close(self) -> bool:
+    def _should_hide_close(self) -> bool:
         """Returns whether to hide from the caller that the server has closed the connection.
 
         A server closes a connection that seems idle, perhaps with a 408. If it only seems idle because the
@@ -199,7 +199,7 @@ class Http1(Session):
         """
         if self._link.server.broken or not self._server_keeps_alive or not self._reading:
             return False
-        return self._withholding or not self._down.alarm.reached(self._withheld_until)
+        return self._withholding or not self._down.alarm.is_due(self._withheld_until)
 
     def _carry_responses(self) -> Steps:
         link, down = self._link, self._down
@@ -212,12 +212,12 @@ class Http1(Session):
                     self._answered += 1
                     continue
                 down.pass_empty_lines()
-                if (server.inbox or server.ended) and not link.caller.full and not self._hides_close():
+                if (server.inbox or server.ended) and not link.caller.full and not self._should_hide_close():
                     break
                 yield
         except NotHttp:
-            self._unreadable.carried_bytes()
-        except Ended:
+            self._unreadable.record_traffic()
+        except InputEnded:
             pass
         self._reading = False
         down.release()
@@ -230,8 +230,8 @@ class Http1(Session):
         if plan is not None and exchange.ending is not None:
             while link.caller.full:
                 yield
-            self._withheld_until = link.now() + PATIENCE_S
-            self._end(exchange, plan, exchange.ending, reusable=_reusable(request))
+            self._withheld_until = link.now() + MAX_HOLDBACK_S
+            self._answer_or_reset(exchange, plan, exchange.ending, reusable=_is_reusable(request))
             return
         while (head := down.read_head()) is None or (head.status < 200 and head.status != 101):
             if head is None:
@@ -241,64 +241,66 @@ class Http1(Session):
         self._server_keeps_alive = head.keeps_alive
         switches = head.status == 101 or (request.method == b"CONNECT" and head.status < 300)
         has_body = may_have_body(request.method, head.status) and not switches
-        body = body_of(head) if has_body else Body(0)
+        body = make_body(head) if has_body else Body(0)
         headers, new_body = head.headers, None
         if plan is not None:
             if plan.delay_s() > 0:
                 yield from down.alarm.wait_for_delay(plan)
                 if request.keeps_alive and not link.caller.ended:
-                    self._withheld_until = link.now() + PATIENCE_S
-            if ending := plan.ending():
+                    self._withheld_until = link.now() + MAX_HOLDBACK_S
+            if ending := plan.find_ending():
                 if not ending.effects.reset:
-                    yield from down.discard_body(body, link.now() + PATIENCE_S)
+                    yield from down.discard_body(body, link.now() + MAX_HOLDBACK_S)
                 is_synchronized = body.done and exchange.body.done and head.keeps_alive and not switches
-                self._end(exchange, plan, ending, reusable=is_synchronized and request.keeps_alive)
+                self._answer_or_reset(
+                    exchange, plan, ending, reusable=is_synchronized and request.keeps_alive
+                )
                 return
             new_body = yield from self._new_response_body(head, body, plan, has_body)
-            headers = plan.new_headers(headers, new_body)
+            headers = plan.make_new_headers(headers, new_body)
         abandoned = new_body is not None and (body.until_close or not body.done)
         closes = abandoned or (link.draining and not switches and self._is_last(exchange))
         if closes:
-            headers = _with_close(headers)
+            headers = _add_connection_close(headers)
         down.release_changed(head, headers, new_body)
         if new_body is None:
             yield from down.pass_body(body)
         if closes:
             raise Close
         if switches:
-            yield from self._switch(head)
+            yield from self._switch_protocol(head)
 
     def _new_response_body(
         self, head: Head, body: Body, plan: Plan, has_body: bool
     ) -> Generator[None, None, bytes | None]:
-        change = plan.body_change(possible=has_body)
+        change = plan.decide_body_change(possible=has_body)
         if change is None:
             return None
         old_body = (yield from self._down.collect_body(body)) if change == "patch" else None
-        new_body = plan.new_body(old_body, head.fields.get(b"content-encoding", b""))
+        new_body = plan.make_new_body(old_body, head.fields.get(b"content-encoding", b""))
         if new_body is not None:
-            yield from self._down.discard_body(body, self._link.now() + PATIENCE_S)
+            yield from self._down.discard_body(body, self._link.now() + MAX_HOLDBACK_S)
         return new_body
 
-    def _end(self, exchange: _Exchange, plan: Plan, ending: Choice, *, reusable: bool) -> None:
+    def _answer_or_reset(self, exchange: _Exchange, plan: Plan, ending: Choice, *, reusable: bool) -> None:
         """Sends the rule's own response to the caller, or resets the connection. Raises Reset or Close."""
-        ending.happened()
+        ending.record_affected()
         if ending.effects.reset:
             raise Reset
-        answer = plan.answer(ending)
+        answer = plan.make_response(ending)
         headers = answer.headers
         if not any(name == b"content-length" for name, _ in headers) and answer.status not in (204, 304):
             headers = [*headers, (b"content-length", b"0")]
         closes = not reusable or (self._link.draining and self._is_last(exchange))
         if closes:
-            headers = _with_close(headers)
+            headers = _add_connection_close(headers)
         elif exchange.request.is_http_10:
             headers = [*headers, (b"Connection", b"keep-alive")]
-        self._link.caller.outbox += response_head(answer.status, headers) + answer.body
+        self._link.caller.outbox += format_response_head(answer.status, headers) + answer.body
         if closes:
             raise Close
 
-    def _switch(self, response: Head) -> Steps:
+    def _switch_protocol(self, response: Head) -> Steps:
         if response.fields.get(b"upgrade", b"").lower() == b"h2c":
             while self._in_request:
                 yield
@@ -312,7 +314,7 @@ class Http1(Session):
         return len(self._exchanges) == 1 and exchange.body.done and not more
 
 
-def _reusable(request: Head) -> bool:
+def _is_reusable(request: Head) -> bool:
     """Returns whether another request can follow one that the relay answers itself.
 
     After `Expect`, the caller may or may not send the body, so the next request could not be found.
@@ -320,6 +322,6 @@ def _reusable(request: Head) -> bool:
     return request.keeps_alive and not request.expects_continue and request.method != b"CONNECT"
 
 
-def _with_close(headers: Headers) -> Headers:
+def _add_connection_close(headers: Headers) -> Headers:
     kept = [(name, value) for name, value in headers if name.lower() not in (b"connection", b"keep-alive")]
     return [*kept, (b"Connection", b"close")]

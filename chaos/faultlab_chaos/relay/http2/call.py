@@ -4,8 +4,8 @@ from collections.abc import Callable, Generator
 
 from faultlab_chaos.contract.http import MAX_PATCHED_BODY
 from faultlab_chaos.relay.http2.leg import Code, Stream
-from faultlab_chaos.relay.link import PATIENCE_S, Alarm, Link, RequestDelay, Steps
-from faultlab_chaos.relay.matching import Headers, fields_of
+from faultlab_chaos.relay.link import MAX_HOLDBACK_S, Alarm, Link, RequestDelay, Steps
+from faultlab_chaos.relay.matching import Headers, to_fields
 from faultlab_chaos.relay.plan import Choice, Plan, may_have_body
 
 
@@ -84,7 +84,7 @@ class Call:
     def _carry_request(self) -> Steps:
         link, caller = self._link, self.caller
         head, new_body = caller.head or [], None
-        fields = fields_of(head)
+        fields = to_fields(head)
         if b":authority" in fields:
             fields.setdefault(b"host", fields[b":authority"])
         self._method = fields.get(b":method", b"")
@@ -92,15 +92,17 @@ class Call:
         self.has_fault = plan is not None or response_plan is not None
         if plan is not None:
             if plan.delay_s() > 0:
-                self.delay = RequestDelay(link, plan, self._alarm())
+                self.delay = RequestDelay(link, plan, self._new_alarm())
                 yield from self.delay.wait()
-            if ending := plan.ending():
-                yield from self._end(plan, ending)
+            if ending := plan.find_ending():
+                yield from self._answer_or_reset(plan, ending)
                 yield from _discard(caller)
                 return
             if fields.get(b"expect", b"").lower() == b"100-continue" and plan.changes_body():
                 caller.send_headers([(b":status", b"100")], end=False)
-            head, new_body = yield from self._change(caller, plan, has_body=self._method != b"CONNECT")
+            head, new_body = yield from self._change_message(
+                caller, plan, has_body=self._method != b"CONNECT"
+            )
         server = self.server = yield from self._open_stream(self)
         if server is None:
             raise _Abort(Code.REFUSED_STREAM)
@@ -119,93 +121,95 @@ class Call:
         if plan is None:
             yield from self._forward(server, self.caller, server.head)
         elif plan.is_grpc:
-            yield from self._spoil_grpc_response(server, plan)
+            yield from self._apply_grpc_response_fault(server, plan)
         else:
-            yield from self._spoil_response(server, plan)
+            yield from self._apply_response_fault(server, plan)
         # The server may still tell the caller to stop sending.
         while not self.caller.ended and not self.answers_itself:
             if server.reset_code is not None:
                 raise _Abort(server.reset_code)
             yield
 
-    def _spoil_response(self, server: Stream, plan: Plan) -> Steps:
-        yield from self._alarm().wait_for_delay(plan)
-        if ending := plan.ending():
+    def _apply_response_fault(self, server: Stream, plan: Plan) -> Steps:
+        yield from self._new_alarm().wait_for_delay(plan)
+        if ending := plan.find_ending():
             if not ending.effects.reset:
                 yield from self._let_finish(server)
-            yield from self._end(plan, ending)
+            yield from self._answer_or_reset(plan, ending)
             return
-        status = fields_of(server.head or []).get(b":status", b"")
+        status = to_fields(server.head or []).get(b":status", b"")
         has_body = len(status) == 3 and status.isdigit() and may_have_body(self._method, int(status))
-        head, new_body = yield from self._change(server, plan, has_body=has_body)
+        head, new_body = yield from self._change_message(server, plan, has_body=has_body)
         if new_body is None:
             yield from self._forward(server, self.caller, head)
         else:
             yield from self._let_finish(server)
             yield from self._send(self.caller, head, new_body)
 
-    def _spoil_grpc_response(self, server: Stream, plan: Plan) -> Steps:
+    def _apply_grpc_response_fault(self, server: Stream, plan: Plan) -> Steps:
         """Applies the plan to a gRPC response, once a message or the trailers show that the server has acted.
 
         The headers wait for that, since clients retry only calls without any headers. They do not wait long,
         since the client of a stream may need them before it sends.
         """
-        alarm, deadline = self._alarm(), self._link.now() + PATIENCE_S
+        alarm, deadline = self._new_alarm(), self._link.now() + MAX_HOLDBACK_S
         head_sent = False
         while not server.data and not server.ended:
             if server.reset_code is not None:
                 raise _Abort(server.reset_code)
-            if not head_sent and alarm.reached(deadline):
+            if not head_sent and alarm.is_due(deadline):
                 head_sent = True
-                self.caller.send_headers(_for_http2(plan.new_headers(server.head or [], None)), end=False)
+                self.caller.send_headers(
+                    _lowercase_names(plan.make_new_headers(server.head or [], None)), end=False
+                )
             yield
         yield from alarm.wait_for_delay(plan)
-        if ending := plan.ending():
-            yield from self._end(plan, ending, head_sent=head_sent)
+        if ending := plan.find_ending():
+            yield from self._answer_or_reset(plan, ending, head_sent=head_sent)
         elif head_sent:
             yield from self._forward(server, self.caller, None)
         else:
-            head, _ = yield from self._change(server, plan, has_body=False)
+            head, _ = yield from self._change_message(server, plan, has_body=False)
             yield from self._forward(server, self.caller, head)
 
-    def _end(self, plan: Plan, ending: Choice, *, head_sent: bool = False) -> Steps:
-        ending.happened()
+    def _answer_or_reset(self, plan: Plan, ending: Choice, *, head_sent: bool = False) -> Steps:
+        ending.record_affected()
         self.answers_itself = True
         if ending.effects.reset:
             raise _Abort(Code.INTERNAL_ERROR)
         self.caller.discard()
         self._cancel_server()
         if head_sent:
-            self.caller.send_headers(_for_http2(plan.grpc_trailers(ending)), end=True)
+            self.caller.send_headers(_lowercase_names(plan.make_grpc_trailers(ending)), end=True)
         else:
-            answer = plan.answer(ending)
-            head = [(b":status", b"%d" % answer.status), *_for_http2(answer.headers)]
+            answer = plan.make_response(ending)
+            head = [(b":status", b"%d" % answer.status), *_lowercase_names(answer.headers)]
             yield from self._send(self.caller, head, answer.body)
 
-    def _change(
+    def _change_message(
         self, source: Stream, plan: Plan, *, has_body: bool
     ) -> Generator[None, None, tuple[Headers, bytes | None]]:
         """Applies the plan's changes to a message. Returns the head to send, and the new body or None."""
         head = source.head or []
         old_body = new_body = None
-        change = plan.body_change(possible=has_body)
+        change = plan.decide_body_change(possible=has_body)
         if change == "patch":
-            source.widen(MAX_PATCHED_BODY)
-            alarm, deadline = self._alarm(), self._link.now() + PATIENCE_S
-            while source.receiving and len(source.data) <= MAX_PATCHED_BODY and not alarm.reached(deadline):
+            source.widen_window(MAX_PATCHED_BODY)
+            alarm, deadline = self._new_alarm(), self._link.now() + MAX_HOLDBACK_S
+            while source.receiving and len(source.data) <= MAX_PATCHED_BODY and not alarm.is_due(deadline):
                 yield
             old_body = bytes(source.data) if source.ended else None
         if change is not None:
-            new_body = plan.new_body(old_body, fields_of(head).get(b"content-encoding", b""))
+            new_body = plan.make_new_body(old_body, to_fields(head).get(b"content-encoding", b""))
         if new_body is not None:
             source.discard()
-        return _for_http2(plan.new_headers(head, new_body)), new_body
+        return _lowercase_names(plan.make_new_headers(head, new_body)), new_body
 
     def _let_finish(self, server: Stream) -> Steps:
         """Gives the server a short time to finish the response that the caller will not get."""
         server.discard()
-        alarm, deadline = self._alarm(), self._link.now() + PATIENCE_S
-        while server.receiving and not alarm.reached(deadline):
+        alarm, deadline = self._new_alarm(), self._link.now() + MAX_HOLDBACK_S
+        while server.receiving and not alarm.is_due(deadline):
             yield
         self.answers_itself = True
         self._cancel_server()
@@ -239,7 +243,7 @@ class Call:
                 self.blocked.append(sink)
                 yield
 
-    def _alarm(self) -> Alarm:
+    def _new_alarm(self) -> Alarm:
         self._alarms.append(Alarm(self._link, lambda: self._wake(self)))
         return self._alarms[-1]
 
@@ -250,7 +254,7 @@ def _discard(stream: Stream) -> Steps:
         yield
 
 
-def _for_http2(headers: Headers) -> Headers:
+def _lowercase_names(headers: Headers) -> Headers:
     """Returns the headers with lower-case names, as HTTP/2 requires.
 
     A header that is already in lower case keeps its tuple, whose type says whether it may be indexed.

@@ -24,11 +24,11 @@ from hyperframe.frame import (
 )
 
 from faultlab_chaos.relay.http2.headers import NO_TABLE, Decoder, encode
-from faultlab_chaos.relay.link import MAX_HEAD, Peer
+from faultlab_chaos.relay.link import MAX_HEAD_BYTES, Peer
 from faultlab_chaos.relay.matching import Headers
 
 PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-FRAME_HEADER: Final = 9
+FRAME_HEADER_BYTES: Final = 9
 MAX_STREAM_ID: Final = 2**31 - 1
 STREAM_WINDOW: Final = 256 * 1024
 _CONNECTION_WINDOW: Final = 32 * 1024 * 1024
@@ -55,7 +55,7 @@ class Code(IntEnum):
     ENHANCE_YOUR_CALM = 11
 
 
-class Violation(Exception):
+class ProtocolViolation(Exception):
     """A peer broke the protocol. With ENHANCE_YOUR_CALM, it exceeded a limit of the relay."""
 
     def __init__(self, code: Code) -> None:
@@ -65,7 +65,7 @@ class Violation(Exception):
 def starts_with_settings(data: bytes) -> bool:
     """Returns whether the bytes can be the beginning of a server's first frame, which is SETTINGS."""
     expected = b"\0" + data[1:3] + b"\x04\0\0\0\0\0"
-    return expected.startswith(data[:FRAME_HEADER])
+    return expected.startswith(data[:FRAME_HEADER_BYTES])
 
 
 class Stream:
@@ -89,7 +89,7 @@ class Stream:
         """
         self.window = leg.initial_window
         self._discarding = False
-        self._owed = 0
+        self._unreturned_credit = 0
         self._header_bytes = 0
 
     @property
@@ -107,7 +107,7 @@ class Stream:
         elif end:
             self.trailers = headers
         else:
-            raise Violation(Code.PROTOCOL_ERROR)
+            raise ProtocolViolation(Code.PROTOCOL_ERROR)
         self.ended = end
         size = sum(len(name) + len(value) + _HEADER_OVERHEAD for name, value in headers)
         self._header_bytes += size
@@ -116,7 +116,7 @@ class Stream:
     def receive(self, data: bytes, padding: int) -> None:
         self.data += data
         self.leg.buffered += len(data)
-        self._owed += padding
+        self._unreturned_credit += padding
         self.consume(len(self.data) if self._discarding else 0)
 
     def consume(self, count: int) -> None:
@@ -124,12 +124,12 @@ class Stream:
         del self.data[:count]
         self.leg.buffered -= count
         self.leg.credit(count)
-        self._owed += count
-        if self._owed >= STREAM_WINDOW // 4:
-            self.widen(self._owed)
-            self._owed = 0
+        self._unreturned_credit += count
+        if self._unreturned_credit >= STREAM_WINDOW // 4:
+            self.widen_window(self._unreturned_credit)
+            self._unreturned_credit = 0
 
-    def widen(self, count: int) -> None:
+    def widen_window(self, count: int) -> None:
         if self.receiving:
             self.leg.send(WindowUpdateFrame(self.number, count))
 
@@ -200,7 +200,7 @@ class Leg:
         self.pending_pings: list[bytes] = []
         """The payloads of the peer's pings that were forwarded and are not acknowledged yet."""
         self._receive_window = _CONNECTION_WINDOW
-        self._owed = -leftover_bytes
+        self._unreturned_credit = -leftover_bytes
         self._decoder = Decoder()
         self._block_prefix = NO_TABLE
         self._unfinished: HeadersFrame | None = None
@@ -214,16 +214,16 @@ class Leg:
         self.send(WindowUpdateFrame(0, _CONNECTION_WINDOW - _DEFAULT_WINDOW))
         self.output += waiting
 
-    def frames(self) -> Iterator[tuple[Frame, Headers]]:
+    def read_frames(self) -> Iterator[tuple[Frame, Headers]]:
         """Consumes and yields the inbox's complete frames. A HEADERS frame comes with all of its headers."""
         inbox = memoryview(self.peer.inbox)
         position = 0
         try:
-            while len(inbox) - position >= FRAME_HEADER:
-                start = position + FRAME_HEADER
+            while len(inbox) - position >= FRAME_HEADER_BYTES:
+                start = position + FRAME_HEADER_BYTES
                 frame, length = Frame.parse_frame_header(inbox[position:start])
                 if length > _MAX_FRAME:
-                    raise Violation(Code.FRAME_SIZE_ERROR)
+                    raise ProtocolViolation(Code.FRAME_SIZE_ERROR)
                 if start + length > len(inbox):
                     break
                 position = start + length
@@ -232,18 +232,18 @@ class Leg:
                     if complete := self._add_to_block(frame):
                         yield complete
                 elif isinstance(frame, ContinuationFrame | PushPromiseFrame):
-                    raise Violation(Code.PROTOCOL_ERROR)
+                    raise ProtocolViolation(Code.PROTOCOL_ERROR)
                 else:
                     yield frame, []
         except HyperframeError:
-            raise Violation(Code.PROTOCOL_ERROR) from None
+            raise ProtocolViolation(Code.PROTOCOL_ERROR) from None
         self.peer.take(position)
 
     def receive_data(self, frame: DataFrame, stream: Stream | None) -> None:
         self.received_data = True
         self._receive_window -= frame.body_len
         if self._receive_window < 0:
-            raise Violation(Code.FLOW_CONTROL_ERROR)
+            raise ProtocolViolation(Code.FLOW_CONTROL_ERROR)
         if stream is None:
             self.credit(frame.body_len)
         else:
@@ -253,11 +253,11 @@ class Leg:
 
     def credit(self, count: int) -> None:
         """Returns `count` bytes of connection window to the peer, in batches."""
-        self._owed += count
-        if self._owed >= STREAM_WINDOW:
-            self.send(WindowUpdateFrame(0, self._owed))
-            self._receive_window += self._owed
-            self._owed = 0
+        self._unreturned_credit += count
+        if self._unreturned_credit >= STREAM_WINDOW:
+            self.send(WindowUpdateFrame(0, self._unreturned_credit))
+            self._receive_window += self._unreturned_credit
+            self._unreturned_credit = 0
 
     def apply_settings(self, settings: dict[int, int]) -> int:
         """Acknowledges the peer's settings. Returns by how much the window of each stream grows."""
@@ -265,7 +265,7 @@ class Leg:
         before = self.initial_window
         self.initial_window = settings.get(SettingsFrame.INITIAL_WINDOW_SIZE, before)
         if self.initial_window > _MAX_WINDOW:
-            raise Violation(Code.FLOW_CONTROL_ERROR)
+            raise ProtocolViolation(Code.FLOW_CONTROL_ERROR)
         self.send(SettingsFrame(0, flags=["ACK"]))
         return self.initial_window - before
 
@@ -305,16 +305,16 @@ class Leg:
         if first is None and isinstance(frame, HeadersFrame):
             first = self._unfinished = frame
         elif first is None or not isinstance(frame, ContinuationFrame) or frame.stream_id != first.stream_id:
-            raise Violation(Code.PROTOCOL_ERROR)
+            raise ProtocolViolation(Code.PROTOCOL_ERROR)
         self._block += frame.data
-        if len(self._block) > MAX_HEAD:
-            raise Violation(Code.ENHANCE_YOUR_CALM)
+        if len(self._block) > MAX_HEAD_BYTES:
+            raise ProtocolViolation(Code.ENHANCE_YOUR_CALM)
         if "END_HEADERS" not in frame.flags:
             return None
         block, self._block, self._unfinished = bytes(self._block), bytearray(), None
         try:
             return first, self._decoder.decode(block)
         except hpack.OversizedHeaderListError:
-            raise Violation(Code.ENHANCE_YOUR_CALM) from None
+            raise ProtocolViolation(Code.ENHANCE_YOUR_CALM) from None
         except hpack.HPACKError:
-            raise Violation(Code.COMPRESSION_ERROR) from None
+            raise ProtocolViolation(Code.COMPRESSION_ERROR) from None

@@ -23,16 +23,16 @@ from hyperframe.frame import (
 
 from faultlab_chaos.relay.http2.call import Call
 from faultlab_chaos.relay.http2.leg import (
-    FRAME_HEADER,
+    FRAME_HEADER_BYTES,
     MAX_STREAM_ID,
     PREFACE,
     Code,
     Leg,
+    ProtocolViolation,
     Stream,
-    Violation,
     starts_with_settings,
 )
-from faultlab_chaos.relay.link import PATIENCE_S, Close, Link, Reset, Session
+from faultlab_chaos.relay.link import MAX_HOLDBACK_S, Close, Link, Reset, Session
 from faultlab_chaos.relay.matching import Headers
 from faultlab_chaos.relay.tunnel import Tunnel
 
@@ -51,7 +51,7 @@ _IDLE_CODES: Final = (Code.NO_ERROR, Code.INTERNAL_ERROR)
 """The codes of a GOAWAY for an idle connection. grpcio sends INTERNAL_ERROR."""
 _MAX_OUTPUT: Final = 1024 * 1024
 """Frames without flow control can fill an outbox further than bodies do. At this size, reading stops."""
-_MIRRORED: Final = (
+_MIRRORED_SETTINGS: Final = (
     SettingsFrame.MAX_CONCURRENT_STREAMS,
     SettingsFrame.MAX_HEADER_LIST_SIZE,
     SettingsFrame.ENABLE_CONNECT_PROTOCOL,
@@ -96,7 +96,7 @@ class Http2(Session):
         if self._awaits_server and link.server.inbox:
             if not starts_with_settings(link.server.inbox) and not self._caller.greeted:
                 return Tunnel(link, "other")  # The caller gets the server's complaint.
-            self._awaits_server = len(link.server.inbox) < FRAME_HEADER
+            self._awaits_server = len(link.server.inbox) < FRAME_HEADER_BYTES
         congested = max(len(self._caller.output), len(self._server.output)) > _MAX_OUTPUT
         try:
             if not congested:
@@ -104,22 +104,22 @@ class Http2(Session):
                     self._read(self._caller)
                 self._read(self._server)
                 self._handle_disconnects()
-        except Violation as violation:
+        except ProtocolViolation as violation:
             if violation.code == Code.ENHANCE_YOUR_CALM:
                 link.rules.counts.refused_connections += 1
             else:
                 link.rules.counts.other_connections += 1
-            self._go_away(self._latest_number, violation.code)
+            self._send_goaway(self._latest_number, violation.code)
             raise Close from None
         self._step_calls()
         if link.draining and self._announced_last is None and self._caller.greeted:
-            self._go_away(MAX_STREAM_ID)
+            self._send_goaway(MAX_STREAM_ID)
         self.buffered = self._caller.buffered + self._server.buffered
         if not congested:
-            self._pass_on_ends()
+            self._propagate_disconnects()
         return None
 
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         return not self._calls[self._caller]
 
     def has_delayed_request(self) -> bool:
@@ -127,7 +127,7 @@ class Http2(Session):
 
     def close(self) -> None:
         if self._link.draining and self._announced_last == MAX_STREAM_ID:
-            self._go_away(self._latest_number)
+            self._send_goaway(self._latest_number)
         for call in list(self._calls[self._caller].values()):
             self._remove(call)
 
@@ -135,7 +135,7 @@ class Http2(Session):
         caller = self._link.caller
         if self._awaits_preface and len(caller.inbox) >= len(PREFACE):
             if caller.take(len(PREFACE)) != PREFACE:
-                raise Violation(Code.PROTOCOL_ERROR)
+                raise ProtocolViolation(Code.PROTOCOL_ERROR)
             self._awaits_preface = False
         return not self._awaits_preface
 
@@ -156,7 +156,7 @@ class Http2(Session):
     def _fault_keeps_server_idle(self) -> bool:
         """Returns whether the server has no open stream only because the relay delays or answers calls."""
         for call in self._calls[self._server].values():
-            if not self._stream_of(call, self._server).closed:
+            if not self._get_stream(call, self._server).closed:
                 return False
         if self._link.now() < self._caller_busy_until:
             return True
@@ -173,7 +173,7 @@ class Http2(Session):
         self._link.reconnect()
         self._link.server.outbox.clear()
         calls = self._calls[self._server]
-        leftover_bytes = sum(len(self._stream_of(call, self._server).data) for call in calls.values())
+        leftover_bytes = sum(len(self._get_stream(call, self._server).data) for call in calls.values())
         self._server.start_connection(leftover_bytes)
         calls.clear()
         self._next_number = 1
@@ -184,7 +184,7 @@ class Http2(Session):
             self._caller.acknowledge_ping(payload)
         self._caller.pending_pings.clear()
 
-    def _pass_on_ends(self) -> None:
+    def _propagate_disconnects(self) -> None:
         """Passes the end of one peer's connection on to the other, once no complete response is left to
         deliver.
         """
@@ -204,7 +204,7 @@ class Http2(Session):
         if not leg.peer.inbox:
             return
         calls = self._calls[leg]
-        for frame, headers in leg.frames():
+        for frame, headers in leg.read_frames():
             if frame.stream_id == 0:
                 may_be_idle_timeout = isinstance(frame, GoAwayFrame) and frame.error_code in _IDLE_CODES
                 if may_be_idle_timeout and leg is self._server and self._should_reconnect():
@@ -221,7 +221,7 @@ class Http2(Session):
     def _on_request(self, frame: HeadersFrame, headers: Headers) -> None:
         number = frame.stream_id
         if number % 2 == 0:
-            raise Violation(Code.PROTOCOL_ERROR)
+            raise ProtocolViolation(Code.PROTOCOL_ERROR)
         if number <= self._latest_number:
             return  # The trailers of a call that is over.
         if self._announced_last is not None and number > self._announced_last:
@@ -236,12 +236,12 @@ class Http2(Session):
         call.begin()
 
     def _on_stream_frame(self, leg: Leg, call: Call, frame: Frame, headers: Headers) -> None:
-        stream = self._stream_of(call, leg)
+        stream = self._get_stream(call, leg)
         self._ready[call] = None
         is_open = stream.receiving
         if isinstance(frame, DataFrame):
             if is_open and stream.head is None:
-                raise Violation(Code.PROTOCOL_ERROR)
+                raise ProtocolViolation(Code.PROTOCOL_ERROR)
             leg.receive_data(frame, stream if is_open else None)
             stream.ended = stream.ended or (is_open and "END_STREAM" in frame.flags)
         elif isinstance(frame, HeadersFrame) and is_open:
@@ -301,11 +301,13 @@ class Http2(Session):
         elif isinstance(frame, SettingsFrame) and "ACK" not in frame.flags:
             if growth := leg.apply_settings(frame.settings):
                 for call in self._calls[leg].values():
-                    self._stream_of(call, leg).window += growth
+                    self._get_stream(call, leg).window += growth
                     self._ready[call] = None
             if leg is self._server:
                 self._reconnecting = False
-                self._mirror({key: frame.settings[key] for key in _MIRRORED if key in frame.settings})
+                self._send_settings_to_caller(
+                    {key: frame.settings[key] for key in _MIRRORED_SETTINGS if key in frame.settings}
+                )
         elif isinstance(frame, GoAwayFrame):
             if leg is self._server:
                 self._on_server_going_away(frame)
@@ -314,7 +316,7 @@ class Http2(Session):
                 if not self.has_delayed_request():
                     other.send(GoAwayFrame(0, 0, frame.error_code, frame.additional_data))
 
-    def _mirror(self, settings: dict[int, int]) -> None:
+    def _send_settings_to_caller(self, settings: dict[int, int]) -> None:
         limit = SettingsFrame.MAX_CONCURRENT_STREAMS
         if limit in settings or not self._caller.greeted:
             settings[limit] = min(settings.get(limit, MAX_STREAMS), MAX_STREAMS)
@@ -330,10 +332,10 @@ class Http2(Session):
         separately. That tells the caller the same thing: it may safely send the call again.
         """
         if frame.last_stream_id == MAX_STREAM_ID:
-            self._go_away(MAX_STREAM_ID, frame.error_code, frame.additional_data)
+            self._send_goaway(MAX_STREAM_ID, frame.error_code, frame.additional_data)
             return
         self._server_takes_more = False
-        self._go_away(self._latest_number, frame.error_code, frame.additional_data)
+        self._send_goaway(self._latest_number, frame.error_code, frame.additional_data)
         for call in list(self._calls[self._caller].values()):
             server = call.server
             unprocessed = server is None or (server.number > frame.last_stream_id and not server.closed)
@@ -341,8 +343,8 @@ class Http2(Session):
                 call.caller.reset(Code.REFUSED_STREAM)
                 self._remove(call)
 
-    def _go_away(self, last: int, code: int = Code.NO_ERROR, explanation: bytes = b"") -> None:
-        self._mirror({})
+    def _send_goaway(self, last: int, code: int = Code.NO_ERROR, explanation: bytes = b"") -> None:
+        self._send_settings_to_caller({})
         self._announced_last = last if self._announced_last is None else min(last, self._announced_last)
         self._caller.send(GoAwayFrame(0, self._announced_last, code, explanation))
 
@@ -371,7 +373,7 @@ class Http2(Session):
             if stream.window > 0:
                 self._blocked[stream.leg][call] = None
         if call.answers_itself and not self._caller.greeted:
-            self._mirror({})
+            self._send_settings_to_caller({})
 
     def _new_call(self, number: int) -> Call:
         call = Call(self._link, Stream(self._caller, number), self._open_stream, self._wake)
@@ -413,13 +415,13 @@ class Http2(Session):
         if call.server is not None and self._calls[self._server].get(call.server.number) is call:
             del self._calls[self._server][call.server.number]
         if call.has_fault:
-            self._caller_busy_until = self._link.now() + PATIENCE_S
+            self._caller_busy_until = self._link.now() + MAX_HOLDBACK_S
         self._queued.pop(call, None)
         self._cancelled.pop(call, None)
         for blocked in self._blocked.values():
             blocked.pop(call, None)
 
-    def _stream_of(self, call: Call, leg: Leg) -> Stream:
+    def _get_stream(self, call: Call, leg: Leg) -> Stream:
         stream = call.caller if leg is self._caller else call.server
         assert stream is not None
         return stream

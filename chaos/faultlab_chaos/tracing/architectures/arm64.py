@@ -68,7 +68,7 @@ class Arm64(Architecture):
     def fail_call(self, thread: Thread, error: int) -> None:
         registers = thread.registers()
         registers[_X0] = -error
-        _skip(thread, registers)
+        _skip_call(thread, registers)
 
     def postpone_call(self, thread: Thread) -> list[int]:
         registers = thread.registers()
@@ -77,7 +77,7 @@ class Arm64(Architecture):
         thread.set_registers(registers)
         return registers
 
-    def calling(
+    def prepare_call(
         self, thread: Thread, mask: int, scratch: int, number: int, arguments: Sequence[int]
     ) -> tuple[bytes, list[int]]:
         """Builds a recovery that returns as a signal handler does, because no far jump preserves all
@@ -89,7 +89,7 @@ class Arm64(Architecture):
         registers, floats = thread.registers(), thread.read_set(_FLOATS, _FLOATS_BYTES)
         stack = b"\xff" * 24  # Invalid, so the signal stack stays as it is; and a mask of all signals.
         start, before_stack = len(stack) + 8, 144
-        code = _code(
+        code = _pack_instructions(
             _SVC,
             # A handler could not run on this frame, which is read-only.
             *(_mov(0, signal.SIG_SETMASK), _adr(1, -start - 8), _mov(2, 0), _mov(3, 8)),
@@ -104,7 +104,7 @@ class Arm64(Architecture):
         registers[_PSTATE] &= ~_BRANCH_TYPE
         return bytes(padding) + frame, registers
 
-    def lost_in_calls(self, thread: Thread) -> dict[int, bytes]:
+    def read_volatile_sets(self, thread: Thread) -> dict[int, bytes]:
         with suppress(OSError):  # The processor has no scalable vectors.
             vectors = thread.read_set(_SVE, _MAX_SVE_BYTES)
             size, flags = struct.unpack_from("<I8xH", vectors)
@@ -114,32 +114,34 @@ class Arm64(Architecture):
 
     def jump(self, source: int, target: int) -> bytes:
         assert -self.reach <= target - source < self.reach
-        return _code(0x14000000 | (target - source) >> 2 & 0x3FFFFFF)
+        return _pack_instructions(0x14000000 | (target - source) >> 2 & 0x3FFFFFF)
 
     def jump_target(self, image: bytes, site: int) -> int | None:
-        word = _word(image, site)
+        word = _read_word(image, site)
         return site + 4 * ((word & 0x1FFFFFF) - (word & 0x2000000)) if word >> 26 == 0b101 else None
 
-    def hook(self, image: bytes, function: int) -> Hook:
+    def find_hook(self, image: bytes, function: int) -> Hook:
         """Places the jump after a landing pad or a `paciasp`, whose signing the trampoline undoes."""
-        first = _word(image, function)
+        first = _read_word(image, function)
         if first == _PACIBSP:
             raise KernelRefused("the vDSO signs return addresses with key B")
         if first == _PACIASP:
             return Hook(function + 4, lead=4)
         return Hook(function + 4 if first in (_BTI_C, _BTI_JC) else function)
 
-    def original(self, image: bytes, function: int, at: int) -> bytes:
-        site = self.hook(image, function).site
+    def relocate_original(self, image: bytes, function: int, at: int) -> bytes:
+        site = self.find_hook(image, function).site
         kept, at = image[function:site], at + site - function
         if (target := self.jump_target(image, site)) is not None:
             return kept + self.jump(at, target)
-        if any(_word(image, site) & mask == value for mask, value in _PC_RELATIVE):
-            return _code(_mov(_X8, _CALLS["clock_gettime"]), _SVC, _RET)  # Slower, but the same answer.
+        if any(_read_word(image, site) & mask == value for mask, value in _PC_RELATIVE):
+            return _pack_instructions(
+                _mov(_X8, _CALLS["clock_gettime"]), _SVC, _RET
+            )  # Slower, but the same answer.
         return kept + image[site : site + 4] + self.jump(at + 4, site + 4)
 
 
-def _skip(thread: Thread, registers: list[int]) -> None:
+def _skip_call(thread: Thread, registers: list[int]) -> None:
     """Skips the system call that is being entered, and sets `registers`.
 
     x0 is both the first argument and the result, and no single step sets it together with the call's number.
@@ -150,11 +152,11 @@ def _skip(thread: Thread, registers: list[int]) -> None:
     thread.write_set(_SYSTEM_CALL, struct.pack("<i", _SKIP))
 
 
-def _code(*instructions: int) -> bytes:
+def _pack_instructions(*instructions: int) -> bytes:
     return struct.pack(f"<{len(instructions)}I", *instructions)
 
 
-def _word(image: bytes, at: int) -> int:
+def _read_word(image: bytes, at: int) -> int:
     return int.from_bytes(image[at : at + 4], "little")
 
 

@@ -68,7 +68,7 @@ class Architecture(ABC):
         """Skips the system call that is being entered. Sets and returns registers that make it again."""
 
     @abstractmethod
-    def calling(
+    def prepare_call(
         self, thread: Thread, mask: int, scratch: int, number: int, arguments: Sequence[int]
     ) -> tuple[bytes, list[int]]:
         """Returns code for the address `scratch`, and the registers with which that code makes a system call.
@@ -77,7 +77,7 @@ class Architecture(ABC):
         `mask`.
         """
 
-    def lost_in_calls(self, _thread: Thread) -> dict[int, bytes]:
+    def read_volatile_sets(self, _thread: Thread) -> dict[int, bytes]:
         """Reads the register sets that the kernel discards in a system call."""
         return {}
 
@@ -89,10 +89,10 @@ class Architecture(ABC):
     def jump_target(self, image: bytes, site: int) -> int | None:
         """Returns the target of the jump at offset `site`, or None if another instruction is there."""
 
-    def hook(self, _image: bytes, function: int) -> Hook:
+    def find_hook(self, _image: bytes, function: int) -> Hook:
         """Returns where to place the jump that diverts the function at this offset."""
         return Hook(function)
 
     @abstractmethod
-    def original(self, image: bytes, function: int, at: int) -> bytes:
+    def relocate_original(self, image: bytes, function: int, at: int) -> bytes:
         """Returns up to 28 bytes of code for the offset `at` that do what the unhooked clock_gettime did."""

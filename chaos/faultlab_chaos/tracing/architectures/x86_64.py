@@ -74,17 +74,17 @@ class X86_64(Architecture):
         thread.set_registers(registers)
         return registers
 
-    def calling(
+    def prepare_call(
         self, thread: Thread, mask: int, scratch: int, number: int, arguments: Sequence[int]
     ) -> tuple[bytes, list[int]]:
         registers = thread.registers()
-        code = struct.pack("<q", mask) + _SYSCALL + self._recovery(registers, mask_address=scratch)
+        code = struct.pack("<q", mask) + _SYSCALL + self._build_recovery(registers, mask_address=scratch)
         registers[_RIP], registers[_RAX], registers[_ORIG_RAX] = scratch + _MASK_BYTES, number, -1
         for register, argument in zip(_ARGUMENTS, arguments, strict=False):
             registers[register] = argument
         return code, registers
 
-    def _recovery(self, saved: list[int], mask_address: int) -> bytes:
+    def _build_recovery(self, saved: list[int], mask_address: int) -> bytes:
         """Returns code that restores the signal mask and the `saved` registers, and resumes the thread."""
         resumed = list(saved)
         if saved[_ORIG_RAX] >= 0 and saved[_RAX] in (*_RESTART_ERRORS, _RESTART_BLOCK):
@@ -92,8 +92,8 @@ class X86_64(Architecture):
             resumed[_RIP] -= len(_SYSCALL)
         set_mask = {_RDI: signal.SIG_SETMASK, _RSI: mask_address, _RDX: 0, _R10: _MASK_BYTES}
         restored = {register: resumed[register] for register in _MOVABS}
-        unmask = _load({_RAX: _CALLS["rt_sigprocmask"]} | set_mask) + _SYSCALL
-        return unmask + _load(restored) + self.far_jump + struct.pack("<q", resumed[_RIP])
+        unmask = _encode_loads({_RAX: _CALLS["rt_sigprocmask"]} | set_mask) + _SYSCALL
+        return unmask + _encode_loads(restored) + self.far_jump + struct.pack("<q", resumed[_RIP])
 
     def jump(self, source: int, target: int) -> bytes:
         return b"\xe9" + struct.pack("<i", target - source - self.jump_bytes)
@@ -102,7 +102,7 @@ class X86_64(Architecture):
         opcode, distance = struct.unpack_from("<ci", image, site)
         return site + self.jump_bytes + int(distance) if opcode == b"\xe9" else None
 
-    def original(self, image: bytes, function: int, at: int) -> bytes:
+    def relocate_original(self, image: bytes, function: int, at: int) -> bytes:
         prologue, moved = image[function : function + 32], 0
         while moved < self.jump_bytes:
             instruction = next((movable for movable in _MOVABLE if prologue.startswith(movable, moved)), None)
@@ -114,5 +114,5 @@ class X86_64(Architecture):
         return prologue[:moved] + self.jump(at + moved, function + moved)
 
 
-def _load(values: dict[int, int]) -> bytes:
+def _encode_loads(values: dict[int, int]) -> bytes:
     return b"".join(_MOVABS[register] + struct.pack("<q", value) for register, value in values.items())

@@ -6,7 +6,7 @@ from collections import defaultdict
 from faultlab_chaos.tracing.syscalls import Call
 
 
-class Refused(Exception):
+class EffectRefused(Exception):
     """The effect is not possible in this container."""
 
 
@@ -69,6 +69,6 @@ class Effect:
         """Takes the last measurements and frees the effect's resources."""
 
 
-def printable(path: str) -> str:
+def to_printable(path: str) -> str:
     """Returns a path, which may contain any bytes, as at most 255 printable characters for a report."""
     return "".join(character if character.isprintable() else "?" for character in path)[-255:]

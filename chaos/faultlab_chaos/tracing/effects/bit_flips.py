@@ -8,12 +8,12 @@ from contextlib import ExitStack, suppress
 from itertools import islice
 from random import Random
 
-from faultlab_chaos.tracing.effects.base import Effect, printable
-from faultlab_chaos.tracing.effects.calls import matches
+from faultlab_chaos.tracing.effects.base import Effect, to_printable
+from faultlab_chaos.tracing.effects.calls import matches_path
 
 MAX_FILES = 256
 MAX_DIRECTORIES = 1000
-MAX_REMEMBERED = 65_536
+MAX_REMEMBERED_FLIPS = 65_536
 """Flips are remembered so that none undoes another. An hour at the highest rate would make millions."""
 RETRY_S = 0.5
 _SECTOR = 512
@@ -73,10 +73,10 @@ class FlipBits(Effect):
                 elif (path, offset, bit) not in self._flipped:
                     changed = bytes([rest[0] ^ 1 << bit])
                     os.pwrite(file, changed, offset)
-                    if len(self._flipped) < MAX_REMEMBERED:
+                    if len(self._flipped) < MAX_REMEMBERED_FLIPS:
                         self._flipped.add((path, offset, bit))
                     self.counters["flippedBits"] += 1
-                    self.damage.append({"path": printable(path), "offset": offset, "bit": bit})
+                    self.damage.append({"path": to_printable(path), "offset": offset, "bit": bit})
                     if os.pread(file, 1, offset) == changed:
                         self.problem = ""
                     return True
@@ -95,11 +95,11 @@ class FlipBits(Effect):
             folders.sort()
             for name in sorted(names):
                 path = os.path.normpath(f"{volume}/{folder}/{name}")
-                if not matches(path, self._path):
+                if not matches_path(path, self._path):
                     continue
                 with suppress(OSError), ExitStack() as inspection:
                     found = _open(inspection, name, os.O_PATH | os.O_NOFOLLOW, directory)
-                    if stat.S_ISREG(os.fstat(found).st_mode) and _mount(found) == _mount(top):
+                    if stat.S_ISREG(os.fstat(found).st_mode) and _read_mount_id(found) == _read_mount_id(top):
                         yield path, _open(stack, f"/proc/self/fd/{found}", os.O_RDWR)
 
 
@@ -109,6 +109,6 @@ def _open(stack: ExitStack, name: str, flags: int, directory: int | None = None)
     return descriptor
 
 
-def _mount(descriptor: int) -> str:
+def _read_mount_id(descriptor: int) -> str:
     with open(f"/proc/self/fdinfo/{descriptor}", encoding="ascii") as info:
         return next(line for line in info if line.startswith("mnt_id"))

@@ -19,7 +19,7 @@ end before the call does.
 """
 
 
-def matches(path: str, pattern: str) -> bool:
+def matches_path(path: str, pattern: str) -> bool:
     """Returns whether the shell-style pattern names this file or a directory above it."""
     return bool(path) and (fnmatchcase(path, pattern) or fnmatchcase(path, pattern.rstrip("/") + "/*"))
 
@@ -42,12 +42,16 @@ class FileCalls(Effect):
         self.delay_s, self.error = delay_s, error
         self.problem = f"no {' or '.join(calls)} under {path} has been affected yet"
         self._path, self._share, self._random = path, share, Random(seed)
-        self._named = frozenset(chain.from_iterable(_CALLS[name] for name in calls))
-        self.intercepts = self._named | syscalls.WRITES if "fsync" in calls else self._named
+        self._requested_calls = frozenset(chain.from_iterable(_CALLS[name] for name in calls))
+        self.intercepts = (
+            self._requested_calls | syscalls.WRITES if "fsync" in calls else self._requested_calls
+        )
         self._credit, self._threshold = 0.0, self._random.random()
 
     def selects(self, call: Call) -> bool:
-        if not matches(call.path, self._path) or not (call.number in self._named or call.syncs):
+        if not matches_path(call.path, self._path) or not (
+            call.number in self._requested_calls or call.syncs
+        ):
             return False
         self.counters["calls"] += 1
         # One call at a random position in each run of 1/share calls: the share is exact even over few calls.
@@ -85,7 +89,7 @@ class WatchCalls(Effect):
         self._path = path
 
     def selects(self, call: Call) -> bool:
-        return matches(call.path, self._path)
+        return matches_path(call.path, self._path)
 
     def after_call(self, call: Call, result: int) -> None:
         names = {name for name, numbers in _CALLS.items() if call.number in numbers}

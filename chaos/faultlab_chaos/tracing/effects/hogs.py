@@ -12,9 +12,9 @@ from contextlib import suppress
 
 from faultlab_chaos.linux_calls import P_PIDFD, pidfd_open, pidfd_send_signal
 from faultlab_chaos.tracing.cgroup_namespace import enter_node_cgroup_namespace
-from faultlab_chaos.tracing.effects.base import Effect, Refused
+from faultlab_chaos.tracing.effects.base import Effect, EffectRefused
 from faultlab_chaos.tracing.effects.oom_kills import OomKills
-from faultlab_chaos.tracing.processes import CpuMeter, cpu_seconds, status_of
+from faultlab_chaos.tracing.processes import CpuMeter, read_cpu_seconds, read_status
 
 FIRST_SAMPLE_S = 0.1
 SAMPLE_S = 0.5
@@ -74,7 +74,9 @@ class _Hogs(Effect):
         except OSError as error:
             self.end()
             self.wake_at = math.inf
-            raise Refused(f"cannot add a process to the container's cgroup: {error.strerror}") from error
+            raise EffectRefused(
+                f"cannot add a process to the container's cgroup: {error.strerror}"
+            ) from error
         finally:
             os.close(start_reader)
             os.close(start_writer)
@@ -96,12 +98,12 @@ class CpuHogs(_Hogs):
         self._meter.read_s()
         count = math.ceil(self._cores)
         for _ in range(count):
-            self._spawn(lambda: _burn(self._cores / count))
+            self._spawn(lambda: _burn_cpu(self._cores / count))
 
     def _sample(self, _elapsed_s: float) -> None:
         for hog in self._hogs:
             with suppress(OSError):
-                self._used_s[hog] = cpu_seconds(hog)
+                self._used_s[hog] = read_cpu_seconds(hog)
         self.counters["hogSeconds"] = sum(self._used_s.values())
         self.counters["cpuSeconds"] += self._meter.read_s()
         if self.counters["hogSeconds"] >= _SLICE_S / 2:
@@ -123,8 +125,8 @@ class MemoryHog(_Hogs):
         self._kills_before = self._own_bytes = 0
 
     def begin(self) -> None:
-        self._kills_before, self._own_bytes = self._oom_kills.count(), _anonymous_bytes(os.getpid())
-        self._spawn(lambda: _occupy(self._size))
+        self._kills_before, self._own_bytes = self._oom_kills.count(), _read_anonymous_bytes(os.getpid())
+        self._spawn(lambda: _occupy_memory(self._size))
 
     def on_exit(self, exit_code: int) -> None:
         # A kill that was counted before, such as the hog's, does not explain this exit.
@@ -133,7 +135,7 @@ class MemoryHog(_Hogs):
             self.counters["memberKills"], self.problem = 1, ""
 
     def _sample(self, elapsed_s: float) -> None:
-        resident = sum(map(_anonymous_bytes, self._hogs))
+        resident = sum(map(_read_anonymous_bytes, self._hogs))
         taken = max(0, resident - self._own_bytes)
         kills = self._oom_kills.count() - self._kills_before  # Each time, to tell a sidecar's kills apart.
         if not resident and kills > 0:
@@ -144,8 +146,8 @@ class MemoryHog(_Hogs):
         self.counters["limitByteSeconds"] += self._limit * elapsed_s
 
 
-def _anonymous_bytes(process: int) -> int:
-    return int(status_of(process).get("RssAnon", "0").split()[0]) * 1024
+def _read_anonymous_bytes(process: int) -> int:
+    return int(read_status(process).get("RssAnon", "0").split()[0]) * 1024
 
 
 def _write(path: str, text: str) -> None:
@@ -153,11 +155,11 @@ def _write(path: str, text: str) -> None:
         file.write(f"{text.strip()}\n")
 
 
-def _run_child(worker: int, wait: int, work: Callable[[], None]) -> None:
+def _run_child(worker: int, start_reader: int, work: Callable[[], None]) -> None:
     """Runs `work` in a forked hog once the worker signals the start. The hog dies with the worker."""
     try:
         ctypes.CDLL(None).prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL)
-        os.dup2(wait, 0)
+        os.dup2(start_reader, 0)
         os.closerange(1, 4096)
         if os.getppid() == worker and os.read(0, 1):
             work()
@@ -165,7 +167,7 @@ def _run_child(worker: int, wait: int, work: Callable[[], None]) -> None:
         os._exit(0)
 
 
-def _burn(share: float) -> None:
+def _burn_cpu(share: float) -> None:
     """Uses this share of one CPU, forever."""
     began = time.monotonic()
     while True:
@@ -174,7 +176,7 @@ def _burn(share: float) -> None:
             time.sleep(ahead_s)
 
 
-def _occupy(size: int) -> None:
+def _occupy_memory(size: int) -> None:
     memory = mmap.mmap(-1, size, mmap.MAP_PRIVATE)
     while True:  # Again and again, so that the pages are not swapped out.
         for offset in range(0, size, mmap.PAGESIZE):

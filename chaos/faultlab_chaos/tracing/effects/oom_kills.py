@@ -15,14 +15,14 @@ class OomKills:
         cgroup.
         """
         self._events, self._pod_events = events, pod_events
-        self._in_pod = _read(pod_events)
-        self._in_container = self._before = _read(events) or 0
+        self._in_pod = _read_oom_kills(pod_events)
+        self._in_container = self._before = _read_oom_kills(events) or 0
 
     def count(self) -> int:
         """Returns the number of kills since this object was created."""
         # The pod's count is read first, or a kill between the two reads would be lost with the cgroup.
-        in_pod = _read(self._pod_events)
-        if (in_container := _read(self._events)) is not None:
+        in_pod = _read_oom_kills(self._pod_events)
+        if (in_container := _read_oom_kills(self._events)) is not None:
             self._in_container = in_container
         elif in_pod is not None and self._in_pod is not None:
             self._in_container += in_pod - self._in_pod
@@ -30,7 +30,7 @@ class OomKills:
         return self._in_container - self._before
 
 
-def _read(file: str) -> int | None:
+def _read_oom_kills(file: str) -> int | None:
     """Returns the `oom_kill` count in a cgroup's events file, or None if the cgroup is gone."""
     with suppress(OSError), open(file, encoding="ascii") as lines:
         return sum(int(line.split()[1]) for line in lines if line.startswith("oom_kill "))

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import ClassVar
 
 from faultlab_chaos.tracing.effects.base import Effect
-from faultlab_chaos.tracing.processes import CpuMeter, awaits_exec, status_of
+from faultlab_chaos.tracing.processes import CpuMeter, awaits_exec, read_status
 
 PERIOD_S = 0.2
 _STOP_SIGNALS = sum(1 << (number - 1) for number in (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT))
@@ -35,7 +35,7 @@ class PauseAtStart(Effect):
 
         A PID 1 without a handler would ignore the request.
         """
-        status = status_of(self.process)
+        status = read_status(self.process)
         if status and int(status["ShdPnd"], 16) & ~int(status["SigCgt"], 16) & _STOP_SIGNALS:
             with suppress(ProcessLookupError):
                 os.kill(self.process, signal.SIGKILL)
@@ -73,19 +73,19 @@ class Throttle(Effect):
     def begin(self) -> None:
         self._active.append(self)
         if len(self._active) == 1:
-            self._lead()
+            self._take_lead()
 
     def end(self) -> None:
         was_leader = self._active[0] is self
         self._active.remove(self)
         if was_leader and self._active:
-            self._active[0]._lead()
+            self._active[0]._take_lead()
 
     def wake(self, now: float) -> None:
         if self.holding:
             # On a busy node a thread may not even get the CPU to stop; it does not run then either.
             self._held_s = now - self._period_began
-            self._seen_stopped |= status_of(self.process).get("State", "").startswith("t")
+            self._seen_stopped |= read_status(self.process).get("State", "").startswith("t")
             self.holding, self.wake_at = False, now + (1 - self._total_share) * PERIOD_S
             return
         period_s, used_s = now - self._period_began, self._meter.read_s()
@@ -97,16 +97,16 @@ class Throttle(Effect):
         # The worker may wake late; the next periods make up for that.
         owed_s = self._owed_s + self._total_share * period_s - self._held_s
         self._owed_s = max(-PERIOD_S, min(PERIOD_S / 4, owed_s))
-        self._hold(now)
+        self._begin_period(now)
 
     @property
     def _total_share(self) -> float:
         return 1 - math.prod(1 - throttle._share for throttle in self._active)
 
-    def _lead(self) -> None:
+    def _take_lead(self) -> None:
         self._meter.read_s()
-        self._hold(time.monotonic())
+        self._begin_period(time.monotonic())
 
-    def _hold(self, now: float) -> None:
+    def _begin_period(self, now: float) -> None:
         self._period_began = now
         self.holding, self.wake_at = True, now + max(0.001, self._total_share * PERIOD_S + self._owed_s)

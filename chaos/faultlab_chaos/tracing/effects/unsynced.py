@@ -15,14 +15,14 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from faultlab_chaos.tracing import syscalls
-from faultlab_chaos.tracing.effects.base import Effect, printable
-from faultlab_chaos.tracing.effects.calls import matches
+from faultlab_chaos.tracing.effects.base import Effect, to_printable
+from faultlab_chaos.tracing.effects.calls import matches_path
 from faultlab_chaos.tracing.files import file_systems, requests, rings
-from faultlab_chaos.tracing.files.mappings import KnownMappings, Mapping, mappings_of
+from faultlab_chaos.tracing.files.mappings import KnownMappings, Mapping, read_mappings
 from faultlab_chaos.tracing.files.requests import Sync, Write
 from faultlab_chaos.tracing.files.undo_log import Entry, UndoLog
-from faultlab_chaos.tracing.processes import status_of, tree_of
-from faultlab_chaos.tracing.syscalls import Call, Inode, OpenFile, inode_of, numbers, untagged
+from faultlab_chaos.tracing.processes import read_process_tree, read_status
+from faultlab_chaos.tracing.syscalls import Call, Inode, OpenFile, look_up_numbers, read_inode, strip_tag
 
 MAX_REPORTED = 8
 """The same limit as `wire.MAX_UNFOLLOWED`, which the worker cannot import."""
@@ -30,7 +30,7 @@ MAPPED, IO_URING, UNREADABLE = "mapped", "ioUring", "unreadable"
 """The values of `wire.UnfollowedReason`."""
 _MAX_REMEMBERED = 4096
 _SCAN_EVERY_S = 1.0
-_SCAN_SHARE = 0.02
+_MAX_SCAN_SHARE = 0.02
 """The maximum share of the tracer's time for regular scans, during which the container's calls wait."""
 _MS_SYNC, _FALLOC_KEEP_SIZE = 0x4, 0x1
 _CALL_WILL_FAIL = (errno.ENOENT, errno.EFAULT, errno.ESRCH)
@@ -38,9 +38,9 @@ _CALL_WILL_FAIL = (errno.ENOENT, errno.EFAULT, errno.ESRCH)
 """
 
 _WRITES = syscalls.WRITES | requests.COPIES
-_MMAP, _MUNMAP = numbers("mmap"), numbers("munmap")
-_PROTECTS = numbers("mprotect", "pkey_mprotect")
-_CHANGES_MAPPING = _PROTECTS | _MUNMAP | numbers("mremap")
+_MMAP, _MUNMAP = look_up_numbers("mmap"), look_up_numbers("munmap")
+_PROTECTS = look_up_numbers("mprotect", "pkey_mprotect")
+_CHANGES_MAPPING = _PROTECTS | _MUNMAP | look_up_numbers("mremap")
 
 
 class LoseUnsynced(Effect):
@@ -65,23 +65,23 @@ class LoseUnsynced(Effect):
         """Why all files are left alone, once a sync of any file could go unseen. Empty until then."""
 
         # sync_file_range is not among them: it flushes neither the file's size nor the disk's cache.
-        self._before = _by_number(
+        self._before = _index_by_call_number(
             (_WRITES, self._before_write),
             (syscalls.SYNCS, self._before_fsync),
-            (numbers("msync"), self._before_msync),
-            (numbers("syncfs"), self._before_syncfs),
-            (numbers("sync"), lambda _: self._log.keep_all()),
-            (numbers("ftruncate"), lambda call: self._resize(call.link, call.arguments[1])),
-            (numbers("truncate"), self._before_truncate),
-            (numbers("fallocate"), self._before_fallocate),
-            (numbers("io_submit"), self._before_io_submit),
-            (numbers("io_uring_setup"), self._before_ring_setup),
-            (numbers("io_uring_enter"), self._before_ring_enter),
+            (look_up_numbers("msync"), self._before_msync),
+            (look_up_numbers("syncfs"), self._before_syncfs),
+            (look_up_numbers("sync"), lambda _: self._log.keep_all()),
+            (look_up_numbers("ftruncate"), lambda call: self._resize(call.link, call.arguments[1])),
+            (look_up_numbers("truncate"), self._before_truncate),
+            (look_up_numbers("fallocate"), self._before_fallocate),
+            (look_up_numbers("io_submit"), self._before_io_submit),
+            (look_up_numbers("io_uring_setup"), self._before_ring_setup),
+            (look_up_numbers("io_uring_enter"), self._before_ring_enter),
         )
-        self._after = _by_number(
+        self._after = _index_by_call_number(
             (_WRITES, self._after_write),
             (syscalls.SYNCS, self._after_sync),
-            (numbers("io_submit"), self._after_io_submit),
+            (look_up_numbers("io_submit"), self._after_io_submit),
             (syscalls.OPENS, self._after_open),
             (_MMAP, self._after_mmap),
             (_CHANGES_MAPPING, self._after_change_of_mapping),
@@ -94,7 +94,7 @@ class LoseUnsynced(Effect):
 
     def wake(self, now: float) -> None:
         self._scan()
-        self.wake_at = now + max(_SCAN_EVERY_S, (time.monotonic() - now) / _SCAN_SHARE)
+        self.wake_at = now + max(_SCAN_EVERY_S, (time.monotonic() - now) / _MAX_SCAN_SHARE)
 
     def selects(self, call: Call) -> bool:
         address, length, protection, flags, *_ = call.arguments
@@ -107,7 +107,7 @@ class LoseUnsynced(Effect):
         if call.number in _PROTECTS and not protection & mmap.PROT_WRITE:
             return False
         if call.number in _CHANGES_MAPPING:
-            return self._mappings.any_at(untagged(address), length)
+            return self._mappings.has_mapping_at(strip_tag(address), length)
         return True
 
     def before_call(self, call: Call) -> None:
@@ -139,7 +139,7 @@ class LoseUnsynced(Effect):
             self.counters["lostWrites"] += loss.writes
             self.counters["lostBytes"] += loss.length
             self.damage.append(
-                {"path": printable(loss.path), "offset": loss.offset, "lostBytes": loss.length}
+                {"path": to_printable(loss.path), "offset": loss.offset, "lostBytes": loss.length}
             )
 
     def end(self) -> None:
@@ -148,7 +148,7 @@ class LoseUnsynced(Effect):
     # Writes.
 
     def _before_write(self, call: Call) -> None:
-        write, inode = requests.write_of(call), inode_of(call.link)
+        write, inode = requests.parse_write(call), read_inode(call.link)
         if write.synchronous:
             self._syncing[call.thread] = inode, None
         if self._can_undo(inode, write) and (entry := self._record(inode, write)):
@@ -166,14 +166,14 @@ class LoseUnsynced(Effect):
         Another thread may learn that a sync has completed before this call returns.
         """
         entries = self._writing[call.thread] = {}
-        for index, request in requests.submitted(call):
-            inode = inode_of(request.file.link)
+        for index, request in requests.iter_submitted(call):
+            inode = read_inode(request.file.link)
             if isinstance(request, Sync):
                 self._log.keep(inode)
             elif not self._can_undo(inode, request):
                 continue
             elif request.synchronous:
-                self._log.promise(inode, request)
+                self._log.keep_future_write(inode, request)
             elif entry := self._record(inode, request):
                 entries[index] = entry
 
@@ -190,14 +190,14 @@ class LoseUnsynced(Effect):
         path = write.file.path
         if not write.length or (write.offset or 0) < 0:
             return False
-        if not matches(path, self._path):
+        if not matches_path(path, self._path):
             self._log.keep(inode)
             return False
         self.problem = ""
         self.counters["writes"] += 1
 
         if reason := self._all_left_alone or self._left_alone.get(inode):
-            self._report(inode, path, reason)
+            self._report_unfollowed(inode, path, reason)
             return False
         if inode in self._mappings.writable:
             if self._mappings.outdated:
@@ -205,7 +205,7 @@ class LoseUnsynced(Effect):
             offset = os.stat(write.file.link).st_size if write.offset is None else write.offset
             byte_range = range(offset, offset + write.length)
             if self._all_left_alone or self._mappings.can_write(inode, byte_range):
-                self._log.keep_part(inode, byte_range)
+                self._log.keep_range(inode, byte_range)
                 return False
 
         if inode not in self._unfollowed and len(self._followed) < _MAX_REMEMBERED:
@@ -225,7 +225,7 @@ class LoseUnsynced(Effect):
     # Changes of a file's size.
 
     def _resize(self, file: str, size: int) -> None:
-        inode = inode_of(file)
+        inode = read_inode(file)
         if size >= os.stat(file).st_size:
             self._log.allow_size(inode, size)
         else:
@@ -233,25 +233,25 @@ class LoseUnsynced(Effect):
 
     def _before_truncate(self, call: Call) -> None:
         try:
-            self._resize(requests.named_file(call), call.arguments[1])
+            self._resize(requests.read_path_argument(call), call.arguments[1])
         except FileNotFoundError:  # It may lead through a link that only the container can follow.
             self._log.keep_all()
 
     def _before_fallocate(self, call: Call) -> None:
         _, mode, offset, length, *_ = call.arguments
         if mode & 0xFFFFFFFF == 0:
-            self._log.allow_size(inode_of(call.link), offset + length)
+            self._log.allow_size(read_inode(call.link), offset + length)
         elif mode & 0xFFFFFFFF != _FALLOC_KEEP_SIZE:
-            self._log.start_over(inode_of(call.link))
+            self._log.start_over(read_inode(call.link))
 
     def _after_open(self, call: Call, result: int) -> None:
         if result >= 0:
-            self._log.start_over(inode_of(OpenFile(call.thread, result).link))
+            self._log.start_over(read_inode(OpenFile(call.thread, result).link))
 
     # Syncs.
 
     def _before_fsync(self, call: Call) -> None:
-        self._syncing[call.thread] = inode_of(call.link), self._log.latest
+        self._syncing[call.thread] = read_inode(call.link), self._log.latest
 
     def _after_sync(self, call: Call, result: int) -> None:
         covered = self._syncing.pop(call.thread, None)
@@ -266,39 +266,39 @@ class LoseUnsynced(Effect):
         address, length, flags, *_ = call.arguments
         if not (flags & _MS_SYNC and self._log):
             return
-        for mapping in mappings_of(call.thread):
-            if byte_range := mapping.part(untagged(address), _whole_pages(length)):
+        for mapping in read_mappings(call.thread):
+            if byte_range := mapping.to_file_range(strip_tag(address), _round_up_to_pages(length)):
                 # Compare only inode numbers: a mapping whose name is gone may show another device than stat
                 # does.
-                candidates = (mapping.inode()[1], mapping.listed_inode[1])
-                for inode, _, _ in self._log.files():
+                candidates = (mapping.resolve_inode()[1], mapping.listed_inode[1])
+                for inode, _, _ in self._log.list_files():
                     if inode[1] in candidates:
-                        self._log.keep_part(inode, byte_range)
+                        self._log.keep_range(inode, byte_range)
 
     def _before_syncfs(self, call: Call) -> None:
-        for inode, _, link in self._log.files():
-            if file_systems.may_be_the_same(call.link, link):
+        for inode, _, link in self._log.list_files():
+            if file_systems.may_share_file_system(call.link, link):
                 self._log.keep(inode)
 
     # io_uring.
 
     def _before_ring_setup(self, call: Call) -> None:
-        if requests.setup_flags(call) & rings.SETUP_SQPOLL:
+        if requests.read_setup_flags(call) & rings.SETUP_SQPOLL:
             self._leave_all_alone(IO_URING)
 
     def _before_ring_enter(self, call: Call) -> None:
         if self._all_left_alone:
             return
-        found = rings.entered(call)
+        found = rings.read_pending_requests(call)
         if found is None:
             self._leave_all_alone(IO_URING)
             return
         for file in found.synced:
             with suppress(FileNotFoundError):  # Only this request fails.
-                self._log.keep(inode_of(file.link))
+                self._log.keep(read_inode(file.link))
         for file in found.changed:
             if file.path:
-                self._leave_alone(inode_of(file.link), file.path, IO_URING)
+                self._leave_alone(read_inode(file.link), file.path, IO_URING)
 
     # Mappings.
 
@@ -307,12 +307,12 @@ class LoseUnsynced(Effect):
         file = OpenFile(call.thread, descriptor & 0xFFFFFFFF)
         if address < 0 or not file.path:
             return
-        writable, inode = bool(protection & mmap.PROT_WRITE), inode_of(file.link)
+        writable, inode = bool(protection & mmap.PROT_WRITE), read_inode(file.link)
         self._mappings.add(
-            Mapping(call.thread, address, _whole_pages(length), writable, offset, inode, file.path)
+            Mapping(call.thread, address, _round_up_to_pages(length), writable, offset, inode, file.path)
         )
         if inode in self._mappings.writable:
-            self._leave_mapped_part_alone(inode)
+            self._leave_mapped_range_alone(inode)
 
     def _after_change_of_mapping(self, call: Call, result: int) -> None:
         if call.number in _MUNMAP:
@@ -320,29 +320,29 @@ class LoseUnsynced(Effect):
         elif result >= 0:
             self._scan()
 
-    def _leave_mapped_part_alone(self, inode: Inode) -> None:
+    def _leave_mapped_range_alone(self, inode: Inode) -> None:
         """Marks the mapped range of a file as durable, and reports the file as unfollowed.
 
         Undoing a write in that range could destroy a later write through the mapping, or leave half of a
         page.
         """
         path, byte_range = self._mappings.writable[inode]
-        self._log.keep_part(inode, byte_range)
-        self._report(inode, path, MAPPED)
+        self._log.keep_range(inode, byte_range)
+        self._report_unfollowed(inode, path, MAPPED)
 
     def _scan(self) -> None:
         """Finds what no intercepted call has shown, such as mappings and rings from before the fault."""
         found: list[Mapping] = []
-        for process, threads in tree_of(self.process).items():
+        for process, threads in read_process_tree(self.process).items():
             if any(map(rings.is_polling, threads)):
                 self._leave_all_alone(IO_URING)
             # The main thread may have ended before the others, and then it shows nothing.
-            has_ended = status_of(process).get("State", "").startswith("Z")
+            has_ended = read_status(process).get("State", "").startswith("Z")
             with suppress(OSError):
-                found += mappings_of(threads[-1] if has_ended and threads else process)
+                found += read_mappings(threads[-1] if has_ended and threads else process)
         self._mappings = KnownMappings(found)
         for inode in self._mappings.writable:
-            self._leave_mapped_part_alone(inode)
+            self._leave_mapped_range_alone(inode)
         if self._all_left_alone:
             self._report_open_files()
 
@@ -351,7 +351,7 @@ class LoseUnsynced(Effect):
     def _leave_alone(self, inode: Inode, path: str, reason: str) -> None:
         """Stops following one file: keeps its recorded writes, and reports it."""
         self._log.keep(inode)
-        self._report(inode, path, reason)
+        self._report_unfollowed(inode, path, reason)
         self._left_alone[inode] = reason
         if len(self._left_alone) > _MAX_REMEMBERED:
             self._leave_all_alone(reason)
@@ -361,22 +361,22 @@ class LoseUnsynced(Effect):
         if self._all_left_alone:
             return
         self._all_left_alone = reason
-        for inode, path, _ in self._log.files():
-            self._report(inode, path, reason)
+        for inode, path, _ in self._log.list_files():
+            self._report_unfollowed(inode, path, reason)
         self._log.keep_all()
         self._followed.clear()
         self.counters["followedFiles"] = 0
         self._report_open_files()
 
     def _report_open_files(self) -> None:
-        for process in tree_of(self.process):
-            for file in syscalls.open_files(process):
+        for process in read_process_tree(self.process):
+            for file in syscalls.list_open_files(process):
                 with suppress(OSError):
                     if file.path and file.position_and_flags[1] & os.O_ACCMODE != os.O_RDONLY:
-                        self._report(inode_of(file.link), file.path, self._all_left_alone)
+                        self._report_unfollowed(read_inode(file.link), file.path, self._all_left_alone)
 
-    def _report(self, inode: Inode, path: str, reason: str) -> None:
-        if not matches(path, self._path):
+    def _report_unfollowed(self, inode: Inode, path: str, reason: str) -> None:
+        if not matches_path(path, self._path):
             return
         self.problem = ""  # The fault does all that it can. Whether that is enough is for the judge to say.
         if len(self._unfollowed) < _MAX_REMEMBERED:
@@ -386,15 +386,17 @@ class LoseUnsynced(Effect):
         self.counters["unfollowedFiles"] = len(self._unfollowed)
         if path not in self._reported and len(self._reported) < MAX_REPORTED:
             self._reported.add(path)
-            self.unfollowed.append({"path": printable(path), "reason": reason})
+            self.unfollowed.append({"path": to_printable(path), "reason": reason})
 
 
-def _by_number(*handlers: tuple[frozenset[int], Callable[..., None]]) -> dict[int, Callable[..., None]]:
+def _index_by_call_number(
+    *handlers: tuple[frozenset[int], Callable[..., None]],
+) -> dict[int, Callable[..., None]]:
     by_number: dict[int, Callable[..., None]] = {}
     for call_numbers, handler in handlers:
         by_number.update(dict.fromkeys(call_numbers, handler))
     return by_number
 
 
-def _whole_pages(length: int) -> int:
+def _round_up_to_pages(length: int) -> int:
     return length + -length % mmap.PAGESIZE

@@ -19,18 +19,18 @@ def syncs_every_write(descriptor: int) -> bool:
     return False
 
 
-def may_be_the_same(one: str, other: str) -> bool:
+def may_share_file_system(one: str, other: str) -> bool:
     """Returns whether a syncfs of one file may reach the other.
 
     Some file systems show several device numbers.
     """
     if os.stat(one).st_dev == os.stat(other).st_dev:
         return True
-    types = {_type(one), _type(other)}
+    types = {_read_file_system_type(one), _read_file_system_type(other)}
     return _OVERLAYFS in types or types in ({_BTRFS}, {_BCACHEFS})
 
 
-def _type(path: str) -> int:
+def _read_file_system_type(path: str) -> int:
     status = (ctypes.c_ulong * 16)()  # struct statfs, which begins with f_type
     if _libc.statfs(os.fsencode(path), status):
         number = ctypes.get_errno()

@@ -23,7 +23,7 @@ class Mapping(NamedTuple):
     listed_inode: Inode
     path: str
 
-    def inode(self) -> Inode:
+    def resolve_inode(self) -> Inode:
         """Returns the file's inode as stat reports it.
 
         On overlayfs and btrfs, /proc/PID/maps lists another device.
@@ -34,14 +34,14 @@ class Mapping(NamedTuple):
                 return status.st_dev, status.st_ino
         return self.listed_inode
 
-    def part(self, address: int, length: int) -> range:
+    def to_file_range(self, address: int, length: int) -> range:
         """Returns the file offsets that these addresses map. The range is empty outside the mapping."""
         first = max(address - self.address, 0)
         last = min(address + length - self.address, self.length)
         return range(self.offset + first, self.offset + last)
 
 
-def mappings_of(thread: int) -> list[Mapping]:
+def read_mappings(thread: int) -> list[Mapping]:
     """Returns a thread's shared mappings of files on disk. Raises OSError."""
     with open(f"/proc/{thread}/maps", "rb") as maps:
         lines = _SHARED.findall(maps.read())
@@ -72,20 +72,20 @@ class KnownMappings:
     def add(self, mapping: Mapping) -> None:
         self._addresses.add((mapping.address, mapping.address + mapping.length))
         if mapping.writable and not mapping.path.endswith(" (deleted)"):
-            inode = mapping.inode()
+            inode = mapping.resolve_inode()
             start, stop = mapping.offset, mapping.offset + mapping.length
             if inode in self.writable:
                 _, known = self.writable[inode]
                 start, stop = min(start, known.start), max(stop, known.stop)
             self.writable[inode] = mapping.path, range(start, stop)
 
-    def any_at(self, address: int, length: int) -> bool:
+    def has_mapping_at(self, address: int, length: int) -> bool:
         """Returns whether any process has a shared mapping that overlaps these addresses."""
         return any(start < address + max(length, 1) and address < end for start, end in self._addresses)
 
-    def can_write(self, inode: Inode, part: range) -> bool:
+    def can_write(self, inode: Inode, byte_range: range) -> bool:
         """Returns whether a writable mapping may cover any of these offsets of the file."""
         if inode not in self.writable:
             return False
         _, mapped = self.writable[inode]
-        return mapped.start < part.stop and part.start < mapped.stop
+        return mapped.start < byte_range.stop and byte_range.start < mapped.stop

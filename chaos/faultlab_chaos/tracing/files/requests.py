@@ -13,10 +13,12 @@ from faultlab_chaos.linux_calls import RWF_DSYNC, RWF_SYNC
 from faultlab_chaos.tracing import syscalls
 from faultlab_chaos.tracing.syscalls import Call, OpenFile
 
-COPIES = syscalls.numbers("sendfile", "splice", "copy_file_range")
-_SENDFILE = syscalls.numbers("sendfile")
-_OPENAT2 = syscalls.numbers("openat2")
-_FLAGS_ARGUMENT = dict.fromkeys(syscalls.numbers("open"), 1) | dict.fromkeys(syscalls.numbers("openat"), 2)
+COPIES = syscalls.look_up_numbers("sendfile", "splice", "copy_file_range")
+_SENDFILE = syscalls.look_up_numbers("sendfile")
+_OPENAT2 = syscalls.look_up_numbers("openat2")
+_FLAGS_ARGUMENT = dict.fromkeys(syscalls.look_up_numbers("open"), 1) | dict.fromkeys(
+    syscalls.look_up_numbers("openat"), 2
+)
 
 _MAX_VECTORS = 1024
 _MAX_IOCBS = 65536
@@ -40,7 +42,7 @@ class Sync(NamedTuple):
     file: OpenFile
 
 
-def write_of(call: Call) -> Write:
+def parse_write(call: Call) -> Write:
     """Returns the write that a call of `syscalls.WRITES` or `COPIES` requests."""
     _, address, count, fourth, fifth, _ = call.arguments
     if call.number in _SENDFILE:
@@ -50,12 +52,12 @@ def write_of(call: Call) -> Write:
         return _make_write(call, offset, fifth)
 
     is_vectored = call.number not in (syscalls.WRITE, syscalls.PWRITE)
-    length = _length_of_vectors(call.thread, address, count) if is_vectored else count
+    length = _sum_vector_lengths(call.thread, address, count) if is_vectored else count
     has_offset = call.number not in (syscalls.WRITE, syscalls.WRITEV) and fourth >= 0
     return _make_write(call, fourth if has_offset else None, length, call.write_flags)
 
 
-def submitted(call: Call) -> Iterator[tuple[int, Write | Sync]]:
+def iter_submitted(call: Call) -> Iterator[tuple[int, Write | Sync]]:
     """Yields the writes and syncs of an io_submit, each with its index.
 
     Stops where the kernel will stop too.
@@ -70,7 +72,7 @@ def submitted(call: Call) -> Iterator[tuple[int, Write | Sync]]:
                 yield index, Sync(file)
             elif opcode in (_AIO_PWRITE, _AIO_PWRITEV) and offset >= 0:
                 if opcode == _AIO_PWRITEV:
-                    length = _length_of_vectors(call.thread, address, length)
+                    length = _sum_vector_lengths(call.thread, address, length)
                 yield index, _make_write(file, offset, length, flags)
     except OSError as error:
         if error.errno not in (errno.EFAULT, errno.ENOENT):  # A bad address, or a closed descriptor.
@@ -86,13 +88,13 @@ def truncates(call: Call) -> bool:
     return True  # creat
 
 
-def named_file(call: Call) -> str:
+def read_path_argument(call: Call) -> str:
     """Returns the path in the call's first argument, as a path under /proc that the tracer can reach."""
-    name = os.fsdecode(_read(call.thread, call.arguments[0], _MAX_PATH, least=1).partition(b"\0")[0])
+    name = os.fsdecode(_read(call.thread, call.arguments[0], _MAX_PATH, min_length=1).partition(b"\0")[0])
     return f"/proc/{call.thread}/{'root' if name.startswith('/') else 'cwd'}/{name}"
 
 
-def setup_flags(call: Call) -> int:
+def read_setup_flags(call: Call) -> int:
     """Returns the flags of an io_uring_setup call."""
     return _read_number(call.thread, call.arguments[1] + 8) & 0xFFFFFFFF
 
@@ -114,7 +116,7 @@ def _make_write(file: OpenFile, offset: int | None, length: int, flags: int = 0)
     return Write(file, offset, length % 2**64, synchronous)
 
 
-def _length_of_vectors(thread: int, address: int, count: int) -> int:
+def _sum_vector_lengths(thread: int, address: int, count: int) -> int:
     vectors = _read(thread, address, 16 * min(count & 0xFFFFFFFF, _MAX_VECTORS))
     return sum(length for (length,) in struct.iter_unpack("8xQ", vectors))
 
@@ -123,12 +125,12 @@ def _read_number(thread: int, address: int) -> int:
     return int.from_bytes(_read(thread, address, 8), "little", signed=True)
 
 
-def _read(thread: int, address: int, length: int, least: int | None = None) -> bytes:
+def _read(thread: int, address: int, length: int, min_length: int | None = None) -> bytes:
     with open(f"/proc/{thread}/mem", "rb", buffering=0) as memory:
         try:
-            content = os.pread(memory.fileno(), length, syscalls.untagged(address))
+            content = os.pread(memory.fileno(), length, syscalls.strip_tag(address))
         except OSError:
             content = b""
-    if len(content) < (length if least is None else least):
+    if len(content) < (length if min_length is None else min_length):
         raise OSError(errno.EFAULT, os.strerror(errno.EFAULT))
     return content

@@ -17,18 +17,18 @@ _COUNT = re.compile(rb"^SQEs:\t(\d+)$", re.MULTILINE)
 _REQUEST = re.compile(rb"^ *\d+: opcode:([A-Z]\w*), fd:(-?\d+), flags:([0-9a-f]+),", re.MULTILINE)
 
 
-class Requests(NamedTuple):
+class RingRequests(NamedTuple):
     synced: list[OpenFile]
     changed: list[OpenFile]
     """The files that are changed. The description has no lengths, so these changes cannot be undone."""
 
 
-def entered(call: Call) -> Requests | None:
+def read_pending_requests(call: Call) -> RingRequests | None:
     """Returns the files that an io_uring_enter will sync or change, or None if that is unknown.
 
     Raises OSError.
     """
-    found = Requests([], [])
+    found = RingRequests([], [])
     _, to_submit, _, flags, *_ = call.arguments
     if not to_submit & 0xFFFFFFFF:
         return found

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from faultlab_chaos.tracing.files.file_systems import syncs_every_write
 from faultlab_chaos.tracing.files.requests import Write
-from faultlab_chaos.tracing.syscalls import Inode, OpenFile, inode_of
+from faultlab_chaos.tracing.syscalls import Inode, OpenFile, read_inode
 
 MAX_FILES = 64
 MAX_BYTES = 8 * 2**20
@@ -25,9 +25,11 @@ class Entry:
 
     __slots__ = ("inode", "length", "number", "offset", "replaced", "size_before")
 
-    def __init__(self, inode: Inode, number: int, part: range, replaced: bytes, size_before: int) -> None:
+    def __init__(
+        self, inode: Inode, number: int, byte_range: range, replaced: bytes, size_before: int
+    ) -> None:
         self.inode, self.number = inode, number
-        self.offset, self.length = part.start, part.stop - part.start
+        self.offset, self.length = byte_range.start, byte_range.stop - byte_range.start
         self.replaced, self.size_before = replaced, size_before
 
     @property
@@ -75,7 +77,7 @@ class UndoLog:
     def __bool__(self) -> bool:
         return bool(self._files)
 
-    def files(self) -> list[tuple[Inode, str, str]]:
+    def list_files(self) -> list[tuple[Inode, str, str]]:
         """Returns each file with entries as (inode, path in the container, path for the tracer)."""
         return [(inode, file.path, f"/proc/self/fd/{file.descriptor}") for inode, file in self._files.items()]
 
@@ -91,7 +93,7 @@ class UndoLog:
         if is_new:
             self._files[inode] = _File(write.file)
         file = self._files[inode]
-        if inode_of(file.descriptor) != inode:
+        if read_inode(file.descriptor) != inode:
             raise OSError("another thread has replaced the descriptor")
 
         size = file.size
@@ -131,7 +133,7 @@ class UndoLog:
         if file := self._files.get(inode):
             file.max_size = max(file.max_size, size)
 
-    def promise(self, inode: Inode, write: Write) -> None:
+    def keep_future_write(self, inode: Inode, write: Write) -> None:
         """Keeps a synchronous write that happens at some time after its call has returned. Raises OSError.
 
         Until the file has grown to the end of that write, later writes are kept too, because undoing them
@@ -159,12 +161,12 @@ class UndoLog:
         if not file.entries:
             os.close(self._files.pop(inode).descriptor)
 
-    def keep_part(self, inode: Inode, part: range) -> None:
+    def keep_range(self, inode: Inode, byte_range: range) -> None:
         """Counts these bytes as durable, with every write whose undoing would reach them. Raises OSError."""
         file = self._files.get(inode)
         if file is None:
             return
-        start, stop = part.start, part.stop
+        start, stop = byte_range.start, byte_range.stop
         remaining: deque[Entry] = deque()
         for entry in reversed(file.entries):
             overlaps = entry.offset < stop and start < entry.end
@@ -191,14 +193,14 @@ class UndoLog:
         losses: list[Loss] = []
         for file in self._files.values():
             with suppress(OSError):
-                if lost := _undo(file):
+                if lost := _undo_file(file):
                     offset = min(entry.offset for entry in lost)
                     losses.append(Loss(file.path, offset, len(lost), sum(entry.length for entry in lost)))
         self.keep_all()
         return losses
 
 
-def _undo(file: _File) -> list[Entry]:
+def _undo_file(file: _File) -> list[Entry]:
     """Undoes one file's entries, newest first, and returns those that had changed something."""
     if not os.fstat(file.descriptor).st_nlink or file.extended_by_others:
         return []

@@ -2,10 +2,10 @@
 
 from typing import Final
 
-from faultlab_operator.faults.clock.clocks import OBSTACLES, choose, injections, prove, targets_of
+from faultlab_operator.faults.clock.clocks import OBSTACLES, choose, get_targets, injections, prove
 from faultlab_operator.faults.clock.resource import ClockFault
 from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction, Verb
-from faultlab_operator.faults.traced.serving import check_again
+from faultlab_operator.faults.traced.serving import recheck_serving
 
 _VERB: Final = Verb("shift the clocks of", "shifts the clocks of", "shifted the clocks of")
 
@@ -15,10 +15,10 @@ FAULT: Final = FaultKind(
     verb_for=lambda fault: _VERB._replace(manner=f"({fault.spec.effect}) {fault.spec.timing}".rstrip()),
     needs="clock",
     choose=choose,
-    touches=targets_of,
+    touches=get_targets,
     injections=injections,
     prove=prove,
-    measure=check_again,
+    measure=recheck_serving,
     obstacles=OBSTACLES,
     makes=lambda _: "clock shifted",
     nemesis=(

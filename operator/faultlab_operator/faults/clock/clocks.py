@@ -7,11 +7,11 @@ from faultlab_chaos.contract.wire import AnyInjection, ClockInjection
 from faultlab_operator.faults.clock.resource import ClockFault
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import choose_containers
-from faultlab_operator.faults.traced.counters import by_node
-from faultlab_operator.faults.traced.moments import onsets
-from faultlab_operator.faults.traced.serving import unless_missed
+from faultlab_operator.faults.traced.counters import group_targets_by_node
+from faultlab_operator.faults.traced.moments import extract_onsets
+from faultlab_operator.faults.traced.serving import withdraw_if_missed
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
@@ -33,11 +33,11 @@ def choose(fault: ClockFault, scope: Scope, others: tuple[ClockFault, ...]) -> N
             )
 
 
-def targets_of(fault: ClockFault) -> frozenset[str]:
+def get_targets(fault: ClockFault) -> frozenset[str]:
     return frozenset(fault.status.targets)
 
 
-def injections(fault: ClockFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
+def injections(fault: ClockFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     return {
         node: ClockInjection(
             fault.id,
@@ -49,7 +49,7 @@ def injections(fault: ClockFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInj
             drift_ppm=fault.spec.runs_ppm,
             trigger=fault.spec.trigger(fault.status),
         )
-        for node, refs in by_node(fault.status, pods).items()
+        for node, refs in group_targets_by_node(fault.status, pods).items()
     }
 
 
@@ -59,19 +59,19 @@ async def prove(agents: "Agents", fault: ClockFault, scope: Scope, active: bool)
     Raises AgentError.
     """
     states = await agents.states(
-        fault.id, [pod for name, pod in scope.pods.items() if name in targets_of(fault)]
+        fault.id, [pod for name, pod in scope.pods.items() if name in get_targets(fault)]
     )
     problems = [f"{name}: {state.message}" for name, state in sorted(states.items()) if state.message]
     if not active:
         remaining = "; ".join(problems) or ", ".join(sorted(states))
         return Proof(not remaining, remaining or _describe_heal(fault))
-    problems += [f"no agent reported the clocks of {name}" for name in targets_of(fault) - states.keys()]
+    problems += [f"no agent reported the clocks of {name}" for name in get_targets(fault) - states.keys()]
     proof = Proof(
         not problems,
         "; ".join(problems) or f"{fault.status.shown}: {_describe(fault)}, as measured on their clocks",
-        onsets(states.values()),
+        extract_onsets(states.values()),
     )
-    return await unless_missed(agents, fault, scope, proof)
+    return await withdraw_if_missed(agents, fault, scope, proof)
 
 
 def _describe_heal(fault: ClockFault) -> str:

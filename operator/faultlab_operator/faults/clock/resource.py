@@ -9,7 +9,7 @@ from faultlab_operator.faults.resource import (
     ContainerStatus,
     FaultResource,
 )
-from faultlab_operator.faults.traced.moments import MomentSpec
+from faultlab_operator.faults.traced.moments import TriggeredSpec
 from faultlab_operator.resources.base import Column, Rule, worded
 from faultlab_operator.resources.duration import PATTERN, Duration
 
@@ -26,11 +26,11 @@ Jump = Annotated[
 _JUMP_CEL: Final = PATTERN.replace("^", "^-?").replace("\\", "\\\\")
 
 
-def _wall() -> list[ClockName]:
+def _default_clocks() -> list[ClockName]:
     return ["wall"]
 
 
-class ClockFaultSpec(MomentSpec):
+class ClockFaultSpec(TriggeredSpec):
     """Which clocks are shifted, and how."""
 
     jump: Jump | None = Field(
@@ -44,7 +44,7 @@ class ClockFaultSpec(MomentSpec):
     )
     freeze: bool = Field(default=False, description="Stops the clocks.")
     clocks: list[ClockName] = Field(
-        default_factory=_wall,
+        default_factory=_default_clocks,
         min_length=1,
         max_length=2,
         description="wall: the time of day. monotonic: what programs measure leases and timeouts with; it "
@@ -52,7 +52,7 @@ class ClockFaultSpec(MomentSpec):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        *MomentSpec.rules,
+        *TriggeredSpec.rules,
         Rule(
             "(has(self.jump) ? 1 : 0) + (has(self.driftPpm) ? 1 : 0) + (self.freeze ? 1 : 0) == 1",
             "write one of jump: 1h, driftPpm: 50000 and freeze: true",
@@ -118,4 +118,4 @@ class ClockFault(FaultResource):
 
     @property
     def refutation(self) -> str:
-        return self.status.still_serving.in_words() if self.status.still_serving else ""
+        return self.status.still_serving.describe() if self.status.still_serving else ""

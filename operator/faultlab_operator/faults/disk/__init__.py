@@ -3,12 +3,12 @@
 from typing import Any, Final
 
 from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction, Verb
-from faultlab_operator.faults.disk.disks import choose, injections, label, verb_for
+from faultlab_operator.faults.disk.disks import choose, get_label, injections, verb_for
 from faultlab_operator.faults.disk.resource import DiskFault
-from faultlab_operator.faults.traced.counters import measure, prove, targets_of
+from faultlab_operator.faults.traced.counters import get_targets, measure, prove
 
 
-def _spec(members: list[str], **action: object) -> dict[str, Any]:
+def _make_spec(members: list[str], **action: object) -> dict[str, Any]:
     return {"target": {"members": members}, "action": action}
 
 
@@ -17,22 +17,24 @@ FAULT: Final = FaultKind(
     verb=Verb("disturb the disk of", "disturbs the disk of", "disturbed the disk of"),
     needs="disk",
     choose=choose,
-    touches=targets_of,
+    touches=get_targets,
     injections=injections,
     prove=prove,
     measure=measure,
-    makes=label,
+    makes=get_label,
     verb_for=verb_for,
     gestures=(
-        UiAction("slowDisk", "Slow disk", "member", lambda member: _spec([member], slow="200ms")),
-        UiAction("fullDisk", "Full disk", "member", lambda member: _spec([member], full=True)),
+        UiAction("slowDisk", "Slow disk", "member", lambda member: _make_spec([member], slow="200ms")),
+        UiAction("fullDisk", "Full disk", "member", lambda member: _make_spec([member], full=True)),
     ),
     nemesis=(
-        NemesisFault("slowDisk", lambda members, rng: _spec(members, slow=f"{rng.randint(20, 200)}ms")),
-        NemesisFault("fullDisk", lambda members, _: _spec(members, full=True)),
-        NemesisFault("fsyncError", lambda members, _: _spec(members, error="EIO")),
+        NemesisFault("slowDisk", lambda members, rng: _make_spec(members, slow=f"{rng.randint(20, 200)}ms")),
+        NemesisFault("fullDisk", lambda members, _: _make_spec(members, full=True)),
+        NemesisFault("fsyncError", lambda members, _: _make_spec(members, error="EIO")),
         NemesisFault(
-            "flipBits", lambda members, _: _spec(members, flipBits=1) | {"path": "/"}, needs_checksums=True
+            "flipBits",
+            lambda members, _: _make_spec(members, flipBits=1) | {"path": "/"},
+            needs_checksums=True,
         ),
     ),
 )

@@ -10,9 +10,9 @@ from faultlab_operator.common.formatting import format_count, with_containers
 from faultlab_operator.faults.contract import LEASE_MS, Scope, Verb
 from faultlab_operator.faults.disk.resource import DiskFault
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import choose_containers
-from faultlab_operator.faults.traced.counters import by_node
+from faultlab_operator.faults.traced.counters import group_targets_by_node
 
 
 def choose(fault: DiskFault, scope: Scope, _others: tuple[DiskFault, ...]) -> None:
@@ -20,7 +20,7 @@ def choose(fault: DiskFault, scope: Scope, _others: tuple[DiskFault, ...]) -> No
     spec = fault.spec
     choose_containers(spec, fault.status, scope)
     for name in fault.status.targets if spec.action.flip_bits else ():
-        if name in scope.pods and not _volumes(fault, scope.pods[name]):
+        if name in scope.pods and not _find_matching_volumes(fault, scope.pods[name]):
             volumes = ", ".join(scope.pods[name].volumes) or "it has none"
             (target_name,) = with_containers([name], fault.status.container_names)
             raise Refusal(
@@ -30,19 +30,24 @@ def choose(fault: DiskFault, scope: Scope, _others: tuple[DiskFault, ...]) -> No
             )
 
 
-def _volumes(fault: DiskFault, at: PodAt) -> tuple[str, ...]:
+def _find_matching_volumes(fault: DiskFault, pod: PodLocation) -> tuple[str, ...]:
     """Returns the pod's volumes that can contain a matching file."""
     prefix = re.split(r"[*?\[]", f"{(fault.spec.path or '').rstrip('/')}/")[0]
     return tuple(
-        volume for volume in at.volumes if f"{volume}/".startswith(prefix) or prefix.startswith(f"{volume}/")
+        volume for volume in pod.volumes if f"{volume}/".startswith(prefix) or prefix.startswith(f"{volume}/")
     )
 
 
-def injections(fault: DiskFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
-    return {node: _injection(fault, refs, pods) for node, refs in by_node(fault.status, pods).items()}
+def injections(fault: DiskFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
+    return {
+        node: _make_injection(fault, refs, pods)
+        for node, refs in group_targets_by_node(fault.status, pods).items()
+    }
 
 
-def _injection(fault: DiskFault, refs: tuple[PodRef, ...], pods: Mapping[str, PodAt]) -> DiskInjection:
+def _make_injection(
+    fault: DiskFault, refs: tuple[PodRef, ...], pods: Mapping[str, PodLocation]
+) -> DiskInjection:
     spec, status, action = fault.spec, fault.status, fault.spec.action
     common = DiskInjection(
         fault.id,
@@ -65,7 +70,7 @@ def _injection(fault: DiskFault, refs: tuple[PodRef, ...], pods: Mapping[str, Po
         action="flipBits",
         bits=action.flip_bits,
         every_ms=round(spec.every.ms) if spec.every else 0,
-        volumes={ref.name: _volumes(fault, pods[ref.name]) for ref in refs},
+        volumes={ref.name: _find_matching_volumes(fault, pods[ref.name]) for ref in refs},
         flipped={ref.name: int(status.totals(ref.name)["flippedBits"]) for ref in refs},
     )
 
@@ -88,7 +93,7 @@ def verb_for(fault: DiskFault) -> Verb:
     return Verb(do, does, done, f"{manner} {spec.timing}".strip())
 
 
-def label(fault: DiskFault) -> str:
+def get_label(fault: DiskFault) -> str:
     """Returns the label that the web UI shows on affected members."""
     action = fault.spec.action
     labels = {

@@ -11,7 +11,7 @@ from faultlab_chaos.contract.wire import MAX_DAMAGE, MAX_UNFOLLOWED, InjectionSt
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
-from faultlab_operator.faults.traced.moments import MomentSpec
+from faultlab_operator.faults.traced.moments import TriggeredSpec
 from faultlab_operator.resources.base import Column, Model, Rule, ShownName, worded
 from faultlab_operator.resources.duration import Duration, cel_pattern
 
@@ -24,7 +24,7 @@ FilePattern = Annotated[
 ]
 
 
-def _between(field: str, minimum: str) -> Rule:
+def _make_duration_rule(field: str, minimum: str) -> Rule:
     """Returns the CEL rule that a duration field is between `minimum` and one hour."""
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
@@ -56,11 +56,11 @@ class DiskAction(Model):
             "(self.loseUnsynced ? 1 : 0) + (has(self.flipBits) ? 1 : 0) == 1",
             "write one of slow: 200ms, error: EIO, full: true, loseUnsynced: true and flipBits: 1",
         ),
-        _between("slow", "1ms"),
+        _make_duration_rule("slow", "1ms"),
     )
 
 
-class DiskFaultSpec(MomentSpec):
+class DiskFaultSpec(TriggeredSpec):
     """Whose files are affected, and how."""
 
     first: ClassVar[tuple[str, ...]] = ("selector", "target", "action")
@@ -90,7 +90,7 @@ class DiskFaultSpec(MomentSpec):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        *MomentSpec.rules,
+        *TriggeredSpec.rules,
         Rule(
             "has(self.action.slow) || has(self.action.error) || !(has(self.calls) || has(self.percent))",
             "calls and percent belong to the actions slow and error: write one of those, or leave them out",
@@ -104,7 +104,7 @@ class DiskFaultSpec(MomentSpec):
             "every belongs to the action flipBits: write that, or leave every out",
         ),
         Rule("!has(self.path) || !self.path.contains('..')", "write a path without .., such as /data"),
-        _between("every", "100ms"),
+        _make_duration_rule("every", "100ms"),
     )
 
     @property
@@ -160,7 +160,7 @@ class DiskFaultStatus(CountedStatus):
         "cannot follow.",
     )
 
-    def unfollowed_of(self, member: str) -> list[UnfollowedFile]:
+    def list_unfollowed(self, member: str) -> list[UnfollowedFile]:
         return [file for file in self.unfollowed if file.member == member]
 
     def record(self, state: InjectionState) -> None:
@@ -174,7 +174,7 @@ class DiskFaultStatus(CountedStatus):
         if any(counts.get("crashes") for counts in counters):
             self.dropped_bytes = int(sum(counts.get("lostBytes", 0) for counts in counters))
         for file in state.unfollowed:
-            known_paths = [known.path for known in self.unfollowed_of(member)]
+            known_paths = [known.path for known in self.list_unfollowed(member)]
             has_room = len(known_paths) < MAX_UNFOLLOWED and len(self.unfollowed) < MAX_LISTED_FILES
             if has_room and file.path not in known_paths:
                 self.unfollowed = [*self.unfollowed, UnfollowedFile(member=member, **asdict(file))]
@@ -196,10 +196,13 @@ class DiskFault(CountedFault):
         if not self.spec.action.lose_unsynced:
             return ()
         return tuple(
-            map(self._power_failure, sorted({measurement.member for measurement in self.status.measurements}))
+            map(
+                self._make_power_failure,
+                sorted({measurement.member for measurement in self.status.measurements}),
+            )
         )
 
-    def _power_failure(self, member: str) -> PowerFailure:
+    def _make_power_failure(self, member: str) -> PowerFailure:
         totals = self.status.totals(member)
         # What a container writes after its restart does not make up for the crash before it.
         followed = totals["followedCrashes" if totals["crashes"] else "followedFiles"]
@@ -210,12 +213,12 @@ class DiskFault(CountedFault):
             dropped_bytes=int(totals["lostBytes"]),
             followed_none=bool(totals["unfollowedFiles"]) and not followed,
             unfollowed=tuple(
-                FileLeftAlone(file.path, file.reason) for file in self.status.unfollowed_of(member)
+                FileLeftAlone(file.path, file.reason) for file in self.status.list_unfollowed(member)
             ),
         )
 
     def describe(self, member: str) -> str:
-        files = self.status.unfollowed_of(member)
+        files = self.status.list_unfollowed(member)
         if not files:
             return super().describe(member)
         others = " and other files" if len(files) > 1 else ""
@@ -224,8 +227,8 @@ class DiskFault(CountedFault):
     def summarize(self, totals: Mapping[str, float]) -> str:
         action = self.spec.action
 
-        def count(name: str, singular: str, more: str = "") -> str:
-            return format_count(int(totals[name]), singular, more)
+        def count(name: str, singular: str, plural: str = "") -> str:
+            return format_count(int(totals[name]), singular, plural)
 
         if action.flip_bits:
             return f"{count('flippedBits', 'bit')} flipped"

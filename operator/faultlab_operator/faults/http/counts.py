@@ -8,7 +8,7 @@ from faultlab_chaos.contract.wire import RelayReport
 from faultlab_operator.common.formatting import byte_size, format_count
 
 
-def total(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
+def sum_reports(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
     """Sums up (pod name, report) pairs. A pod may have several successive reports."""
     reports = [report for _, report in by_pod]
     skipped: Counter[str] = Counter()

@@ -19,14 +19,14 @@ from faultlab_operator.faults.http.resource import (
     RelayCount,
     RequestCounts,
 )
-from faultlab_operator.faults.http.selection import note_addresses
+from faultlab_operator.faults.http.selection import update_addresses
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
 
 
 async def measure(agents: "Agents", fault: HttpFault, scope: Scope) -> None:
-    note_addresses(fault, scope)
+    update_addresses(fault, scope)
     await _collect(agents, fault, scope)
 
 

@@ -10,7 +10,7 @@ from faultlab_chaos.contract.http import MAX_BODY
 from faultlab_chaos.contract.wire import RelayReport
 from faultlab_operator.common.formatting import names
 from faultlab_operator.common.workloads import few
-from faultlab_operator.faults.http.counts import total
+from faultlab_operator.faults.http.counts import sum_reports
 from faultlab_operator.faults.resource import (
     CHOSEN,
     MAX_TRACKED,
@@ -48,16 +48,16 @@ GRPC_STATUSES: Final = (
 """The names of gRPC's status codes, in the order of their numbers."""
 
 
-def _number_or_name(of_number: str, of_name: str, message: str) -> WithJsonSchema:
+def _make_int_or_string_schema(number_condition: str, name_condition: str, message: str) -> WithJsonSchema:
     """Returns the schema of a field that takes a number or a name, with a CEL condition for each."""
-    rule = {"rule": f"type(self) == int ? {of_number} : {of_name}", "message": message}
+    rule = {"rule": f"type(self) == int ? {number_condition} : {name_condition}", "message": message}
     schema: dict[str, Any] = {"x-kubernetes-int-or-string": True, "x-kubernetes-validations": [rule]}
     return WithJsonSchema(schema | {"maxLength": 32})
 
 
 Port = Annotated[
     int | str,
-    _number_or_name(
+    _make_int_or_string_schema(
         "self >= 1 && self <= 65535",
         "self.matches('[a-z]')",
         "write a port from 1 to 65535 without quotes, or the name of a container's port, such as http",
@@ -65,7 +65,7 @@ Port = Annotated[
 ]
 GrpcStatus = Annotated[
     int | str,
-    _number_or_name(
+    _make_int_or_string_schema(
         f"self >= 1 && self <= {len(GRPC_STATUSES) - 1}",
         f"self in {list(GRPC_STATUSES[1:])}",
         f"write a gRPC status from 1 to {len(GRPC_STATUSES) - 1}, or its name, such as 14 or UNAVAILABLE",
@@ -253,7 +253,7 @@ class RelayCount(Model):
     cpu_percent: int = Field(description="The relay's use of one core.")
     lost: bool = Field(description="Whether the relay or its agent ended unexpectedly.")
 
-    def report(self) -> RelayReport:
+    def to_report(self) -> RelayReport:
         return msgspec.convert(self.wire(), RelayReport)
 
 
@@ -294,7 +294,7 @@ class HttpFaultStatus(TargetedStatus):
 
     @property
     def http_counts(self) -> HttpCounts | None:
-        return total([(relay.pod, relay.report()) for relay in self.relays]) if self.relays else None
+        return sum_reports([(relay.pod, relay.to_report()) for relay in self.relays]) if self.relays else None
 
 
 class HttpFault(FaultResource):

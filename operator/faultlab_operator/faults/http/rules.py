@@ -11,16 +11,16 @@ from faultlab_operator.faults.contract import Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.http.resource import GRPC_STATUSES, HttpFault, HttpFaultSpec, Match
 
-_MAX_SHOWN_PATH = 100
+_MAX_DISPLAYED_PATH = 100
 
 
-def match_of(spec: HttpFaultSpec, caller_addresses: Sequence[str]) -> HttpMatch:
+def make_match(spec: HttpFaultSpec, caller_addresses: Sequence[str]) -> HttpMatch:
     match = spec.match or Match()
     callers = None if spec.callers is None else tuple(caller_addresses)
     return HttpMatch(match.method, match.path, match.headers or {}, callers, spec.probes)
 
 
-def effects_of(spec: HttpFaultSpec) -> HttpEffects:
+def make_effects(spec: HttpFaultSpec) -> HttpEffects:
     """Returns the relay's effects for the spec.
 
     Raises Refusal for what the resource's schema cannot check: headers, and the patch's syntax.
@@ -31,7 +31,7 @@ def effects_of(spec: HttpFaultSpec) -> HttpEffects:
         "jitterMs": delay.jitter.ms if delay and delay.jitter else 0,
         "reset": spec.reset,
         "statusCode": spec.status_code,
-        "grpcStatus": _grpc_number(spec),
+        "grpcStatus": _get_grpc_status_number(spec),
         "body": spec.body,
         "patch": spec.patch,
         "headers": spec.headers or {},
@@ -48,13 +48,13 @@ def effects_of(spec: HttpFaultSpec) -> HttpEffects:
         ) from error
 
 
-def rule_of(fault: HttpFault) -> HttpRule:
+def make_rule(fault: HttpFault) -> HttpRule:
     spec, status = fault.spec, fault.status
-    match = match_of(spec, status.caller_addresses)
-    return HttpRule(fault.id, effects_of(spec), match, spec.stage, spec.percent, status.seed or 0)
+    match = make_match(spec, status.caller_addresses)
+    return HttpRule(fault.id, make_effects(spec), match, spec.stage, spec.percent, status.seed or 0)
 
 
-def _grpc_number(spec: HttpFaultSpec) -> int | None:
+def _get_grpc_status_number(spec: HttpFaultSpec) -> int | None:
     return GRPC_STATUSES.index(spec.grpc_status) if isinstance(spec.grpc_status, str) else spec.grpc_status
 
 
@@ -73,7 +73,7 @@ def verb_for(fault: HttpFault) -> Verb:
         forms = ("delay", "delays", "delayed")
     share = "" if spec.percent == 100 else f"{spec.percent:g}% of "
     do, does, done = (f"{form} {share}{describe_match(spec)} to" for form in forms)
-    details = _details(spec)
+    details = _list_details(spec)
     return Verb(do, does, done, f"({', '.join(details)})" if details else "")
 
 
@@ -83,12 +83,12 @@ def describe_match(spec: HttpFaultSpec) -> str:
     Queries and the values of headers may be secrets, and are left out.
     """
     match, callers = spec.match or Match(), spec.callers
-    path = Masker().mask((match.path or "").partition("?")[0])[:_MAX_SHOWN_PATH]
+    path = Masker().mask((match.path or "").partition("?")[0])[:_MAX_DISPLAYED_PATH]
     description = f"{match.method or ''} {path or 'requests'}".strip()
     if path and not match.method:
         description = f"requests for {path}"
     if match.headers:
-        description += f" with {names(sorted(match.headers))}"[:_MAX_SHOWN_PATH]
+        description += f" with {names(sorted(match.headers))}"[:_MAX_DISPLAYED_PATH]
     if callers is not None:
         caller_names = [*(callers.members or ()), *(["the load"] if callers.load else [])]
         if callers.labels:
@@ -97,14 +97,14 @@ def describe_match(spec: HttpFaultSpec) -> str:
     return description
 
 
-def _details(spec: HttpFaultSpec) -> list[str]:
+def _list_details(spec: HttpFaultSpec) -> list[str]:
     details: list[str] = []
     if spec.delay is not None:
         jitter = f" ± {spec.delay.jitter}" if spec.delay.jitter else ""
         details.append(f"delay {spec.delay.time}{jitter}")
     if spec.status_code is not None:
         details.append(f"status {spec.status_code}")
-    if (number := _grpc_number(spec)) is not None:
+    if (number := _get_grpc_status_number(spec)) is not None:
         details.append(f"gRPC status {GRPC_STATUSES[number]}")
     if spec.status_code is None and spec.grpc_status is None:
         changes = {"another body": spec.body, "a patched body": spec.patch, "other headers": spec.headers}

@@ -11,8 +11,8 @@ from faultlab_operator.common.containers import MESH_SIDECARS, resolve_port
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.http.resource import MAX_ADDRESSES, HttpFault, HttpFaultSpec
-from faultlab_operator.faults.http.rules import effects_of, rule_of
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.http.rules import make_effects, make_rule
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import choose_targets, members_of
 
@@ -27,13 +27,13 @@ def choose(fault: HttpFault, scope: Scope, _others: tuple[HttpFault, ...] = ()) 
     independently.
     """
     spec, status = fault.spec, fault.status
-    effects_of(spec)  # Only to raise Refusal for invalid effects.
+    make_effects(spec)  # Only to raise Refusal for invalid effects.
     if not status.targets:  # Afterwards `measure` does it, so that a new caller does not look like a move.
-        note_addresses(fault, scope)
+        update_addresses(fault, scope)
     choose_targets(spec, status, scope)
     for name in status.targets:
         if name in scope.pods:
-            _port_of(spec, scope.pods[name])
+            _resolve_port(spec, scope.pods[name])
             _check_sidecar(spec, scope.pods[name])
     _check_callers(spec, scope)
 
@@ -42,17 +42,17 @@ def touches(fault: HttpFault) -> frozenset[str]:
     return frozenset(fault.status.targets)
 
 
-def injections(fault: HttpFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
+def injections(fault: HttpFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     spec, status = fault.spec, fault.status
-    rule, loads = rule_of(fault), tuple(status.load_addresses)
+    rule, loads = make_rule(fault), tuple(status.load_addresses)
     return {
         node: HttpInjection(fault.id, LEASE_MS, relayed, rule, spec.open_connections == "end", loads)
-        for node, relayed in relayed_pods(spec, status.targets, pods).items()
+        for node, relayed in group_relayed_pods(spec, status.targets, pods).items()
     }
 
 
-def relayed_pods(
-    spec: HttpFaultSpec, members: Iterable[str], pods: Mapping[str, PodAt]
+def group_relayed_pods(
+    spec: HttpFaultSpec, members: Iterable[str], pods: Mapping[str, PodLocation]
 ) -> dict[str, tuple[RelayedPod, ...]]:
     """Returns, by node, the members that are running and have the fault's port."""
     by_node: dict[str, tuple[RelayedPod, ...]] = {}
@@ -61,18 +61,20 @@ def relayed_pods(
             probes = _list_probes(pod)
             # A probe that runs a command calls the server over the loopback, like any other program there.
             has_command = any(probe.get("exec") for probe in probes)
-            relayed = RelayedPod(pod.ref, _port_of(spec, pod), not has_command, tuple(_disguised(probes)))
+            relayed = RelayedPod(
+                pod.ref, _resolve_port(spec, pod), not has_command, tuple(_iter_disguised_probes(probes))
+            )
             by_node[pod.node] = (*by_node.get(pod.node, ()), relayed)
     return by_node
 
 
-def note_addresses(fault: HttpFault, scope: Scope) -> None:
+def update_addresses(fault: HttpFault, scope: Scope) -> None:
     """Brings the addresses in the status up to date: callers and loads come and go."""
-    fault.status.caller_addresses = _addresses(_caller_names(fault.spec, scope), scope)
-    fault.status.load_addresses = _addresses(scope.load_pods, scope)
+    fault.status.caller_addresses = _collect_addresses(_iter_caller_names(fault.spec, scope), scope)
+    fault.status.load_addresses = _collect_addresses(scope.load_pods, scope)
 
 
-def _addresses(names: Iterable[str], scope: Scope) -> list[str]:
+def _collect_addresses(names: Iterable[str], scope: Scope) -> list[str]:
     found: set[str] = set()
     for name in names:
         if name in scope.pods:
@@ -80,7 +82,7 @@ def _addresses(names: Iterable[str], scope: Scope) -> list[str]:
     return sorted(found)[:MAX_ADDRESSES]
 
 
-def _caller_names(spec: HttpFaultSpec, scope: Scope) -> Iterator[str]:
+def _iter_caller_names(spec: HttpFaultSpec, scope: Scope) -> Iterator[str]:
     if (callers := spec.callers) is None:
         return
     yield from callers.members or ()
@@ -103,18 +105,18 @@ def _check_callers(spec: HttpFaultSpec, scope: Scope) -> None:
         raise Refusal(error.reason, f"callers must be among the selected members, and {error}") from error
 
 
-def _check_sidecar(spec: HttpFaultSpec, at: PodAt) -> None:
+def _check_sidecar(spec: HttpFaultSpec, pod: PodLocation) -> None:
     """Raises Refusal where the fault would miss the calls that a mesh's sidecar passes on."""
-    sidecars = MESH_SIDECARS.intersection(container["name"] for container in at.containers)
+    sidecars = MESH_SIDECARS.intersection(container["name"] for container in pod.containers)
     if not sidecars:
         return
-    problem = f"pod {at.ref.name} gets its calls over the loopback from its sidecar {min(sidecars)}"
+    problem = f"pod {pod.ref.name} gets its calls over the loopback from its sidecar {min(sidecars)}"
     if spec.callers is not None:
         raise Refusal(
             "MeshSidecar",
             f"{problem}, so `callers` would match none: leave it out, or use `match.headers` instead",
         )
-    if any(probe.get("exec") for probe in _list_probes(at)):
+    if any(probe.get("exec") for probe in _list_probes(pod)):
         raise Refusal(
             "MeshSidecar",
             f"{problem}, and the fault spares the loopback because the pod has an exec probe: use an "
@@ -122,7 +124,7 @@ def _check_sidecar(spec: HttpFaultSpec, at: PodAt) -> None:
         )
 
 
-def _list_probes(pod: PodAt) -> list[Mapping[str, Any]]:
+def _list_probes(pod: PodLocation) -> list[Mapping[str, Any]]:
     """Returns the readiness, liveness and startup probes of all of the pod's containers."""
     probes: list[Mapping[str, Any]] = []
     for container in pod.containers:
@@ -130,15 +132,15 @@ def _list_probes(pod: PodAt) -> list[Mapping[str, Any]]:
     return probes
 
 
-def _port_of(spec: HttpFaultSpec, at: PodAt) -> int:
+def _resolve_port(spec: HttpFaultSpec, pod: PodLocation) -> int:
     """Returns the number of the port that the spec names, or else of the pod's only TCP port.
 
     Raises Refusal for a name that the pod does not declare, and if there is no obvious default.
     """
-    if spec.port is not None and (number := resolve_port(at.containers, spec.port)) is not None:
+    if spec.port is not None and (number := resolve_port(pod.containers, spec.port)) is not None:
         return number
     declared: list[Mapping[str, Any]] = []
-    for container in at.containers:
+    for container in pod.containers:
         declared += [port for port in container.get("ports") or () if port.get("protocol", "TCP") == "TCP"]
     if spec.port is None and len(declared) == 1:
         return int(declared[0]["containerPort"])
@@ -146,10 +148,10 @@ def _port_of(spec: HttpFaultSpec, at: PodAt) -> int:
     problem = f"declares {'several TCP ports' if declared else 'no TCP port'}"
     if spec.port is not None:
         problem = f"has no port named {spec.port}"
-    raise Refusal("NoSuchPort", f"pod {at.ref.name} {problem}: write port: {choices or 'NUMBER'}")
+    raise Refusal("NoSuchPort", f"pod {pod.ref.name} {problem}: write port: {choices or 'NUMBER'}")
 
 
-def _disguised(probes: Iterable[Mapping[str, Any]]) -> Iterator[Probe]:
+def _iter_disguised_probes(probes: Iterable[Mapping[str, Any]]) -> Iterator[Probe]:
     """Yields the HTTP probes that replace the User-Agent by which the relay would recognize them."""
     for action in (probe["httpGet"] for probe in probes if probe.get("httpGet")):
         for header in action.get("httpHeaders") or ():

@@ -3,7 +3,7 @@
 from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, Verb
-from faultlab_operator.faults.lie.lies import OBSTACLES, choose, injections, prove, targets_of, verb_for
+from faultlab_operator.faults.lie.lies import OBSTACLES, choose, get_targets, injections, prove, verb_for
 from faultlab_operator.faults.lie.resource import LieFault
 
 FAULT: Final = FaultKind(
@@ -12,7 +12,7 @@ FAULT: Final = FaultKind(
     verb_for=verb_for,
     needs="lie",
     choose=choose,
-    touches=targets_of,
+    touches=get_targets,
     injections=injections,
     prove=prove,
     obstacles=OBSTACLES,

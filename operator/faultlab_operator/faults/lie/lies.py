@@ -11,9 +11,9 @@ from faultlab_chaos.contract.wire import AnyInjection, InjectionState, LieInject
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.lie.resource import LieFault
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import choose_targets
-from faultlab_operator.faults.traced.counters import by_node
+from faultlab_operator.faults.traced.counters import group_targets_by_node
 from faultlab_operator.systems import SYSTEMS
 
 if TYPE_CHECKING:
@@ -41,10 +41,10 @@ def choose(fault: LieFault, scope: Scope, others: tuple[LieFault, ...]) -> None:
             "CannotLie", f"members of a {kind} do not know {lie}: select a {' or a '.join(capable_kinds)}"
         )
     choose_targets(fault.spec, fault.status, scope)
-    if set(scope.members) <= targets_of(fault):
+    if set(scope.members) <= get_targets(fault):
         raise Refusal("NoWitness", "all members would lie, so none could prove it: choose fewer")
     for other in others:
-        if shared := sorted(targets_of(fault) & targets_of(other)):
+        if shared := sorted(get_targets(fault) & get_targets(other)):
             raise Refusal(
                 "AlreadyLying",
                 f"{other.metadata.name} makes {', '.join(shared)} lie until "
@@ -56,14 +56,14 @@ def verb_for(fault: LieFault) -> Verb:
     return Verb("make", "makes", "made", _MANNERS[fault.spec.lie])
 
 
-def targets_of(fault: LieFault) -> frozenset[str]:
+def get_targets(fault: LieFault) -> frozenset[str]:
     return frozenset(fault.status.targets)
 
 
-def injections(fault: LieFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
+def injections(fault: LieFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     return {
         node: LieInjection(fault.id, LEASE_MS, refs, fault.spec.lie, tuple(fault.status.targets))
-        for node, refs in by_node(fault.status, pods).items()
+        for node, refs in group_targets_by_node(fault.status, pods).items()
     }
 
 
@@ -99,7 +99,7 @@ def _prove_stopped(fault: LieFault, still_lying: Iterable[str], ended: Iterable[
 async def _prove_by_evidence(fault: LieFault, scope: Scope) -> Proof:
     """Asks the members for evidence against each liar, and records it in the status if there is enough."""
     liars = fault.status.targets
-    statuses = await _statuses(scope)
+    statuses = await _fetch_statuses(scope)
     evidence = SYSTEMS[scope.system.kind].topology.lies[fault.spec.lie]
     found = {name: evidence(name, liars, len(scope.members), statuses) for name in liars}
     if unproven := [name for name, finding in found.items() if finding is None]:
@@ -108,7 +108,7 @@ async def _prove_by_evidence(fault: LieFault, scope: Scope) -> Proof:
     return Proof(True, fault.status.measured)
 
 
-async def _statuses(scope: Scope) -> dict[str, Mapping[str, Any]]:
+async def _fetch_statuses(scope: Scope) -> dict[str, Mapping[str, Any]]:
     """Reads `/status` of all members at once; those that do not answer are left out."""
     import aiohttp  # Late, so that the judge and the command line start without it.
 

@@ -13,12 +13,12 @@ _VERB: Final = Verb("degrade", "degrades", "degraded")
 _SLOW: Final = {"delay": {"time": "100ms"}}
 
 
-def _drawn(effect: str, *values: Any) -> NemesisFault:
+def _make_nemesis_fault(effect: str, *values: Any) -> NemesisFault:
     """Returns a nemesis fault that applies this effect with one of the values, drawn at random."""
     return NemesisFault(effect, lambda members, rng: {"of": {"members": members}, effect: rng.choice(values)})
 
 
-def _edge(source: str, target: str) -> dict[str, Any]:
+def _make_edge_spec(source: str, target: str) -> dict[str, Any]:
     return {"of": {"members": [source]}, "towards": {"members": [target]}}
 
 
@@ -50,15 +50,20 @@ FAULT: Final = FaultKind(
     obstacles=frozenset({"NoClients", "NameNotFound", "ClusterUnknown"}),
     gestures=(
         UiAction("slowLinks", "Slow its links", "member", lambda name: {"of": {"members": [name]}, **_SLOW}),
-        UiAction("slowEdge", "Delay this way", "edge", lambda *ends: _edge(*ends) | _SLOW),
+        UiAction("slowEdge", "Delay this way", "edge", lambda *ends: _make_edge_spec(*ends) | _SLOW),
         UiAction(
-            "lossyEdge", "Lose packets", "edge", lambda *ends: _edge(*ends) | {"loss": {"percent": "20"}}
+            "lossyEdge",
+            "Lose packets",
+            "edge",
+            lambda *ends: _make_edge_spec(*ends) | {"loss": {"percent": "20"}},
         ),
     ),
     nemesis=(
-        _drawn("delay", {"time": "20ms"}, {"time": "50ms", "jitter": "20ms"}, {"time": "200ms"}),
-        _drawn("loss", {"percent": "5"}, {"percent": "20"}, {"percent": "10", "bursts": {"length": 3}}),
-        _drawn("rate", "256kbit", "1Mbit"),
-        _drawn("reset", {"percent": "1"}, {"percent": "10"}),
+        _make_nemesis_fault("delay", {"time": "20ms"}, {"time": "50ms", "jitter": "20ms"}, {"time": "200ms"}),
+        _make_nemesis_fault(
+            "loss", {"percent": "5"}, {"percent": "20"}, {"percent": "10", "bursts": {"length": 3}}
+        ),
+        _make_nemesis_fault("rate", "256kbit", "1Mbit"),
+        _make_nemesis_fault("reset", {"percent": "1"}, {"percent": "10"}),
     ),
 )

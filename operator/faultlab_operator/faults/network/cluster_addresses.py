@@ -28,7 +28,7 @@ class ClusterAddresses(NamedTuple):
             found |= addresses
         return found
 
-    def owner_of(self, addresses: AddressSet) -> str:
+    def find_owner(self, addresses: AddressSet) -> str:
         """Returns the description of an owner of some of these addresses, or an empty string if there is
         none.
         """
@@ -59,13 +59,15 @@ async def read(services: "Services") -> ClusterAddresses:
     except KubeError as error:
         raise NotYet("ClusterUnknown", f"the cluster's own addresses cannot be read: {error}") from error
     flatten = chain.from_iterable
-    pod_addresses = _valid(flatten(services.cache.pod_addresses.values()))
-    pod_ranges = _valid(flatten((node.get("spec") or {}).get("podCIDRs") or () for node in nodes))
-    service_ranges = _valid(flatten(service_cidr["spec"]["cidrs"] for service_cidr in service_cidrs))
-    service_addresses = _valid(flatten(map(_of_service, flatten(by_namespace))))
+    pod_addresses = _parse_addresses(flatten(services.cache.pod_addresses.values()))
+    pod_ranges = _parse_addresses(flatten((node.get("spec") or {}).get("podCIDRs") or () for node in nodes))
+    service_ranges = _parse_addresses(
+        flatten(service_cidr["spec"]["cidrs"] for service_cidr in service_cidrs)
+    )
+    service_addresses = _parse_addresses(flatten(map(_iter_service_addresses, flatten(by_namespace))))
     owners = {
-        "a node": _valid(flatten(map(_of_node, nodes))),
-        "the API server": _valid(flatten(map(_of_slice, api_server))),
+        "a node": _parse_addresses(flatten(map(_iter_node_addresses, nodes))),
+        "the API server": _parse_addresses(flatten(map(_iter_endpoint_addresses, api_server))),
         "a Service": service_ranges | service_addresses,
         "a pod": pod_ranges | pod_addresses,
     }
@@ -74,18 +76,18 @@ async def read(services: "Services") -> ClusterAddresses:
     return ClusterAddresses(owners, complete=are_ranges_reliable or not namespaces)
 
 
-def _of_node(node: Object) -> Iterator[str]:
+def _iter_node_addresses(node: Object) -> Iterator[str]:
     for address in (node.get("status") or {}).get("addresses") or ():
         if address["type"] in ("InternalIP", "ExternalIP"):
             yield address["address"]
 
 
-def _of_slice(endpoints: Object) -> Iterator[str]:
+def _iter_endpoint_addresses(endpoints: Object) -> Iterator[str]:
     for endpoint in endpoints.get("endpoints") or ():
         yield from endpoint["addresses"]
 
 
-def _of_service(service: Object) -> Iterator[str]:
+def _iter_service_addresses(service: Object) -> Iterator[str]:
     spec = service["spec"]
     yield from spec.get("clusterIPs") or [spec.get("clusterIP") or ""]
     yield from spec.get("externalIPs") or ()
@@ -93,10 +95,10 @@ def _of_service(service: Object) -> Iterator[str]:
         yield ingress.get("ip") or ""
 
 
-def _valid(texts: Iterable[str]) -> AddressSet:
+def _parse_addresses(texts: Iterable[str]) -> AddressSet:
     """Parses addresses and ranges, skipping anything else, such as the `None` of a headless Service."""
     intervals: list[tuple[bytes, bytes]] = []
     for text in texts:
         with suppress(ValueError):
             intervals += AddressSet.of([text]).intervals()
-    return AddressSet.between(intervals)
+    return AddressSet.from_intervals(intervals)

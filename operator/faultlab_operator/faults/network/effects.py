@@ -25,7 +25,7 @@ NamePattern = Annotated[
 ]
 
 
-def bounded(field: str, example: str) -> Rule:
+def make_delay_rule(field: str, example: str) -> Rule:
     """Returns the CEL rule that limits a duration field to the time for which an agent can delay packets."""
     value, max_s = f"duration(self.{field})", effects.MAX_DELAY_MS // 1000
     return Rule(
@@ -58,7 +58,7 @@ class Delay(Share):
     percent: Percent = Field(default="100", description="The share of packets that are delayed.")
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        bounded("time", "100ms"),
+        make_delay_rule("time", "100ms"),
         Rule(
             f"!has(self.jitter) || !self.jitter.matches('{cel_pattern()}') || "
             f"!self.time.matches('{cel_pattern()}') || duration(self.jitter) <= duration(self.time)",
@@ -122,7 +122,7 @@ class Reorder(Share):
 
     by: Duration = Field(default=Duration("10ms"), description="How long such a packet is held back.")
 
-    rules: ClassVar[tuple[Rule, ...]] = (bounded("by", "10ms"),)
+    rules: ClassVar[tuple[Rule, ...]] = (make_delay_rule("by", "10ms"),)
 
 
 class Reset(Share):
@@ -152,7 +152,7 @@ class Dns(Share):
         return f"{self.failure} for {share}{' '.join(self.names)[:200]}"
 
 
-def rate_effect(rate: str, queue: Duration | None) -> effects.Rate:
+def make_rate_effect(rate: str, queue: Duration | None) -> effects.Rate:
     """Parses a rate such as `10Mbit` into the agent's effect. Raises Refusal if it is out of range."""
     match = re.fullmatch(_RATE, rate)
     assert match is not None, "the model has validated it"

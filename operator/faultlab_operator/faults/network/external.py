@@ -20,14 +20,14 @@ from faultlab_operator.faults.network import cluster_addresses
 from faultlab_operator.faults.network.cluster_addresses import ClusterAddresses
 from faultlab_operator.faults.network.figures import measure
 from faultlab_operator.faults.network.resource import MAX_HOST_ADDRESSES, ExternalHost, NetworkFault
-from faultlab_operator.faults.pods import PodAt, family
+from faultlab_operator.faults.pods import PodLocation, get_family
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
     from faultlab_operator.services import Services
 
 _LOOKUP_MS: Final = 2000
-_MAX_ASKED_PODS: Final = 16
+_MAX_LOOKUP_PODS: Final = 16
 _NAME: Final = re.compile(r"([-\w]{1,63}\.)*(?![0-9]+\.?$)[-\w]{1,63}\.?", re.ASCII)
 """Matches a host name. A last label of digits alone is taken for a mistyped address."""
 _FAILURES: Final = {
@@ -48,13 +48,13 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
     if not hosts:
         return
     hosts, is_first = list(dict.fromkeys(hosts)), not status.external_hosts
-    literal_networks = {host: network for host in hosts if (network := network_of(host))}
-    pods = _pods_to_ask(status.targets, scope)
+    literal_networks = {host: network for host in hosts if (network := normalize_network(host))}
+    pods = _choose_lookup_pods(status.targets, scope)
     answers = await _resolve(agents, pods, [host for host in hosts if host not in literal_networks])
     known = {external.host: external.addresses for external in status.external_hosts}
     new: dict[str, list[str]] = {}
     for host in hosts:
-        current = [literal_networks[host]] if host in literal_networks else _addresses(answers[host])
+        current = [literal_networks[host]] if host in literal_networks else _merge_addresses(answers[host])
         new[host] = [address for address in current if address not in known.get(host, ())]
     has_range = any("/" in network for network in literal_networks.values())
     if not (is_first or has_range or any(new.values())):
@@ -67,9 +67,9 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
             address for address in new[host] if AddressSet.of([address]) - cluster_networks - NEVER_EXTERNAL
         ]
         if is_first and not new[host]:
-            raise _unresolved(host, answers[host], pods)
+            raise _make_unresolved_error(host, answers[host], pods)
         if is_first and not outside:
-            raise _not_outside(host, new[host], cluster)
+            raise _refuse_internal_host(host, new[host], cluster)
         chosen.append(
             ExternalHost(host=host, addresses=[*known.get(host, ()), *outside][-MAX_HOST_ADDRESSES:])
         )
@@ -88,7 +88,7 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
     if not active:
         return await _prove_heal(agents, fault, targets)
     states = await agents.states(fault.id, targets.values())
-    if missing := [name for name, pod in targets.items() if pod.runs and name not in states]:
+    if missing := [name for name, pod in targets.items() if pod.is_running and name not in states]:
         return Proof(False, f"its rule is missing in {names(few(missing))}")
     await measure(agents, fault, scope)
     hosts = names(few(fault.spec.external_hosts or []))
@@ -106,14 +106,16 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
     )
 
 
-async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[str, PodAt]) -> Proof:
+async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[str, PodLocation]) -> Proof:
     remaining: list[str] = []
     for node in sorted({pod.node for pod in targets.values()}):
         states = (await agents.active(node)).injections
         remaining += [state.pod.name for state in states if state.id == fault.id]
         # All faults in a pod share its detour, so the detour has to be gone only from pods without any fault.
         busy = {state.pod.name for state in states if state.pod.namespace == fault.target_namespace}
-        free = [pod for name, pod in targets.items() if pod.node == node and pod.runs and name not in busy]
+        free = [
+            pod for name, pod in targets.items() if pod.node == node and pod.is_running and name not in busy
+        ]
         request = traffic.FindDetours(tuple(pod.ref for pod in free))
         found = await agents.post(
             node, "/v1/traffic/detours", request, traffic.Detours, len(free) * PER_POD_MS
@@ -124,7 +126,7 @@ async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[st
     return Proof(True, f"its rule is gone from {format_count(len(targets), 'pod')}")
 
 
-def network_of(host: str) -> str:
+def normalize_network(host: str) -> str:
     """Returns an address or a range in its canonical form, or an empty string for a name. Raises Refusal."""
     with suppress(ValueError):
         network = ip_network(host, strict=False)
@@ -138,23 +140,23 @@ def network_of(host: str) -> str:
     )
 
 
-def _pods_to_ask(targets: Iterable[str], scope: Scope) -> list[PodAt]:
+def _choose_lookup_pods(targets: Iterable[str], scope: Scope) -> list[PodLocation]:
     """Chooses the pods in which to resolve names.
 
     It takes one pod of each workload, which has its own DNS settings, and then one of each node, which may
     have a cache.
     """
-    by_workload: dict[str, PodAt] = {}
-    by_node: dict[str, PodAt] = {}
+    by_workload: dict[str, PodLocation] = {}
+    by_node: dict[str, PodLocation] = {}
     for name in targets:
-        if name in scope.pods and scope.pods[name].runs:
+        if name in scope.pods and scope.pods[name].is_running:
             by_workload.setdefault(scope.workloads.get(name, ""), scope.pods[name])
             by_node.setdefault(scope.pods[name].node, scope.pods[name])
-    return list(dict.fromkeys((*by_workload.values(), *by_node.values())))[:_MAX_ASKED_PODS]
+    return list(dict.fromkeys((*by_workload.values(), *by_node.values())))[:_MAX_LOOKUP_PODS]
 
 
 async def _resolve(
-    agents: AgentClient, pods: Sequence[PodAt], hosts: Sequence[str]
+    agents: AgentClient, pods: Sequence[PodLocation], hosts: Sequence[str]
 ) -> dict[str, list[traffic.Found]]:
     """Returns the answers for each name, one for each pod. Raises NotYet."""
     if not hosts:
@@ -162,7 +164,7 @@ async def _resolve(
     if not pods:
         raise NotYet("NameNotFound", "none of its pods is running, so no name can be looked up")
 
-    async def look_up_in(pod: PodAt) -> traffic.LookedUp:
+    async def look_up_in(pod: PodLocation) -> traffic.LookedUp:
         request = traffic.LookUp(pod.ref, tuple(hosts), _LOOKUP_MS)
         return await agents.post(pod.node, "/v1/traffic/lookup", request, traffic.LookedUp, _LOOKUP_MS)
 
@@ -176,11 +178,13 @@ async def _resolve(
     return results
 
 
-def _addresses(answers: Iterable[traffic.Found]) -> list[str]:
+def _merge_addresses(answers: Iterable[traffic.Found]) -> list[str]:
     return sorted(set(chain.from_iterable(found.addresses for found in answers)))
 
 
-def _unresolved(host: str, answers: Sequence[traffic.Found], pods: Sequence[PodAt]) -> Exception:
+def _make_unresolved_error(
+    host: str, answers: Sequence[traffic.Found], pods: Sequence[PodLocation]
+) -> Exception:
     """Returns NotYet if a name server failed for this host, and a Refusal if the name does not exist."""
     for pod, found in zip(pods, answers, strict=True):
         if why := _FAILURES.get(found.outcome):
@@ -192,9 +196,9 @@ def _unresolved(host: str, answers: Sequence[traffic.Found], pods: Sequence[PodA
     )
 
 
-def _not_outside(host: str, addresses: Sequence[str], cluster: ClusterAddresses) -> Refusal:
-    subject = host if network_of(host) else f"{host} resolves to {names(few(addresses))}, which"
-    if owner := cluster.owner_of(AddressSet.of(addresses)):
+def _refuse_internal_host(host: str, addresses: Sequence[str], cluster: ClusterAddresses) -> Refusal:
+    subject = host if normalize_network(host) else f"{host} resolves to {names(few(addresses))}, which"
+    if owner := cluster.find_owner(AddressSet.of(addresses)):
         return Refusal(
             "InsideCluster",
             f"{subject} belongs to {owner}, and the cluster's own addresses are exempt: to affect other "
@@ -222,11 +226,11 @@ def _check_exemptions(exempt: Sequence[str], cluster: ClusterAddresses) -> None:
         )
 
 
-def _check_families(networks: Sequence[str], pods: Sequence[PodAt]) -> None:
-    host_families = {family(network) for network in networks}
+def _check_families(networks: Sequence[str], pods: Sequence[PodLocation]) -> None:
+    host_families = {get_family(network) for network in networks}
     pod_families: set[str] = set()
     for pod in pods:
-        pod_families.update(map(family, pod.addresses))
+        pod_families.update(map(get_family, pod.addresses))
     if pod_families and not pod_families & host_families:
         raise Refusal(
             "NoCommonFamily",

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 TOLERANCE: Final = 0.1
 TOLERANCE_MS: Final = 2.0
 _MIN_SATURATED_S: Final = 0.2
-_HIT: Final = {
+_VERB_AND_UNIT: Final = {
     "loss": ("lost", "packet"),
     "corrupt": ("corrupted", "packet"),
     "duplicate": ("duplicated", "packet"),
@@ -48,16 +48,16 @@ async def measure(agents: "Agents", fault: NetworkFault, scope: Scope) -> None:
     counts = {(count.node, count.epoch, count.effect): count for count in status.counts}
     for node, counters in zip(nodes, await asyncio.gather(*reading), strict=True):
         for effect, counter in counters.effects.items():
-            counts[node, counters.epoch, effect] = effect_count(node, counters.epoch, effect, counter)
+            counts[node, counters.epoch, effect] = make_effect_count(node, counters.epoch, effect, counter)
     status.counts = list(counts.values())[-MAX_COUNTS:]
     if status.counts:
-        found = list(figures(fault))
+        found = list(compute_figures(fault))
         compared = [figure.as_requested for figure in found if figure.as_requested is not None]
         status.measured = "; ".join(figure.text for figure in found)[:1024]
         status.as_requested = all(compared) if compared else None
 
 
-def effect_count(node: str, epoch: str, effect: str, counter: Counter) -> EffectCount:
+def make_effect_count(node: str, epoch: str, effect: str, counter: Counter) -> EffectCount:
     return EffectCount(
         node=node,
         epoch=epoch,
@@ -70,12 +70,14 @@ def effect_count(node: str, epoch: str, effect: str, counter: Counter) -> Effect
     )
 
 
-def figures(fault: NetworkFault) -> Iterator[Figure]:
+def compute_figures(fault: NetworkFault) -> Iterator[Figure]:
     """Yields what the counters in the status show about each effect, and about anything that distorted it."""
     counts = fault.status.counts
     if fault.status.matched_traffic:
         for effect in fault.spec.wire_effects():
-            yield from _of_effect(effect, [count for count in counts if count.effect == effect.name])
+            yield from _compute_effect_figures(
+                effect, [count for count in counts if count.effect == effect.name]
+            )
     else:
         yield Figure("no matching traffic")
     for external in fault.status.external_hosts:
@@ -87,37 +89,41 @@ def figures(fault: NetworkFault) -> Iterator[Figure]:
         yield Figure("packets passed unaffected while an agent or its shaper was restarted", False)
 
 
-def bit_rate(bits_per_s: float) -> str:
+def format_bit_rate(bits_per_s: float) -> str:
     return f"{bits_per_s / 1e6:.2f} Mbit/s" if bits_per_s >= 500_000 else f"{bits_per_s / 1e3:.1f} kbit/s"
 
 
-def _of_effect(effect: effects.Effect, counts: Sequence[EffectCount]) -> Iterator[Figure]:
+def _compute_effect_figures(effect: effects.Effect, counts: Sequence[EffectCount]) -> Iterator[Figure]:
     seen, hit = sum(count.seen for count in counts), sum(count.hit for count in counts)
     amount = sum(count.amount or 0 for count in counts)
     seconds = sum(count.microseconds or 0 for count in counts) / 1e6
     if isinstance(effect, effects.Rate):
         if seconds < _MIN_SATURATED_S:
-            yield Figure(f"{format_count(seen, 'packet')}, too few to saturate {bit_rate(effect.bits_per_s)}")
+            yield Figure(
+                f"{format_count(seen, 'packet')}, too few to saturate {format_bit_rate(effect.bits_per_s)}"
+            )
         else:
-            text = f"{bit_rate(amount / seconds)} while saturated"
-            yield _compared(text, amount / seconds, effect.bits_per_s, bit_rate(effect.bits_per_s))
+            text = f"{format_bit_rate(amount / seconds)} while saturated"
+            yield _compare(text, amount / seconds, effect.bits_per_s, format_bit_rate(effect.bits_per_s))
         if hit:
             yield Figure(f"{hit:,} of {format_count(seen, 'packet')} dropped at the full queue")
         return
     if isinstance(effect, effects.Delay) and amount:
         mean_ms = seconds * 1000 / amount
         text = f"a mean delay of {mean_ms:.1f} ms over {format_count(amount, 'packet')}"
-        yield _compared(text, mean_ms, effect.time_ms, f"{effect.time_ms:g} ms", TOLERANCE_MS)
+        yield _compare(text, mean_ms, effect.time_ms, f"{effect.time_ms:g} ms", TOLERANCE_MS)
         if effect.chance == 1:
             return
     if seen:
-        verb, unit = _HIT[effect.name]
-        requested = effect.long_run if isinstance(effect, effects.Loss) else effect.chance
+        verb, unit = _VERB_AND_UNIT[effect.name]
+        requested = effect.long_run_chance if isinstance(effect, effects.Loss) else effect.chance
         text = f"{hit / seen * 100:.3g} % of {format_count(seen, unit)} {verb}"
-        yield _compared(text, hit / seen, requested, f"{requested * 100:.3g} %")
+        yield _compare(text, hit / seen, requested, f"{requested * 100:.3g} %")
 
 
-def _compared(text: str, actual: float, requested: float, shown: str, allowance: float = 0.0) -> Figure:
+def _compare(
+    text: str, actual: float, requested: float, requested_text: str, allowance: float = 0.0
+) -> Figure:
     """Returns a figure that says whether `actual` is close to `requested`. If not, it names the latter."""
     is_close = abs(actual - requested) <= max(requested * TOLERANCE, allowance)
-    return Figure(text if is_close else f"{text} ({shown} requested)", is_close)
+    return Figure(text if is_close else f"{text} ({requested_text} requested)", is_close)

@@ -10,7 +10,7 @@ from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.wire import PER_POD_MS
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.pods import PodAt, family, ways
+from faultlab_operator.faults.pods import PodLocation, find_reachable_addresses, get_family
 
 T = TypeVar("T")
 
@@ -18,12 +18,12 @@ T = TypeVar("T")
 class Path(NamedTuple):
     """An edge in one address family."""
 
-    source: PodAt
-    target: PodAt
+    source: PodLocation
+    target: PodLocation
     address: str
 
     def __str__(self) -> str:
-        over = f" over {family(self.address)}" if len(self.target.addresses) > 1 else ""
+        over = f" over {get_family(self.address)}" if len(self.target.addresses) > 1 else ""
         return f"{self.source.ref.name} to {self.target.ref.name}{over}"
 
 
@@ -40,9 +40,12 @@ class Probe(NamedTuple):
     source_port: int | None = None
 
 
-def paths(source: PodAt, target: PodAt) -> list[Path]:
+def list_paths(source: PodLocation, target: PodLocation) -> list[Path]:
     """Returns a path between two pods for each address family that both have."""
-    return [Path(source, target, address) for address in ways(source.addresses, target.addresses)]
+    return [
+        Path(source, target, address)
+        for address in find_reachable_addresses(source.addresses, target.addresses)
+    ]
 
 
 async def send(agents: AgentClient, probes: Sequence[Probe], wait_ms: int) -> list[list[traffic.Arrival]]:
@@ -53,7 +56,7 @@ async def send(agents: AgentClient, probes: Sequence[Probe], wait_ms: int) -> li
 
     async def send_from(node: str, numbers: list[int]) -> None:
         trains = tuple(
-            _train(number, probes[number], receivers[probes[number].path.target].udp_port)
+            _make_train(number, probes[number], receivers[probes[number].path.target].udp_port)
             for number in numbers
         )
         takes_ms = sum(train.count * (train.gap_us + 1000) for train in trains) // 1000
@@ -65,10 +68,10 @@ async def send(agents: AgentClient, probes: Sequence[Probe], wait_ms: int) -> li
         return await agents.post(node, "/v1/traffic/collect", request, traffic.Arrivals, wait_ms)
 
     all_numbers = range(len(probes))
-    async with _receivers(agents, {probe.path.target for probe in probes}) as receivers:
-        senders = _by_node(all_numbers, lambda number: probes[number].path.source)
+    async with _open_receivers(agents, {probe.path.target for probe in probes}) as receivers:
+        senders = _group_by_node(all_numbers, lambda number: probes[number].path.source)
         await asyncio.gather(*(send_from(node, numbers) for node, numbers in senders))
-        targets = _by_node(all_numbers, lambda number: probes[number].path.target)
+        targets = _group_by_node(all_numbers, lambda number: probes[number].path.target)
         responses = await asyncio.gather(*(collect_at(node, numbers) for node, numbers in targets))
     arrivals: dict[int, list[traffic.Arrival]] = {}
     for response in responses:
@@ -77,55 +80,55 @@ async def send(agents: AgentClient, probes: Sequence[Probe], wait_ms: int) -> li
 
 
 async def connect(
-    agents: AgentClient, over: Sequence[Path], marking: bytes, wait_ms: int
+    agents: AgentClient, paths_to_try: Sequence[Path], marking: bytes, wait_ms: int
 ) -> list[tuple[Path, traffic.ProbeOutcome]]:
     """Opens a TCP connection over each path, sends one message, and returns each path with its outcome."""
 
-    async def connect_from(node: str, some: list[Path]) -> Iterable[tuple[Path, traffic.ProbeOutcome]]:
+    async def connect_from(node: str, node_paths: list[Path]) -> Iterable[tuple[Path, traffic.ProbeOutcome]]:
         connections = tuple(
             traffic.Connection(path.source.ref, path.address, receivers[path.target].tcp_port, marking)
-            for path in some
+            for path in node_paths
         )
         request = traffic.Connect(connections, wait_ms)
-        takes_ms = wait_ms + len(some) * PER_POD_MS
+        takes_ms = wait_ms + len(node_paths) * PER_POD_MS
         response = await agents.post(node, "/v1/traffic/connect", request, traffic.Outcomes, takes_ms)
-        return zip(some, response.outcomes, strict=True)
+        return zip(node_paths, response.outcomes, strict=True)
 
-    async with _receivers(agents, {path.target for path in over}) as receivers:
-        senders = _by_node(over, lambda path: path.source)
+    async with _open_receivers(agents, {path.target for path in paths_to_try}) as receivers:
+        senders = _group_by_node(paths_to_try, lambda path: path.source)
         results = await asyncio.gather(*(connect_from(node, group) for node, group in senders))
     return list(chain.from_iterable(results))
 
 
-async def can_enter(agents: AgentClient, pod: PodAt) -> bool:
+async def can_enter(agents: AgentClient, pod: PodLocation) -> bool:
     """Returns whether the pod's agent can open a socket in its network."""
     with suppress(AgentError):
-        async with _receivers(agents, [pod]):
+        async with _open_receivers(agents, [pod]):
             return True
     return False
 
 
 @asynccontextmanager
-async def _receivers(
-    agents: AgentClient, pods: Iterable[PodAt]
-) -> AsyncIterator[dict[PodAt, traffic.Receiver]]:
+async def _open_receivers(
+    agents: AgentClient, pods: Iterable[PodLocation]
+) -> AsyncIterator[dict[PodLocation, traffic.Receiver]]:
     """Opens a receiver in each pod, and afterwards closes those that are still in the dictionary."""
-    receivers: dict[PodAt, traffic.Receiver] = {}
+    receivers: dict[PodLocation, traffic.Receiver] = {}
     try:
-        for node, node_pods in _by_node(pods, lambda pod: pod):
+        for node, node_pods in _group_by_node(pods, lambda pod: pod):
             request = traffic.OpenReceivers(tuple(pod.ref for pod in node_pods))
             wait_ms = len(node_pods) * PER_POD_MS
             opened = await agents.post(node, "/v1/traffic/open", request, traffic.Receivers, wait_ms)
             receivers.update(zip(node_pods, opened.receivers, strict=True))
         yield receivers
     finally:
-        for node, node_pods in _by_node(receivers, lambda pod: pod):
+        for node, node_pods in _group_by_node(receivers, lambda pod: pod):
             with suppress(AgentError):  # They also expire by themselves.
                 closing = traffic.CollectTrains(tuple(receivers[pod].id for pod in node_pods))
                 await agents.post(node, "/v1/traffic/collect", closing, traffic.Arrivals)
 
 
-def _train(number: int, probe: Probe, port: int) -> traffic.Train:
+def _make_train(number: int, probe: Probe, port: int) -> traffic.Train:
     return traffic.Train(
         number,
         probe.path.source.ref,
@@ -139,7 +142,7 @@ def _train(number: int, probe: Probe, port: int) -> traffic.Train:
     )
 
 
-def _by_node(items: Iterable[T], pod_of: Callable[[T], PodAt]) -> list[tuple[str, list[T]]]:
+def _group_by_node(items: Iterable[T], pod_of: Callable[[T], PodLocation]) -> list[tuple[str, list[T]]]:
     groups: dict[str, list[T]] = {}
     for element in items:
         groups.setdefault(pod_of(element).node, []).append(element)

@@ -25,7 +25,7 @@ from faultlab_operator.faults.network import external, probes
 from faultlab_operator.faults.network.figures import TOLERANCE
 from faultlab_operator.faults.network.probes import Path, Probe
 from faultlab_operator.faults.network.resource import NetworkFault
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
@@ -62,12 +62,12 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
 
 
 async def _prove_between_pods(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
-    pods = {name: pod for name, pod in scope.pods.items() if pod.runs}
+    pods = {name: pod for name, pod in scope.pods.items() if pod.is_running}
     try:
         return await _prove_among(agents, fault, pods, active)
     except AgentError:
         # A pod that another fault keeps down can still count as running.
-        busy = await _under_other_faults(agents, fault, pods.values())
+        busy = await _find_pods_under_other_faults(agents, fault, pods.values())
         down = {name for name in busy & pods.keys() if not await probes.can_enter(agents, pods[name])}
         if not down:
             raise
@@ -75,33 +75,36 @@ async def _prove_between_pods(agents: "Agents", fault: NetworkFault, scope: Scop
 
 
 async def _prove_among(
-    agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodAt], active: bool
+    agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodLocation], active: bool
 ) -> Proof:
     if fault.spec.dns is not None:
-        return await _prove_names(agents, fault, pods, fault.spec.dns.failure if active else "ok")
+        return await _prove_dns(agents, fault, pods, fault.spec.dns.failure if active else "ok")
     fault_edges = among(fault.status.sources, pods)
-    control_edges = _beside(fault_edges, ends(fault.status.sources), pods) if active else fault_edges
-    hit, spared = _paths(fault_edges, pods) if active else [], _paths(control_edges, pods)
+    control_edges = (
+        _find_neighbouring_edges(fault_edges, ends(fault.status.sources), pods) if active else fault_edges
+    )
+    hit, spared = _sample_paths(fault_edges, pods) if active else [], _sample_paths(control_edges, pods)
     arrivals = await _send_probes(agents, fault, hit, spared)
 
     silent = {path for path in (*hit, *spared) if not arrivals[path, _CONTROL]}
-    problems = [f"nothing arrives from {path}" for path in await _unexplained(agents, fault, silent)]
+    problems = [f"nothing arrives from {path}" for path in await _find_unexplained(agents, fault, silent)]
     hit = [path for path in hit if path not in silent]
     spared = [path for path in spared if path not in silent]
     problems += [
         f"unexpected effect from {path}" for path in (*hit, *spared) if not arrivals[path, _UNTOUCHED]
     ]
     if active:
-        problems += await _missing_effects(agents, fault, hit, arrivals)
+        problems += await _find_missing_effects(agents, fault, hit, arrivals)
     if problems:
         more = f"; and {len(problems) - 4} more" if problems[4:] else ""
         return Proof(False, "; ".join(problems[:4]) + more)
 
-    skipped = _not_probed(fault_edges, control_edges, silent, active)
+    skipped = _describe_unprobed(fault_edges, control_edges, silent, active)
     if not active:
-        return Proof(True, f"probes pass {_edges(spared)} unaffected again{skipped}")
+        return Proof(True, f"probes pass {_format_edge_count(spared)} unaffected again{skipped}")
     return Proof(
-        True, f"probes show {_shown(fault, hit, arrivals)}, and none on {_edges(spared)} nearby{skipped}"
+        True,
+        f"probes show {_describe_effects(fault, hit, arrivals)}, and none on {_format_edge_count(spared)} nearby{skipped}",
     )
 
 
@@ -111,14 +114,14 @@ async def _send_probes(
     affected, applied = set(hit), fault.spec.wire_effects()
     plan: dict[tuple[Path, str], Probe] = {}
     for path in sorted((*hit, *spared), key=str):
-        for test, probe in _probes(fault, path, applied if path in affected else ()):
+        for test, probe in _plan_probes(fault, path, applied if path in affected else ()):
             plan[path, test] = probe
-    wait_ms = WAIT_MS + min(WAIT_MS, math.ceil(max(map(_hold_ms, applied))))
+    wait_ms = WAIT_MS + min(WAIT_MS, math.ceil(max(map(_compute_min_delay_ms, applied))))
     return dict(zip(plan, await probes.send(agents, list(plan.values()), wait_ms), strict=True))
 
 
-async def _missing_effects(
-    agents: "Agents", fault: NetworkFault, hit: list[Path], got: _Arrivals
+async def _find_missing_effects(
+    agents: "Agents", fault: NetworkFault, hit: list[Path], arrivals: _Arrivals
 ) -> list[str]:
     """Returns a problem for each effect that one of the fault's own paths does not show."""
     if not hit:
@@ -126,43 +129,53 @@ async def _missing_effects(
     problems: list[str] = []
     for effect in fault.spec.wire_effects():
         if isinstance(effect, effects.Reset):
-            problems += await _missing_resets(agents, fault, hit)
+            problems += await _find_missing_resets(agents, fault, hit)
             continue
         for path in hit:
-            if not _acts(effect, got[path, effect.name], got[path, _CONTROL]):
+            if not _shows_effect(effect, arrivals[path, effect.name], arrivals[path, _CONTROL]):
                 problems.append(f"{effect.name} has no effect from {path}")
     return problems
 
 
-def _shown(fault: NetworkFault, hit: Sequence[Path], got: _Arrivals) -> str:
+def _describe_effects(fault: NetworkFault, hit: Sequence[Path], arrivals: _Arrivals) -> str:
     """Returns a phrase such as `delay on 3 edges (20.1 ms late)`."""
-    delays = [_extra_ms(got[path, "delay"], got[path, _CONTROL]) for path in hit if got.get((path, "delay"))]
+    delays = [
+        _compute_extra_delay_ms(arrivals[path, "delay"], arrivals[path, _CONTROL])
+        for path in hit
+        if arrivals.get((path, "delay"))
+    ]
     timed = f" ({statistics.median(delays):.1f} ms late)" if delays else ""
-    return f"{names([effect.name for effect in fault.spec.wire_effects()])} on {_edges(hit)}{timed}"
+    return (
+        f"{names([effect.name for effect in fault.spec.wire_effects()])} on {_format_edge_count(hit)}{timed}"
+    )
 
 
-def _not_probed(own: Sources, beside: Sources, silent: set[Path], active: bool) -> str:
+def _describe_unprobed(fault_edges: Sources, control_edges: Sources, silent: set[Path], active: bool) -> str:
     """Returns the clauses about edges that the proof leaves out, each after a semicolon."""
-    skipped = f"; {_edges(list(silent))} cut by another fault" if silent else ""
-    if max(count_edges(own), count_edges(beside)) > _MAX_PROBED_EDGES:
-        nearby = f" and {count_edges(beside):,} nearby" if active else ""
+    skipped = f"; {_format_edge_count(list(silent))} cut by another fault" if silent else ""
+    if max(count_edges(fault_edges), count_edges(control_edges)) > _MAX_PROBED_EDGES:
+        nearby = f" and {count_edges(control_edges):,} nearby" if active else ""
         skipped += (
-            f"; of its {count_edges(own):,} edges{nearby}, the rest were not probed: the sample has an edge "
+            f"; of its {count_edges(fault_edges):,} edges{nearby}, the rest were not probed: the sample has an edge "
             "of each kind to and from every pod that has one"
         )
     return skipped
 
 
-def _beside(own: Sources, affected: frozenset[str], pods: Mapping[str, PodAt]) -> Sources:
+def _find_neighbouring_edges(
+    fault_edges: Sources, affected: frozenset[str], pods: Mapping[str, PodLocation]
+) -> Sources:
     """Returns the edges that the fault does not cover, but that have an affected pod at one end."""
     running = frozenset(pods)
     return {
-        name: (running if name in affected else running & affected).difference(own.get(name, ()), [name])
+        name: (running if name in affected else running & affected).difference(
+            fault_edges.get(name, ()), [name]
+        )
         for name in running
     }
 
 
-def _paths(edges: Sources, pods: Mapping[str, PodAt]) -> list[Path]:
+def _sample_paths(edges: Sources, pods: Mapping[str, PodLocation]) -> list[Path]:
     """Returns the paths of all edges or, of too many, enough to reach every pod, filled up with an even
     sample.
     """
@@ -172,15 +185,15 @@ def _paths(edges: Sources, pods: Mapping[str, PodAt]) -> list[Path]:
         sample = sorted({*sample, *all_pairs[:: math.ceil(len(all_pairs) / room) or 1]})
     paths: list[Path] = []
     for source, target in sample:
-        paths += probes.paths(pods[source], pods[target])
+        paths += probes.list_paths(pods[source], pods[target])
     return paths
 
 
-def _edges(paths: Sequence[Path]) -> str:
+def _format_edge_count(paths: Sequence[Path]) -> str:
     return format_count(len({(path.source, path.target) for path in paths}), "edge")
 
 
-def _probes(
+def _plan_probes(
     fault: NetworkFault, path: Path, applied: Sequence[effects.Effect]
 ) -> Iterator[tuple[str, Probe]]:
     """Yields each test's name and probe for one path: a control, one for each effect, and one to pass
@@ -188,22 +201,22 @@ def _probes(
     """
     ports = fault.spec.ports
     port = ports[0] if ports else None
-    yield _CONTROL, Probe(path, traffic.BYPASS, _DATAGRAMS, _DATAGRAMS)
+    yield _CONTROL, Probe(path, traffic.BYPASS_PREFIX, _DATAGRAMS, _DATAGRAMS)
     for effect in applied:
         if not isinstance(effect, effects.Reset):
-            count, size = _shape(effect)
+            count, size = _size_test(effect)
             expected = count * {"loss": 0, "duplicate": 2}.get(effect.name, 1)
-            marking = traffic.marking(fault.id, effect.name)
+            marking = traffic.make_marking(fault.id, effect.name)
             yield effect.name, Probe(path, marking, count, expected, size, source_port=port)
     # Goes last: once it has passed the shaper, a datagram that is missing and not held was dropped.
     if applied and not ports:
-        yield _UNTOUCHED, Probe(path, traffic.marking(fault.id, _UNTOUCHED), 1, 1)
+        yield _UNTOUCHED, Probe(path, traffic.make_marking(fault.id, _UNTOUCHED), 1, 1)
     else:  # On an affected path it uses a port that the fault does not cover.
-        covered = traffic.marking(fault.id, traffic.COVERED)
+        covered = traffic.make_marking(fault.id, traffic.COVERAGE_TEST)
         yield _UNTOUCHED, Probe(path, covered, 1, 1, source_port=None if applied else port)
 
 
-def _shape(effect: effects.Effect) -> tuple[int, int]:
+def _size_test(effect: effects.Effect) -> tuple[int, int]:
     """Returns the number and the size of the datagrams that test an effect."""
     total = 0.0
     if isinstance(effect, effects.Rate):
@@ -212,7 +225,7 @@ def _shape(effect: effects.Effect) -> tuple[int, int]:
     return count, max(traffic.MIN_DATAGRAM_BYTES, int(total / count))
 
 
-def _hold_ms(effect: effects.Effect) -> float:
+def _compute_min_delay_ms(effect: effects.Effect) -> float:
     """Returns the minimum time that the effect adds to its test."""
     match effect:
         case effects.Delay():
@@ -220,43 +233,48 @@ def _hold_ms(effect: effects.Effect) -> float:
         case effects.Reorder():
             return effect.by_ms
         case effects.Rate():
-            return math.prod(_shape(effect)) * 8000 / effect.bits_per_s
+            return math.prod(_size_test(effect)) * 8000 / effect.bits_per_s
         case _:
             return 0
 
 
-def _acts(effect: effects.Effect, test: Sequence[Arrival], control: Sequence[Arrival]) -> bool:
+def _shows_effect(effect: effects.Effect, test: Sequence[Arrival], control: Sequence[Arrival]) -> bool:
     """Returns whether the test datagrams show the effect, compared with the control datagrams.
 
     Times have only a lower bound here: a busy node makes single probes late, but never early.
     """
-    min_ms = _hold_ms(effect) * (1 - TOLERANCE)
+    min_ms = _compute_min_delay_ms(effect) * (1 - TOLERANCE)
     if not test:
-        return isinstance(effect, effects.Loss) or _hold_ms(effect) > WAIT_MS
+        return isinstance(effect, effects.Loss) or _compute_min_delay_ms(effect) > WAIT_MS
     match effect:
         case effects.Corrupt():
             return not any(arrival.intact for arrival in test)
         case effects.Duplicate():
             return len(test) > len({arrival.sequence for arrival in test})
         case effects.Rate():
-            return _extra_ms([Arrival(0, test[0].sent_ns, test[-1].received_ns)], control) >= min_ms
+            return (
+                _compute_extra_delay_ms([Arrival(0, test[0].sent_ns, test[-1].received_ns)], control)
+                >= min_ms
+            )
         case effects.Delay() | effects.Reorder():
-            return _extra_ms(test, control) >= min_ms
+            return _compute_extra_delay_ms(test, control) >= min_ms
         case _:
             return False
 
 
-def _extra_ms(test: Sequence[Arrival], control: Sequence[Arrival]) -> float:
+def _compute_extra_delay_ms(test: Sequence[Arrival], control: Sequence[Arrival]) -> float:
     return min(arrival.transit_ms for arrival in test) - min(arrival.transit_ms for arrival in control)
 
 
-async def _unexplained(agents: "Agents", fault: NetworkFault, silent: set[Path]) -> list[Path]:
+async def _find_unexplained(agents: "Agents", fault: NetworkFault, silent: set[Path]) -> list[Path]:
     """Returns the silent paths whose target is under no other fault, such as a partition."""
-    busy = await _under_other_faults(agents, fault, (path.target for path in silent))
+    busy = await _find_pods_under_other_faults(agents, fault, (path.target for path in silent))
     return sorted((path for path in silent if path.target.ref.name not in busy), key=str)
 
 
-async def _under_other_faults(agents: "Agents", fault: NetworkFault, pods: Iterable[PodAt]) -> set[str]:
+async def _find_pods_under_other_faults(
+    agents: "Agents", fault: NetworkFault, pods: Iterable[PodLocation]
+) -> set[str]:
     """Returns the names of the pods on the same nodes and in this namespace that another fault affects."""
     nodes = {pod.node for pod in pods}
     others: list[PodRef] = []
@@ -265,28 +283,28 @@ async def _under_other_faults(agents: "Agents", fault: NetworkFault, pods: Itera
     return {other.name for other in others if other.namespace == fault.target_namespace}
 
 
-async def _missing_resets(agents: "Agents", fault: NetworkFault, paths: list[Path]) -> list[str]:
+async def _find_missing_resets(agents: "Agents", fault: NetworkFault, paths: list[Path]) -> list[str]:
     """Opens a test connection over each path, and returns a problem for each that is not reset.
 
     Handshakes are ordinary traffic. One that another effect drops or delays proves nothing either way.
     """
-    round_trip_ms = 2 * math.ceil(sum(map(_hold_ms, fault.spec.wire_effects())))
+    round_trip_ms = 2 * math.ceil(sum(map(_compute_min_delay_ms, fault.spec.wire_effects())))
     wait_ms = min(2 * WAIT_MS + 2 * round_trip_ms, traffic.MAX_WAIT_MS)
-    outcomes = await probes.connect(agents, paths, traffic.marking(fault.id, "reset"), wait_ms)
+    outcomes = await probes.connect(agents, paths, traffic.make_marking(fault.id, "reset"), wait_ms)
     survived = [f"a connection from {path} was not reset" for path, outcome in outcomes if outcome == "ok"]
     if survived or any(outcome == "reset" for _, outcome in outcomes):
         return survived
     return ["no connection could be opened to test the reset"]
 
 
-async def _prove_names(
-    agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodAt], expected: traffic.ProbeOutcome
+async def _prove_dns(
+    agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodLocation], expected: traffic.ProbeOutcome
 ) -> Proof:
     """Proves a DNS fault: each pod looks up a name that exists, once as a test and once as a control."""
 
     wait_ms = WAIT_MS + len(pods) * PER_POD_MS
 
-    async def problem_in(name: str, pod: PodAt) -> str:
+    async def problem_in(name: str, pod: PodLocation) -> str:
         queries = (traffic.Query(pod.ref, tests=fault.id), traffic.Query(pod.ref, tests=_CONTROL))
         request = traffic.Resolve(queries, WAIT_MS)
         response = await agents.post(pod.node, "/v1/traffic/resolve", request, traffic.Outcomes, wait_ms)

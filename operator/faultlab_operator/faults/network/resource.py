@@ -16,7 +16,7 @@ from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Tex
 from faultlab_operator.resources.duration import Duration
 
 MAX_COUNTS: Final = 256
-_ON_PACKETS: Final = ("delay", "loss", "duplicate", "reorder", "corrupt", "rate", "reset")
+_PACKET_EFFECTS: Final = ("delay", "loss", "duplicate", "reorder", "corrupt", "rate", "reset")
 MAX_HOSTS: Final = 16
 MAX_HOST_ADDRESSES: Final = MAX_EXTERNAL // MAX_HOSTS
 
@@ -97,8 +97,8 @@ class NetworkFaultSpec(FaultSpec):
     rules: ClassVar[tuple[Rule, ...]] = (
         *FaultSpec.rules,
         Rule(
-            _has_any(*_ON_PACKETS, "dns"),
-            f"a network fault needs an effect: write one or more of {', '.join(_ON_PACKETS)} or dns, for "
+            _has_any(*_PACKET_EFFECTS, "dns"),
+            f"a network fault needs an effect: write one or more of {', '.join(_PACKET_EFFECTS)} or dns, for "
             "example delay: {time: 100ms}",
         ),
         Rule(
@@ -116,7 +116,7 @@ class NetworkFaultSpec(FaultSpec):
         ),
         Rule(
             "!has(self.dns) || (self.peers == 'members' && "
-            f"!{_has_any(*_ON_PACKETS, 'between', 'towards', 'direction', 'ports')})",
+            f"!{_has_any(*_PACKET_EFFECTS, 'between', 'towards', 'direction', 'ports')})",
             "dns acts on the lookups of some members, not on links: write only of and dns, and a second "
             "fault for other effects",
         ),
@@ -133,7 +133,7 @@ class NetworkFaultSpec(FaultSpec):
             "corrupt or reset, write direction: in",
         ),
         Rule("!has(self.queue) || has(self.rate)", "queue belongs to rate: write a rate, or leave queue out"),
-        effects.bounded("queue", "200ms"),
+        effects.make_delay_rule("queue", "200ms"),
     )
 
     @property
@@ -160,7 +160,7 @@ class NetworkFaultSpec(FaultSpec):
     @property
     def summary(self) -> str:
         """The effects in one line, such as `delay 100ms ± 20ms, loss 10 %`."""
-        given = [f"{name} {value}" for name in (*_ON_PACKETS, "dns") if (value := getattr(self, name))]
+        given = [f"{name} {value}" for name in (*_PACKET_EFFECTS, "dns") if (value := getattr(self, name))]
         ports = f" on port {' and '.join(map(str, self.ports))}" if self.ports else ""
         return ", ".join(given) + ports
 
@@ -170,7 +170,7 @@ class NetworkFaultSpec(FaultSpec):
             self.loss.effect() if self.loss else None,
             wire.Corrupt(self.corrupt.chance) if self.corrupt else None,
             wire.Duplicate(self.duplicate.chance) if self.duplicate else None,
-            effects.rate_effect(self.rate, self.queue) if self.rate else None,
+            effects.make_rate_effect(self.rate, self.queue) if self.rate else None,
             self.delay.effect() if self.delay else None,
             wire.Reorder(self.reorder.chance, self.reorder.by.ms) if self.reorder else None,
             wire.Reset(self.reset.chance) if self.reset else None,

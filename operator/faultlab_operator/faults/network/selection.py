@@ -10,12 +10,12 @@ from faultlab_chaos.contract.wire import AnyInjection, ExternalHosts, NetworkInj
 from faultlab_operator.common.edges import MAX_LISTED, sources_by_target
 from faultlab_operator.common.formatting import names
 from faultlab_operator.common.workloads import few, pods_in_words
-from faultlab_operator.faults.cluster_ips import unheard_services
+from faultlab_operator.faults.cluster_ips import find_covered_services
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.network.resource import DegradedEdge, NetworkFault, NetworkFaultSpec
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import check_member_limit, members_of
 
 
@@ -31,7 +31,7 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
     if not before or (near is not None and near.follow):
         status.targets = members_of(spec.aim(near), scope.roster, random.Random(status.seed or 0))
     check_member_limit(spec, len(status.targets))
-    status.remarks = list(_remarks(spec))
+    status.remarks = list(_iter_remarks(spec))
     if spec.dns is not None:
         status.links = f"the name lookups of {pods_in_words(status.targets, scope.workloads)}"[:512]
         return
@@ -41,7 +41,7 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
         status.links = f"the traffic {ends} {hosts} outside the cluster"[:512]
         return
     if status.targets != before or (far.follow if far else spec.follows):
-        status.towards = _far_side(spec, status.targets, scope, status.seed or 0)
+        status.towards = _choose_far_side(spec, status.targets, scope, status.seed or 0)
     outgoing = {
         (source, target) for source, target in product(status.targets, status.towards) if source != target
     }
@@ -66,7 +66,7 @@ def touches(fault: NetworkFault) -> frozenset[str]:
     return frozenset((*fault.status.targets, *fault.status.towards))
 
 
-def injections(fault: NetworkFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
+def injections(fault: NetworkFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     """Builds each node's injection.
 
     Each edge is shaped in the pod where its packets arrive, or else where they leave the cluster.
@@ -81,20 +81,20 @@ def injections(fault: NetworkFault, pods: Mapping[str, PodAt]) -> dict[str, AnyI
     by_node: dict[str, list[ShapedPod]] = {}
     for name in sorted(sources.keys() & pods.keys()):
         senders = sources[name]
-        services = tuple(tuple(service.addresses) for service in unheard_services(status, senders))
+        services = tuple(tuple(service.addresses) for service in find_covered_services(status, senders))
         if peers[senders] or in_targets:
             by_node.setdefault(pods[name].node, []).append(
                 ShapedPod(pods[name].ref, peers[senders], services)
             )
     effects, ports = spec.wire_effects(), tuple(spec.ports or ())
-    external = _external_hosts(fault)
+    external = _make_external_hosts(fault)
     return {
         node: NetworkInjection(fault.id, LEASE_MS, tuple(shaped), effects, ports, status.seed or 0, external)
         for node, shaped in by_node.items()
     }
 
 
-def _external_hosts(fault: NetworkFault) -> ExternalHosts | None:
+def _make_external_hosts(fault: NetworkFault) -> ExternalHosts | None:
     status, flow = fault.status, fault.spec.flow
     if not fault.spec.external_hosts:
         return None
@@ -103,7 +103,7 @@ def _external_hosts(fault: NetworkFault) -> ExternalHosts | None:
     )
 
 
-def _far_side(spec: NetworkFaultSpec, targets: list[str], scope: Scope, seed: int) -> list[str]:
+def _choose_far_side(spec: NetworkFaultSpec, targets: list[str], scope: Scope, seed: int) -> list[str]:
     """Returns the pods at the other end of the targets' links. Raises Refusal or NotYet."""
     if spec.peers == "clients" and not scope.load_pods:
         raise NotYet("NoClients", f"no LoadTest loads {scope.system.name}, so it has no clients")
@@ -137,7 +137,7 @@ def _describe(targets: list[str], towards: list[str], direction: str, scope: Sco
     return f"{links} from {near} to {far}" if direction == "out" else f"{links} from {far} to {near}"
 
 
-def _remarks(spec: NetworkFaultSpec) -> Iterator[str]:
+def _iter_remarks(spec: NetworkFaultSpec) -> Iterator[str]:
     """Yields notes on how programs experience the spec's effects."""
     if spec.duplicate or spec.reorder or (spec.delay and spec.delay.jitter):
         yield (

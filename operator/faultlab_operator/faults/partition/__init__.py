@@ -3,13 +3,13 @@
 from typing import Any, Final
 
 from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction, Variant, Verb
-from faultlab_operator.faults.partition.cuts import ends_of, injections
+from faultlab_operator.faults.partition.cuts import get_affected_pods, injections
 from faultlab_operator.faults.partition.proof import prove
 from faultlab_operator.faults.partition.resource import NetworkPartition
 from faultlab_operator.faults.partition.selection import OBSTACLES, choose
 
 
-def _minority(members: list[str], direction: str = "both") -> dict[str, Any]:
+def _make_minority_spec(members: list[str], direction: str = "both") -> dict[str, Any]:
     return {
         "topology": {
             "type": "minority",
@@ -27,15 +27,15 @@ FAULT: Final = FaultKind(
     # The spec does not say which addresses the pods have: in a run, it is the agent that refuses.
     variants=(Variant("IPv6 pods", ("nftables-ipv6",), lambda _: False),),
     choose=choose,
-    touches=ends_of,
+    touches=get_affected_pods,
     injections=injections,
     prove=prove,
     probes_links=True,
     obstacles=OBSTACLES,
     nemesis=(
-        NemesisFault("partition", lambda members, _: _minority(members)),
-        NemesisFault("oneWay", lambda members, rng: _minority(members, rng.choice(("in", "out")))),
-        NemesisFault("flapping", lambda members, _: {**_minority(members), "flapping": {}}),
+        NemesisFault("partition", lambda members, _: _make_minority_spec(members)),
+        NemesisFault("oneWay", lambda members, rng: _make_minority_spec(members, rng.choice(("in", "out")))),
+        NemesisFault("flapping", lambda members, _: {**_make_minority_spec(members), "flapping": {}}),
     ),
     gestures=(
         UiAction(

@@ -5,18 +5,18 @@ from itertools import chain
 
 from faultlab_chaos.contract.wire import AnyInjection, DropRule, PartitionInjection
 from faultlab_operator.common.edges import ends
-from faultlab_operator.faults.cluster_ips import unheard_services
+from faultlab_operator.faults.cluster_ips import find_covered_services
 from faultlab_operator.faults.contract import LEASE_MS
 from faultlab_operator.faults.partition.resource import NetworkPartition
-from faultlab_operator.faults.pods import PodAt, family
+from faultlab_operator.faults.pods import PodLocation, get_family
 
 
-def ends_of(partition: NetworkPartition) -> frozenset[str]:
+def get_affected_pods(partition: NetworkPartition) -> frozenset[str]:
     """Returns the pods at the ends of the partition's cut edges."""
     return ends(partition.status.unheard)
 
 
-def injections(partition: NetworkPartition, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
+def injections(partition: NetworkPartition, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     """Builds each node's injection, with a drop rule for each of its pods that is cut off from others.
 
     Pods that are not running get no rule: they cannot receive anything, and are added when they run again.
@@ -24,21 +24,23 @@ def injections(partition: NetworkPartition, pods: Mapping[str, PodAt]) -> dict[s
     status = partition.status
     unheard = status.unheard
     # The pods of one side share their sources.
-    addresses = {sources: _addresses(sources, pods) for sources in set(unheard.values())}
+    addresses = {sources: _split_addresses(sources, pods) for sources in set(unheard.values())}
     by_node: dict[str, list[DropRule]] = {}
     for name in sorted(unheard.keys() & pods.keys()):
         pod = pods[name]
         ipv4, ipv6 = addresses[unheard[name]]
-        services = unheard_services(status, unheard[name])
+        services = find_covered_services(status, unheard[name])
         cluster_ips = tuple(chain.from_iterable(service.addresses for service in services))
         if ipv4 or ipv6:
             by_node.setdefault(pod.node, []).append(DropRule(pod.ref, ipv4, ipv6, cluster_ips))
     return {node: PartitionInjection(partition.id, LEASE_MS, tuple(rules)) for node, rules in by_node.items()}
 
 
-def _addresses(names: frozenset[str], pods: Mapping[str, PodAt]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _split_addresses(
+    names: frozenset[str], pods: Mapping[str, PodLocation]
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Returns the sorted IPv4 addresses and the sorted IPv6 addresses of the named pods that are running."""
     addresses = sorted(set(chain.from_iterable(pods[name].addresses for name in names if name in pods)))
-    ipv4 = tuple(address for address in addresses if family(address) == "IPv4")
-    ipv6 = tuple(address for address in addresses if family(address) == "IPv6")
+    ipv4 = tuple(address for address in addresses if get_family(address) == "IPv4")
+    ipv6 = tuple(address for address in addresses if get_family(address) == "IPv6")
     return ipv4, ipv6

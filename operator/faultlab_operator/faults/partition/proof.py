@@ -39,7 +39,7 @@ async def _prove_between_pods(
     agents: "Agents", partition: NetworkPartition, scope: Scope, active: bool
 ) -> Proof:
     cut_edges = among(partition.status.unheard, scope.pods)
-    others = _other_edges(scope, cut_edges)
+    others = _find_uncut_edges(scope, cut_edges)
     sampled = len(scope.members) > MAX_FULLY_PROBED
     choose = covering if sampled else pairs
     probed, control = [Edge(*pair) for pair in choose(cut_edges)], [Edge(*pair) for pair in choose(others)]
@@ -62,12 +62,12 @@ async def _prove_between_pods(
     )
 
 
-def _other_edges(scope: Scope, cut: Sources) -> Sources:
+def _find_uncut_edges(scope: Scope, cut: Sources) -> Sources:
     """Returns the uncut edges among running members, and between them and load pods.
 
     Edges between two load pods are left out, because load pods do not talk to each other.
     """
-    running = frozenset(name for name, pod in scope.pods.items() if pod.runs)
+    running = frozenset(name for name, pod in scope.pods.items() if pod.is_running)
     members = running.intersection(scope.members)
     return {
         name: (running if name in members else members).difference(cut.get(name, ()), [name])

@@ -20,8 +20,8 @@ from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.partition.resource import Cut, NetworkPartition, NetworkPartitionSpec, Topology
-from faultlab_operator.faults.partition.zones import cut_zones, zones_by_label
-from faultlab_operator.faults.pods import family, ways
+from faultlab_operator.faults.partition.zones import cut_zones, group_by_zone_label
+from faultlab_operator.faults.pods import find_reachable_addresses, get_family
 from faultlab_operator.faults.roles import Members, check_member_limit, members_of
 
 MIN_MEMBERS = 2
@@ -57,10 +57,10 @@ def choose(partition: NetworkPartition, scope: Scope, others: tuple[NetworkParti
             f"{metadata.name} partitions {scope.system.name} already, until {until} (`kubectl -n "
             f"{metadata.namespace} delete networkpartition {metadata.name}` heals it at once)",
         )
-    _share_a_family(scope)
+    _check_common_family(scope)
     status = partition.status
     if partition.spec.needs_node_labels and status.zones is None:
-        status.zones = zones_by_label(partition.spec.topology, scope)
+        status.zones = group_by_zone_label(partition.spec.topology, scope)
     selection = select(partition.spec, scope.roster, scope.load_pods, status.seed or 0, status.zones)
     status.cut_off = list(selection.cut_off)
     if count_edges(selection.grudge) > MAX_LISTED:
@@ -83,7 +83,7 @@ def select(
     `zones` lists the members of each zone, as the nodes' labels define them.
     """
     if spec.topology.type == "clients":
-        return _clients(spec, members, load_pods, random.Random(seed))
+        return _cut_off_clients(spec, members, load_pods, random.Random(seed))
     if len(members.names) < MIN_MEMBERS:
         raise Refusal(
             "TooFewMembers",
@@ -91,62 +91,64 @@ def select(
             f"{len(members.names)}: select a system with more replicas",
         )
     try:
-        cut_off, grudge = _topology(spec, members, spec.topology.zones or zones or {}, random.Random(seed))
+        cut_off, grudge = _apply_topology(
+            spec, members, spec.topology.zones or zones or {}, random.Random(seed)
+        )
     except GrudgeError as error:
         raise Refusal("BadTopology", str(error)) from error
     check_member_limit(spec, len(cut_off) or len(ends(grudge)))
-    _cuts_something(spec, grudge)
-    unreachable_for_clients = _kept_from_clients(spec, members, cut_off)
+    _check_cuts_something(spec, grudge)
+    unreachable_for_clients = _list_unreachable_for_clients(spec, members, cut_off)
     if unreachable_for_clients and load_pods:
         grudge = grudges.merge(grudge, grudges.separate(load_pods, unreachable_for_clients))
     return Selection(cut_off, grudge, members.leader)
 
 
-def _topology(
-    spec: NetworkPartitionSpec, members: Members, zones: Mapping[str, list[str]], choose: random.Random
+def _apply_topology(
+    spec: NetworkPartitionSpec, members: Members, zones: Mapping[str, list[str]], rng: random.Random
 ) -> tuple[tuple[str, ...], Grudge]:
     """Returns the members on the cut-off side, and the grudge, for the spec's topology."""
     topology, nodes = spec.topology, list(members.names)
     direction = topology.direction or "both"
-    chosen = members_of(spec.aim(topology.with_), members, choose)
-    shuffled = choose.sample(nodes, len(nodes))
+    chosen = members_of(spec.aim(topology.with_), members, rng)
+    shuffled = rng.sample(nodes, len(nodes))
     match topology.type:
         case "isolate" if topology.towards is not None:
             return tuple(chosen), grudges.separate(
-                chosen, _towards(topology, members, chosen, choose), direction
+                chosen, _resolve_towards(topology, members, chosen, rng), direction
             )
         case "isolate":
             cut = grudges.merge(*(grudges.isolate(nodes, name, direction) for name in chosen))
             return tuple(chosen), cut
         case "halves":
             cut = grudges.halves(shuffled, chosen, direction)
-            return _smaller_side(nodes, shuffled, chosen, len(nodes) // 2), cut
+            return _fill_smaller_side(nodes, shuffled, chosen, len(nodes) // 2), cut
         case "minority":
             size = topology.size or (len(nodes) - 1) // 2
             cut = grudges.minority(shuffled, chosen, topology.size, direction)
-            return _smaller_side(nodes, shuffled, chosen, size), cut
+            return _fill_smaller_side(nodes, shuffled, chosen, size), cut
         case "bridge":
             bridge_node = chosen[0] if chosen else shuffled[0]
             others = [name for name in shuffled if name != bridge_node]
-            return _ordered(nodes, others[: len(others) // 2]), grudges.bridge(shuffled, bridge_node)
+            return _in_member_order(nodes, others[: len(others) // 2]), grudges.bridge(shuffled, bridge_node)
         case "majoritiesRing":
             return (), grudges.majorities_ring(nodes)
         case "oneWay":
-            return tuple(chosen), _one_way(topology, members, chosen, choose)
+            return tuple(chosen), _cut_one_way(topology, members, chosen, rng)
         case "groups":
-            return _groups(topology, nodes)
+            return _cut_groups(topology, nodes)
         case "zones":
             return cut_zones(topology, zones, nodes, chosen)
         case other:
             raise Refusal("BadTopology", f"topology.type {other!r} is not known to this operator")
 
 
-def _clients(
-    spec: NetworkPartitionSpec, members: Members, load_pods: Sequence[str], choose: random.Random
+def _cut_off_clients(
+    spec: NetworkPartitionSpec, members: Members, load_pods: Sequence[str], rng: random.Random
 ) -> Selection:
     """Cuts load pods off from some members, which still reach each other."""
     topology = spec.topology
-    chosen = members_of(spec.aim(topology.with_), members, choose)
+    chosen = members_of(spec.aim(topology.with_), members, rng)
     check_member_limit(spec, len(chosen))
     clients = [f"{name}-load" for name in dict.fromkeys(topology.loads)] if topology.loads else load_pods
     if not clients:
@@ -159,8 +161,10 @@ def _clients(
     )
 
 
-def _towards(topology: Topology, members: Members, chosen: list[str], choose: random.Random) -> list[str]:
-    towards = members_of(topology.towards, members, choose)
+def _resolve_towards(
+    topology: Topology, members: Members, chosen: list[str], rng: random.Random
+) -> list[str]:
+    towards = members_of(topology.towards, members, rng)
     if topology.towards is None:
         towards = [name for name in members.names if name not in chosen]
     on_both_sides = sorted(set(chosen) & set(towards))
@@ -173,14 +177,14 @@ def _towards(topology: Topology, members: Members, chosen: list[str], choose: ra
     return towards
 
 
-def _one_way(topology: Topology, members: Members, chosen: list[str], choose: random.Random) -> Grudge:
-    towards = _towards(topology, members, chosen, choose)
+def _cut_one_way(topology: Topology, members: Members, chosen: list[str], rng: random.Random) -> Grudge:
+    towards = _resolve_towards(topology, members, chosen, rng)
     if topology.direction == "in":
         return grudges.one_way(towards, chosen)
     return grudges.one_way(chosen, towards)
 
 
-def _groups(topology: Topology, nodes: list[str]) -> tuple[tuple[str, ...], Grudge]:
+def _cut_groups(topology: Topology, nodes: list[str]) -> tuple[tuple[str, ...], Grudge]:
     """Returns the members outside the largest group, and the grudge that separates all groups."""
     named = topology.groups or []
     cut = grudges.groups(nodes, named)
@@ -190,27 +194,29 @@ def _groups(topology: Topology, nodes: list[str]) -> tuple[tuple[str, ...], Grud
     return tuple(name for name in nodes if name not in largest), cut
 
 
-def _smaller_side(
+def _fill_smaller_side(
     nodes: Sequence[str], shuffled: Sequence[str], chosen: Sequence[str], size: int
 ) -> tuple[str, ...]:
     """Fills the smaller side as the grudge does: the chosen nodes first, then the others in order."""
     side = [*chosen, *(name for name in shuffled if name not in chosen)][:size]
-    return _ordered(nodes, side)
+    return _in_member_order(nodes, side)
 
 
-def _ordered(nodes: Sequence[str], side: Sequence[str]) -> tuple[str, ...]:
+def _in_member_order(nodes: Sequence[str], side: Sequence[str]) -> tuple[str, ...]:
     inside = set(side)
     return tuple(name for name in nodes if name in inside)
 
 
-def _cuts_something(spec: NetworkPartitionSpec, grudge: Grudge) -> None:
+def _check_cuts_something(spec: NetworkPartitionSpec, grudge: Grudge) -> None:
     if not grudge:
         raise Refusal(
             "CutsNothing", f"topology {spec.topology.type} with these members cuts nothing: choose another"
         )
 
 
-def _kept_from_clients(spec: NetworkPartitionSpec, members: Members, cut_off: Sequence[str]) -> list[str]:
+def _list_unreachable_for_clients(
+    spec: NetworkPartitionSpec, members: Members, cut_off: Sequence[str]
+) -> list[str]:
     """Returns the members that load clients must not reach, according to `spec.clients`."""
     if spec.clients == "both":
         return []
@@ -228,26 +234,26 @@ def _kept_from_clients(spec: NetworkPartitionSpec, members: Members, cut_off: Se
 def _describe(spec: NetworkPartitionSpec, scope: Scope, selection: Selection) -> str:
     topology = spec.topology.type
     if topology == "bridge":
-        description = _bridge(scope, selection)
+        description = _describe_bridge(scope, selection)
     elif topology == "clients" or (topology == "isolate" and spec.topology.towards):
         far = sorted(ends(selection.grudge) - set(selection.cut_off))
-        description = f"{_side(selection.cut_off, scope)} | {_side(far, scope)} ({topology})"
+        description = f"{_format_side(selection.cut_off, scope)} | {_format_side(far, scope)} ({topology})"
     else:
-        description = f"{_shape(scope, selection)} ({topology})"
+        description = f"{_describe_groups(scope, selection)} ({topology})"
     return f"{description}, flapping" if spec.flapping else description
 
 
-def _bridge(scope: Scope, selection: Selection) -> str:
+def _describe_bridge(scope: Scope, selection: Selection) -> str:
     """Describes a bridge's two halves. The member in the middle hears both, so it is listed in neither."""
     unheard = {
         name for name, sources in selection.grudge.items() if not sources.isdisjoint(selection.cut_off)
     }
     far = [name for name in scope.members if name in unheard]
     middle = [name for name in scope.members if name not in (*far, *selection.cut_off)]
-    return f"{_side(selection.cut_off, scope)} | {_side(far, scope)} (bridge: {','.join(middle)} hears both)"
+    return f"{_format_side(selection.cut_off, scope)} | {_format_side(far, scope)} (bridge: {','.join(middle)} hears both)"
 
 
-def _shape(scope: Scope, selection: Selection) -> str:
+def _describe_groups(scope: Scope, selection: Selection) -> str:
     """Describes which members can still reach each other."""
     cut: list[CutEdge] = []
     for target, sources in selection.grudge.items():
@@ -257,18 +263,18 @@ def _shape(scope: Scope, selection: Selection) -> str:
         if not selection.cut_off:
             return "each | some others"
         groups = (selection.cut_off, tuple(name for name in scope.members if name not in selection.cut_off))
-    return " | ".join(few([_side(group, scope) for group in groups]))
+    return " | ".join(few([_format_side(group, scope) for group in groups]))
 
 
-def _side(pods: Sequence[str], scope: Scope) -> str:
+def _format_side(pods: Sequence[str], scope: Scope) -> str:
     return ",".join(pods) if len(pods) <= MAX_NAMED else pods_in_words(pods, scope.workloads)
 
 
-def _share_a_family(scope: Scope) -> None:
+def _check_common_family(scope: Scope) -> None:
     """Raises Refusal if two pods have no address family in common, which probes would take for a cut."""
-    by_families = {frozenset(map(family, pod.addresses)): pod for pod in scope.pods.values()}
+    by_families = {frozenset(map(get_family, pod.addresses)): pod for pod in scope.pods.values()}
     for first, second in itertools.combinations(by_families.values(), 2):
-        if not ways(first.addresses, second.addresses):
+        if not find_reachable_addresses(first.addresses, second.addresses):
             raise Refusal(
                 "NoCommonAddressFamily",
                 f"pod {first.ref.name} has only the address {first.addresses[0]} and pod {second.ref.name} "

@@ -10,7 +10,7 @@ from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.partition.resource import ZONE_LABEL, Topology
 
 
-def zones_by_label(topology: Topology, scope: Scope) -> dict[str, list[str]]:
+def group_by_zone_label(topology: Topology, scope: Scope) -> dict[str, list[str]]:
     """Groups the members by their nodes' label. Raises Refusal and NotYet."""
     label = topology.zone_label or ZONE_LABEL
     zones: dict[str, list[str]] = {}

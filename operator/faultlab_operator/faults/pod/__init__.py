@@ -25,13 +25,13 @@ def _verb_for(fault: PodFault) -> Verb:
     return verb._replace(manner=f"with a grace period of {seconds} s" if seconds else "at once")
 
 
-def _makes(fault: PodFault) -> str | None:
+def _get_label(fault: PodFault) -> str | None:
     """Returns the web UI's label for affected members, or None if disruption budgets protected them all."""
     pods = fault.status.pods
     return None if pods and all(pod.protected for pod in pods) else _VERBS[fault.spec.action].done
 
 
-def _ended_containers(fault: PodFault) -> frozenset[str]:
+def _list_ended_containers(fault: PodFault) -> frozenset[str]:
     protected = {pod.name for pod in fault.status.pods if pod.protected}
     return frozenset(container.id for container in fault.status.containers if container.pod not in protected)
 
@@ -40,12 +40,14 @@ FAULT: Final[FaultKind[PodFault]] = FaultKind(
     resource=PodFault,
     verb=_VERBS["delete"],
     needs="",
-    choose=lambda fault, scope, _others: choose_targets(fault.spec, fault.status, scope, most=_MAX_TARGETS),
+    choose=lambda fault, scope, _others: choose_targets(
+        fault.spec, fault.status, scope, max_targets=_MAX_TARGETS
+    ),
     touches=lambda fault: frozenset((*fault.status.targets, *(pod.name for pod in fault.status.pods))),
     obstacles=frozenset({"NoPod"}),
-    makes=_makes,
+    makes=_get_label,
     verb_for=_verb_for,
-    kills=_ended_containers,
+    kills=_list_ended_containers,
     api=ApiFault(prepare=find_workloads, step=step, policy=POLICY_NAME, consent_label=CONSENT_LABEL),
     replaces=lambda fault: fault.status.replacement,
 )

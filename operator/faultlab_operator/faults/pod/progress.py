@@ -55,11 +55,11 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
         for uid, pod in by_uid.items():
             failed = (pod.get("status") or {}).get("phase") == "Failed"
             if uid not in before and belongs_to(pod, workload) and not is_terminating(pod) and not failed:
-                successors.append(_successor(pod, workload, known.get(uid), rfc3339(now)))
+                successors.append(_make_successor(pod, workload, known.get(uid), rfc3339(now)))
     status.successors = successors[:MAX_PODS]
 
 
-def _successor(pod: Object, workload: Workload, known: Successor | None, now: str) -> Successor:
+def _make_successor(pod: Object, workload: Workload, known: Successor | None, now: str) -> Successor:
     # A Job's successor may be done before anybody sees it Ready.
     ready = pod_is_ready(pod) or (pod.get("status") or {}).get("phase") == "Succeeded"
     restarts = sum(container.get("restartCount", 0) for container in container_statuses(pod))
@@ -72,17 +72,17 @@ def _successor(pod: Object, workload: Workload, known: Successor | None, now: st
         seen_at=now if known is None else known.seen_at,
         ready_at=(stayed_ready or now) if ready else None,
         restarts=restarts,
-        reason=None if ready else _why_not_ready(pod)[:253],
+        reason=None if ready else _explain_not_ready(pod)[:253],
     )
 
 
-def _why_not_ready(pod: Object) -> str:
+def _explain_not_ready(pod: Object) -> str:
     if problem := problem_of(pod):
         return problem.reason
     return "ContainersNotReady" if (pod.get("status") or {}).get("phase") == "Running" else "Pending"
 
 
-def deadline(fault: PodFault) -> datetime:
+def compute_deadline(fault: PodFault) -> datetime:
     """Returns when the lab stops waiting: `duration` after the last old pod has gone, or should have gone."""
     assert fault.status.injected_at is not None
     duration = timedelta(milliseconds=fault.spec.duration.ms)
@@ -95,34 +95,34 @@ def deadline(fault: PodFault) -> datetime:
     return max(ends)
 
 
-def effect(fault: PodFault, *, final: bool) -> Proof:
+def prove_effect(fault: PodFault, *, final: bool) -> Proof:
     """Returns whether the fault has taken effect, and how. `final` is true once its time is over."""
     if fault.spec.action == "restart":
-        return _effect_of_restart(fault.status, final=final)
-    return _effect_of_removal(fault.status)
+        return _prove_restart(fault.status, final=final)
+    return _prove_removal(fault.status)
 
 
-def _effect_of_restart(status: PodFaultStatus, *, final: bool) -> Proof:
+def _prove_restart(status: PodFaultStatus, *, final: bool) -> Proof:
     """Succeeds once each workload has lost a pod or, at the end, has a rollout that is stuck."""
     clauses = _describe_gone(status)
     for workload in status.workloads:
         if any(pod.gone_at and pod.workload_uid == workload.uid for pod in status.pods):
             continue
         # A rollout keeps its old pods for as long as the new ones are not Ready.
-        if not final or all(pod.ready_at for pod in _successors_of(status, workload)):
-            return Proof(False, f"no pod of {workload.shown} is gone yet")
-        clauses.append(f"the rollout of {workload.shown} began and is stuck")
+        if not final or all(pod.ready_at for pod in _list_successors(status, workload)):
+            return Proof(False, f"no pod of {workload.display_name} is gone yet")
+        clauses.append(f"the rollout of {workload.display_name} began and is stuck")
     return Proof(True, "; ".join(clauses))
 
 
-def _effect_of_removal(status: PodFaultStatus) -> Proof:
+def _prove_removal(status: PodFaultStatus) -> Proof:
     """Succeeds once each pod is gone or was protected by a disruption budget."""
     clauses = _describe_gone(status)
     if remaining := [pod for pod in status.pods if not pod.gone_at and not pod.protected]:
         return Proof(False, f"{was(few([pod.name for pod in remaining]))} still there")
     for budget in dict.fromkeys(pod.budget for pod in status.pods if pod.protected):
         spared = [pod for pod in status.pods if pod.protected and pod.budget == budget]
-        clauses.append(f"PodDisruptionBudget {budget} refused the eviction of {_named(spared)}")
+        clauses.append(f"PodDisruptionBudget {budget} refused the eviction of {_format_names(spared)}")
     return Proof(True, "; ".join(clauses))
 
 
@@ -131,13 +131,13 @@ def _describe_gone(status: PodFaultStatus) -> list[str]:
     gone = [pod for pod in status.pods if pod.gone_at]
     if not gone:
         return []
-    return [f"{_named(gone)} {'is' if len(gone) == 1 else 'are'} gone"]
+    return [f"{_format_names(gone)} {'is' if len(gone) == 1 else 'are'} gone"]
 
 
-def unready(status: PodFaultStatus, workload: Workload) -> list[Unready]:
+def find_unready(status: PodFaultStatus, workload: Workload) -> list[Unready]:
     """Returns the workload's successors that are not Ready, or else one entry if successors are missing."""
     old = [pod for pod in status.pods if pod.workload_uid == workload.uid]
-    successors = _successors_of(status, workload)
+    successors = _list_successors(status, workload)
     if waiting := [pod for pod in successors if not pod.ready_at]:
         return [Unready(workload=workload.name, pod=pod.name, reason=pod.reason) for pod in waiting]
     gone_count = sum(bool(pod.gone_at) for pod in old)
@@ -148,12 +148,12 @@ def is_replaced(status: PodFaultStatus, now: datetime) -> bool:
     """Returns whether all old pods have been gone, and their successors Ready, for at least `STABLE_FOR`."""
     times = [*(pod.gone_at for pod in status.pods), *(pod.ready_at for pod in status.successors)]
     stable = all(time is not None and now - parse_rfc3339(time) >= STABLE_FOR for time in times)
-    return stable and not any(unready(status, workload) for workload in status.workloads)
+    return stable and not any(find_unready(status, workload) for workload in status.workloads)
 
 
-def _successors_of(status: PodFaultStatus, workload: Workload) -> list[Successor]:
+def _list_successors(status: PodFaultStatus, workload: Workload) -> list[Successor]:
     return [pod for pod in status.successors if pod.workload_uid == workload.uid]
 
 
-def _named(pods: Sequence[OldPod]) -> str:
+def _format_names(pods: Sequence[OldPod]) -> str:
     return names(few([pod.name for pod in pods]))

@@ -15,7 +15,7 @@ from faultlab_operator.errors import KubeError, NotFound, Unavailable
 from faultlab_operator.faults.contract import ApiPass, StatusWriter
 from faultlab_operator.faults.pod import progress
 from faultlab_operator.faults.pod.resource import OldPod, PodFault, Unready, Workload
-from faultlab_operator.faults.pod.workloads import RESTARTED_AT, common_labels, last_restart
+from faultlab_operator.faults.pod.workloads import RESTARTED_AT, find_common_labels, get_last_restart
 from faultlab_operator.faults.resource import MAX_TRACKED, Onset
 
 if TYPE_CHECKING:
@@ -27,91 +27,91 @@ REQUEST_WINDOW: Final = timedelta(seconds=10)
 LAST_WAIT: Final = timedelta(seconds=10)
 """How long a fault that is ended early still waits for successors."""
 POLL_S: Final = 0.25
-EVICT_AGAIN_S: Final = 1.0
-LISTED_PER_S: Final = 200
+EVICT_RETRY_S: Final = 1.0
+MAX_LISTED_PODS_PER_S: Final = 200
 """Pods are listed less often the more there are."""
 
 
-async def step(fault: PodFault, this: ApiPass) -> float | None:
+async def step(fault: PodFault, context: ApiPass) -> float | None:
     """Runs one pass of the fault. Returns the seconds until the next pass, or None after the last."""
-    status, kube, write = fault.status, this.kube, this.write
-    pods = await kube.list("Pod", fault.target_namespace, common_labels(status.workloads))
-    now = this.clock.now()
+    status, kube, write = fault.status, context.kube, context.write
+    pods = await kube.list("Pod", fault.target_namespace, find_common_labels(status.workloads))
+    now = context.clock.now()
     if not status.injected_at:
         # Any pod that is already gone was removed by an operator that stopped before it could record that.
-        progress.observe(status, pods, now, earliest=_selected_at(write))
-        return await _inject(fault, this)
+        progress.observe(status, pods, now, earliest=_get_selected_at(write))
+        return await _inject(fault, context)
     progress.observe(status, pods, now, earliest=now)
-    end_time = progress.deadline(fault)
-    if this.ending:
+    end_time = progress.compute_deadline(fault)
+    if context.ending:
         end_time = min(
             end_time, now + LAST_WAIT, parse_rfc3339(status.heals_at) if status.heals_at else end_time
         )
     if fault.spec.paused and fault.scenario:
         write.condition("Interrupted", True, "Paused", "somebody paused it during the run")
     protected = [pod for pod in status.pods if pod.protected]
-    if protected and now < end_time and not this.ending and not fault.spec.paused:
-        await _evict_again(fault, this)
-        end_time = progress.deadline(fault)
+    if protected and now < end_time and not context.ending and not fault.spec.paused:
+        await _evict_again(fault, context)
+        end_time = progress.compute_deadline(fault)
     status.heals_at = rfc3339(end_time)
     _record_onsets(fault)
-    await _prove(fault, write, now, final=now >= end_time and not this.ending)
-    nothing_removed = this.ending and len(protected) == len(status.pods)
+    await _prove(fault, write, now, final=now >= end_time and not context.ending)
+    nothing_removed = context.ending and len(protected) == len(status.pods)
     if now >= end_time or nothing_removed or progress.is_replaced(status, now):
-        await _finish(fault, this, now)
+        await _finish(fault, context, now)
         return 0.0
     await write.save()
-    wait_s = max(EVICT_AGAIN_S if protected else POLL_S, len(pods) / LISTED_PER_S)
+    wait_s = max(EVICT_RETRY_S if protected else POLL_S, len(pods) / MAX_LISTED_PODS_PER_S)
     return min(wait_s, (end_time - now).total_seconds())
 
 
-def _selected_at(write: StatusWriter) -> datetime:
+def _get_selected_at(write: StatusWriter) -> datetime:
     since = write.since("Selected")
     assert since is not None
     return parse_rfc3339(since)
 
 
-async def _inject(fault: PodFault, this: ApiPass) -> float | None:
-    status, write = fault.status, this.write
-    if this.ending:
+async def _inject(fault: PodFault, context: ApiPass) -> float | None:
+    status, write = fault.status, context.write
+    if context.ending:
         write.condition("Injected", False, "Cancelled", "ended before it was injected")
         await write.save()
         return None
     try:
-        await _send_requests(fault, this)
+        await _send_requests(fault, context)
     except KubeError as error:
         _record_onsets(fault)
-        if isinstance(error, Unavailable) and this.clock.now() - _selected_at(write) < REQUEST_WINDOW:
+        if isinstance(error, Unavailable) and context.clock.now() - _get_selected_at(write) < REQUEST_WINDOW:
             write.condition("Injected", None, "Applying", error.server_message)
             await write.save()
-            return EVICT_AGAIN_S
+            return EVICT_RETRY_S
         problem = f"the API server refused: {error.server_message}{write.what_next('ApiRefused')}"
         write.condition("Injected", False, "ApiRefused", problem)
         status.message = problem[:1024]
         await write.save("InjectionFailed", problem, warning=True)
         return None
-    status.injected_at = rfc3339(this.clock.now())
-    status.heals_at = rfc3339(progress.deadline(fault))
+    status.injected_at = rfc3339(context.clock.now())
+    status.heals_at = rfc3339(progress.compute_deadline(fault))
     _record_onsets(fault)
     write.condition("Injected", True, "Applied", "the API server has answered every request")
     await write.save("Injected", status.does or "")
     return 0.0
 
 
-async def _send_requests(fault: PodFault, this: ApiPass) -> None:
+async def _send_requests(fault: PodFault, context: ApiPass) -> None:
     """Asks the API server to delete, evict or restart. Raises KubeError."""
     status = fault.status
-    status.began_at = status.began_at or rfc3339(this.clock.now())
+    status.began_at = status.began_at or rfc3339(context.clock.now())
     waiting = [pod for pod in status.pods if not pod.removed_at]
     if fault.spec.action == "restart":
         for workload in status.workloads:
-            await _restart(this.kube, fault.target_namespace, workload, _selected_at(this.write))
+            await _restart(context.kube, fault.target_namespace, workload, _get_selected_at(context.write))
     elif fault.spec.action == "evict":
         # Evict one at a time, so that chance does not decide which pod a budget protects.
         for pod in waiting:
-            await _evict(this.kube, this.clock, fault, pod)
+            await _evict(context.kube, context.clock, fault, pod)
     else:
-        deletions = (_delete(this.kube, this.clock, fault, pod) for pod in waiting)
+        deletions = (_delete(context.kube, context.clock, fault, pod) for pod in waiting)
         for outcome in await asyncio.gather(*deletions, return_exceptions=True):
             if outcome is not None:
                 raise outcome
@@ -134,13 +134,13 @@ async def _evict(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod)
         pod.refused_at, pod.budget = requested_at, budget
 
 
-async def _evict_again(fault: PodFault, this: ApiPass) -> None:
+async def _evict_again(fault: PodFault, context: ApiPass) -> None:
     """Retries refused evictions as a drain does: a budget allows the next one once a successor is Ready."""
     refusing_budgets: set[str | None] = set()
     for pod in fault.status.pods:
         if pod.protected and pod.budget not in refusing_budgets:
             try:
-                await _evict(this.kube, this.clock, fault, pod)
+                await _evict(context.kube, context.clock, fault, pod)
             except KubeError as error:
                 fault.status.message = f"evicting {pod.name} again failed: {error.server_message}"[:1024]
             if pod.protected:
@@ -149,7 +149,7 @@ async def _evict_again(fault: PodFault, this: ApiPass) -> None:
 
 async def _restart(kube: "KubeClient", namespace: str, workload: Workload, at: datetime) -> None:
     manifest = await kube.get(workload.kind, namespace, workload.name)
-    if last_restart(manifest) != workload.last_restart:
+    if get_last_restart(manifest) != workload.last_restart:
         return  # It has been restarted since the choice, and once is enough.
     template = {"metadata": {"annotations": {RESTARTED_AT: rfc3339(at)}}}
     patch = {"metadata": {"uid": workload.uid}, "spec": {"template": template}}
@@ -165,7 +165,7 @@ def _record_onsets(fault: PodFault) -> None:
 
 
 async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: bool) -> None:
-    status, proof = fault.status, progress.effect(fault, final=final)
+    status, proof = fault.status, progress.prove_effect(fault, final=final)
     if proof.holds:
         write.condition("EffectObserved", True, "ApiAgrees", proof.said)
         status.measured = proof.said[:1024]
@@ -176,13 +176,13 @@ async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: 
         write.condition("EffectObserved", False if final else None, "PodNotGone", proof.said)
 
 
-async def _finish(fault: PodFault, this: ApiPass, now: datetime) -> None:
+async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
     """Ends the fault, and records whether all its pods were replaced by Ready successors."""
-    status, write = fault.status, this.write
+    status, write = fault.status, context.write
     lacking: list[Unready] = []
     for workload in status.workloads:
-        found = progress.unready(status, workload)
-        if found and (found[0].pod or await _wants_more_pods(this.kube, fault, workload)):
+        found = progress.find_unready(status, workload)
+        if found and (found[0].pod or await _wants_more_pods(context.kube, fault, workload)):
             lacking += found
     remaining = [pod.name for pod in status.pods if not pod.gone_at and not pod.protected]
     status.healed_at = rfc3339(now)
@@ -194,12 +194,14 @@ async def _finish(fault: PodFault, this: ApiPass, now: datetime) -> None:
         write.condition("HealVerified", True, "ApiAgrees", message)
         await write.save("HealVerified", message)
         return
-    if this.ending:
+    if context.ending:
         reason, message = "Cancelled", "it was ended before the pods had been replaced"
     elif lacking:
         status.unready = lacking
         reason = "SuccessorNotReady"
-        message = f"after {fault.spec.duration}, {names(few([_in_words(unready) for unready in lacking]))}"
+        message = (
+            f"after {fault.spec.duration}, {names(few([_describe_unready(unready) for unready in lacking]))}"
+        )
     else:
         reason, message = "PodNotGone", f"after {fault.spec.duration}, {was(few(remaining))} still there"
     status.message = message[:1024]
@@ -225,7 +227,7 @@ async def _wants_more_pods(kube: "KubeClient", fault: PodFault, workload: Worklo
     return bool(manifest["spec"].get("replicas", 1) > workload.replicas - gone + new)
 
 
-def _in_words(unready: Unready) -> str:
+def _describe_unready(unready: Unready) -> str:
     if unready.pod is None:
         return f"{unready.workload} had not replaced its pods"
     return f"{unready.pod} was not Ready ({unready.reason})"

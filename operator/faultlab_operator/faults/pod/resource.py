@@ -85,7 +85,7 @@ class Workload(Model):
     )
 
     @property
-    def shown(self) -> str:
+    def display_name(self) -> str:
         return f"{self.kind} {self.name}"
 
 

@@ -15,7 +15,7 @@ from faultlab_operator.faults.pod.resource import (
     PodFault,
     Workload,
 )
-from faultlab_operator.faults.pods import protection
+from faultlab_operator.faults.pods import explain_protection
 from faultlab_operator.faults.roles import check_member_limit
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ RESTARTED_AT: Final = "kubectl.kubernetes.io/restartedAt"
 RESTARTABLE: Final = ("Deployment", "StatefulSet", "DaemonSet")
 _BUILT_IN: Final = {("batch/v1", "Job"), *(("apps/v1", kind) for kind in (*RESTARTABLE, "ReplicaSet"))}
 """The controllers that the operator may read. Any other is trusted to replace its pods."""
-_USE_A_KILL: Final = "write a ProcessFault with action: kill, which restarts its container"
+_KILL_ADVICE: Final = "write a ProcessFault with action: kill, which restarts its container"
 
 
 async def find_workloads(kube: "KubeClient", fault: PodFault) -> None:
@@ -41,36 +41,36 @@ async def _find_workloads(kube: "KubeClient", fault: PodFault) -> None:
     status, restart = fault.status, fault.spec.action == "restart"
     pods = await kube.list("Pod", fault.target_namespace, {})
     by_name = {pod["metadata"]["name"]: pod for pod in pods}
-    controllers = _Controllers(kube, fault.target_namespace)
+    controllers = _ControllerCache(kube, fault.target_namespace)
     workloads: dict[str, Workload] = {}
     status.pods = []
     for name in status.targets:
         target = by_name.get(name)
         if target is None or is_terminating(target):
             raise NotYet("NoPod", f"pod {name} is being replaced already")
-        workload, manifest = await controllers.of(target)
+        workload, manifest = await controllers.find_workload(target)
         if workload.uid in workloads:
             continue
         workloads[workload.uid] = workload
         siblings = [pod for pod in pods if belongs_to(pod, workload)]
-        _note_siblings(workload, siblings)
+        _record_siblings(workload, siblings)
         if restart:
             _check_restartable(name, workload, manifest)
-            workload.last_restart = last_restart(manifest)
+            workload.last_restart = get_last_restart(manifest)
             removed = [pod for pod in siblings if is_alive(pod)]
         else:
             removed = [pod for pod in siblings if pod["metadata"]["name"] in status.targets]
             _check_retries(workload, manifest, len(removed))
-        status.pods += [_old_pod(pod, workload) for pod in removed]
+        status.pods += [_make_old_pod(pod, workload) for pod in removed]
     _check_chosen_pods(fault)
     status.workloads = list(workloads.values())
-    status.restarted = [workload.shown for workload in status.workloads] if restart else []
+    status.restarted = [workload.display_name for workload in status.workloads] if restart else []
 
 
-def _note_siblings(workload: Workload, siblings: Sequence[Object]) -> None:
+def _record_siblings(workload: Workload, siblings: Sequence[Object]) -> None:
     """Records the pods that the workload has before the fault. Raises Refusal if there are too many."""
     if len(siblings) > MAX_SIBLINGS:
-        raise Refusal("TooManyAffected", f"{workload.shown} has more than {MAX_SIBLINGS} pods")
+        raise Refusal("TooManyAffected", f"{workload.display_name} has more than {MAX_SIBLINGS} pods")
     workload.pods = [pod["metadata"]["uid"] for pod in siblings]
     workload.replicas = sum(map(is_alive, siblings))
 
@@ -85,7 +85,7 @@ def _check_chosen_pods(fault: PodFault) -> None:
     check_member_limit(fault.spec, len(status.pods))
 
 
-class _Controllers:
+class _ControllerCache:
     """Looks up the controllers of pods, and reads each from the API server only once."""
 
     def __init__(self, kube: "KubeClient", namespace: str) -> None:
@@ -93,32 +93,32 @@ class _Controllers:
         self._namespace = namespace
         self._read: dict[str, Object] = {}
 
-    async def of(self, pod: Object) -> tuple[Workload, Object]:
+    async def find_workload(self, pod: Object) -> tuple[Workload, Object]:
         """Returns the pod's workload and its manifest, which is empty for a kind that the operator does not
         know.
 
         Raises Refusal if nothing would replace the pod.
         """
-        name, owner = pod["metadata"]["name"], controller_of(pod)
+        name, owner = pod["metadata"]["name"], find_controller(pod)
         if owner is None or owner["kind"] == "Node":
             problem = "has no controller" if owner is None else "is a static pod"
             raise Refusal(
                 "NoController",
                 f"pod {name} {problem}, so nothing would replace it: run it from a Deployment, or "
-                f"{_USE_A_KILL}",
+                f"{_KILL_ADVICE}",
             )
         if not is_alive(pod):
             raise Refusal("NotReplaced", f"pod {name} has finished, so nothing would replace it")
-        manifest = await self._manifest(name, owner)
+        manifest = await self._read_manifest(name, owner)
         selector = ((manifest.get("spec") or {}).get("selector") or {}).get("matchLabels") or {}
         # The pods of the next revision have another hash.
         stable_labels = [pair for pair in selector.items() if not pair[0].endswith("pod-template-hash")]
         labels = dict(stable_labels[:MAX_LABELS])
-        if owner["kind"] == "ReplicaSet" and manifest and (parent := controller_of(manifest)):
-            owner, manifest = parent, await self._manifest(name, parent)
+        if owner["kind"] == "ReplicaSet" and manifest and (parent := find_controller(manifest)):
+            owner, manifest = parent, await self._read_manifest(name, parent)
         return Workload(kind=owner["kind"], name=owner["name"], uid=owner["uid"], labels=labels), manifest
 
-    async def _manifest(self, pod: str, owner: Mapping[str, Any]) -> Object:
+    async def _read_manifest(self, pod: str, owner: Mapping[str, Any]) -> Object:
         if (owner.get("apiVersion"), owner["kind"]) not in _BUILT_IN:
             return {}
         if owner["uid"] not in self._read:
@@ -137,7 +137,9 @@ class _Controllers:
 
 def _check_restartable(pod: str, workload: Workload, manifest: Object) -> None:
     if workload.kind not in RESTARTABLE or not manifest:
-        problem = f"pod {pod} belongs to {workload.shown}, which is no Deployment, StatefulSet or DaemonSet"
+        problem = (
+            f"pod {pod} belongs to {workload.display_name}, which is no Deployment, StatefulSet or DaemonSet"
+        )
         raise Refusal("NotRestartable", f"{problem}: write action: delete or evict")
     spec = manifest["spec"]
     strategy = spec.get("updateStrategy") or {}
@@ -151,7 +153,7 @@ def _check_restartable(pod: str, workload: Workload, manifest: Object) -> None:
         return
     raise Refusal(
         "NotRestartable",
-        f"{workload.shown} {problem}, so a restart would not replace its pods: write action: delete or evict",
+        f"{workload.display_name} {problem}, so a restart would not replace its pods: write action: delete or evict",
     )
 
 
@@ -166,22 +168,24 @@ def _check_retries(workload: Workload, manifest: Object, removed: int) -> None:
         condition["type"] for condition in status.get("conditions") or () if condition["status"] == "True"
     }
     if ended & {"Complete", "Failed", "Suspended", "FailureTarget", "SuccessCriteriaMet"}:
-        raise Refusal("NotReplaced", f"{workload.shown} has stopped, so nothing would replace its pods")
+        raise Refusal(
+            "NotReplaced", f"{workload.display_name} has stopped, so nothing would replace its pods"
+        )
     if status.get("failed", 0) + removed > spec.get("backoffLimit", 6):
         raise Refusal(
             "NotReplaced",
-            f"{workload.shown} would fail instead of replacing its pods: raise its backoffLimit",
+            f"{workload.display_name} would fail instead of replacing its pods: raise its backoffLimit",
         )
 
 
-def _old_pod(pod: Object, workload: Workload) -> OldPod:
+def _make_old_pod(pod: Object, workload: Workload) -> OldPod:
     name = pod["metadata"]["name"]
-    if why := protection(pod):
+    if why := explain_protection(pod):
         raise Refusal("Protected", f"pod {name} {why}, and no fault may affect it: select other pods")
     return OldPod(name=name, uid=pod["metadata"]["uid"], workload=workload.name, workload_uid=workload.uid)
 
 
-def controller_of(obj: Object) -> Mapping[str, Any] | None:
+def find_controller(obj: Object) -> Mapping[str, Any] | None:
     return next(
         (owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("controller")), None
     )
@@ -189,7 +193,7 @@ def controller_of(obj: Object) -> Mapping[str, Any] | None:
 
 def belongs_to(pod: Object, workload: Workload) -> bool:
     """Returns whether the workload made the pod, directly or through a ReplicaSet that it named NAME-HASH."""
-    owner = controller_of(pod)
+    owner = find_controller(pod)
     if owner is None or not workload.labels.items() <= (pod["metadata"].get("labels") or {}).items():
         return False
     if owner["kind"] == "ReplicaSet" and workload.kind not in (
@@ -206,13 +210,13 @@ def is_alive(pod: Object) -> bool:
     return not is_terminating(pod) and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
 
 
-def last_restart(manifest: Object) -> str | None:
+def get_last_restart(manifest: Object) -> str | None:
     """Returns the annotation by which `kubectl rollout restart` changes a workload's template, or None."""
     annotations = (manifest["spec"]["template"].get("metadata") or {}).get("annotations") or {}
     return str(annotations[RESTARTED_AT])[:253] if RESTARTED_AT in annotations else None
 
 
-def common_labels(workloads: Iterable[Workload]) -> dict[str, str]:
+def find_common_labels(workloads: Iterable[Workload]) -> dict[str, str]:
     """Returns a selector that matches the pods of all these workloads."""
     common, *others = (workload.labels for workload in workloads)
     for labels in others:

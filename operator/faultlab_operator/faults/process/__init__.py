@@ -6,23 +6,23 @@ from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction,
 from faultlab_operator.faults.process.processes import (
     OBSTACLES,
     choose,
+    get_targets,
     injections,
     prove,
-    targets_of,
     verb_for,
 )
 from faultlab_operator.faults.process.resource import ProcessFault
-from faultlab_operator.faults.process.serving import ask_again
+from faultlab_operator.faults.process.serving import recheck_still_serving
 
 FAULT: Final = FaultKind(
     resource=ProcessFault,
     verb=Verb("stop", "stops", "stopped"),
     needs="ptrace",
     choose=choose,
-    touches=targets_of,
+    touches=get_targets,
     injections=injections,
     prove=prove,
-    measure=ask_again,
+    measure=recheck_still_serving,
     obstacles=OBSTACLES,
     makes=lambda fault: "paused" if fault.spec.action == "pause" else "killed",
     verb_for=verb_for,

@@ -11,12 +11,12 @@ from faultlab_chaos.contract.wire import AnyInjection, InjectionState, PodRef, P
 from faultlab_operator.core.clock import parse_rfc3339, rfc3339
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
 from faultlab_operator.faults.errors import AgentError, Refusal
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.process.resource import ProcessFault, Victim
-from faultlab_operator.faults.process.serving import ask_targets
+from faultlab_operator.faults.process.serving import check_still_serving
 from faultlab_operator.faults.roles import choose_containers
 from faultlab_operator.faults.traced import moments
-from faultlab_operator.faults.traced.counters import by_node
+from faultlab_operator.faults.traced.counters import group_targets_by_node
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
@@ -37,14 +37,14 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
                 f"{other.status.heals_at or 'it ends'}, and a kill cannot overlap with a pause or a kill",
             )
     now = datetime.now(UTC)
-    if spec.action == "kill" and _is_time(fault, now):
+    if spec.action == "kill" and _is_kill_due(fault, now):
         found = [(name, scope.pods[name]) for name in status.targets if name in scope.pods]
         chosen = [Victim(name=name, container=pod.ref.container_id, node=pod.node) for name, pod in found]
         if chosen and chosen != status.killed:
             status.killed, status.killed_at = chosen, rfc3339(now)
 
 
-def _is_time(fault: ProcessFault, now: datetime) -> bool:
+def _is_kill_due(fault: ProcessFault, now: datetime) -> bool:
     """Returns whether a kill is due: there has been none yet, or `every` has passed since the last."""
     last, every = fault.status.killed_at, fault.spec.every
     if last is None:
@@ -58,17 +58,17 @@ def verb_for(fault: ProcessFault) -> Verb:
     return Verb("pause", "pauses", "paused", fault.spec.timing)
 
 
-def targets_of(fault: ProcessFault) -> frozenset[str]:
+def get_targets(fault: ProcessFault) -> frozenset[str]:
     return frozenset(fault.status.targets)
 
 
-def injections(fault: ProcessFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
-    build = _kill if fault.spec.action == "kill" else _pause
-    refs_by_node = by_node(fault.status, {**_last_places(fault), **pods})
+def injections(fault: ProcessFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
+    build = _make_kill_injection if fault.spec.action == "kill" else _make_pause_injection
+    refs_by_node = group_targets_by_node(fault.status, {**_get_last_locations(fault), **pods})
     return {node: build(fault, refs) for node, refs in refs_by_node.items()}
 
 
-def _last_places(fault: ProcessFault) -> dict[str, PodAt]:
+def _get_last_locations(fault: ProcessFault) -> dict[str, PodLocation]:
     """Returns the last locations of the members that are kept down.
 
     A pod that is being created again has no location, but its agent must keep watching for it.
@@ -76,18 +76,20 @@ def _last_places(fault: ProcessFault) -> dict[str, PodAt]:
     status, namespace = fault.status, fault.metadata.namespace
     began = {onset.name for onset in status.onsets}
     return {
-        victim.name: PodAt(PodRef(namespace, victim.name, victim.container), victim.node, (), runs=False)
+        victim.name: PodLocation(
+            PodRef(namespace, victim.name, victim.container), victim.node, (), is_running=False
+        )
         for victim in status.killed
         if fault.spec.keeps_down and victim.node and (victim.name in began or not fault.spec.triggered)
     }
 
 
-def _pause(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
+def _make_pause_injection(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
     trigger = fault.spec.trigger(fault.status)
     return ProcessInjection(fault.id, LEASE_MS, held=refs, mark=trigger is not None, trigger=trigger)
 
 
-def _kill(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
+def _make_kill_injection(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
     """Builds the injection that kills the victims, and pauses their successors unless the spec lets them run.
 
     A successor is recognized by its different container id. Until a pod has reached its failpoint, the victim
@@ -139,12 +141,12 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
         return Proof(
             not remaining, f"{remaining} are still held" if remaining else "no process is held any longer"
         )
-    onsets = _onsets(fault, states) if fault.spec.triggered else ()
-    _note_victims(fault, onsets, states, target_pods)
-    if problem := _not_applied(fault, states, target_pods):
+    onsets = _collect_onsets(fault, states) if fault.spec.triggered else ()
+    _record_victims(fault, onsets, states, target_pods)
+    if problem := _describe_unconfirmed(fault, states, target_pods):
         return Proof(False, problem, onsets)
     try:
-        await ask_targets(agents, fault, scope)
+        await check_still_serving(agents, fault, scope)
     except AgentError as error:
         return Proof(False, str(error), onsets)
     if fault.refutation:
@@ -153,11 +155,11 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
     return Proof(True, f"the processes of {fault.status.shown} {done}, as the kernel shows them", onsets)
 
 
-def _note_victims(
+def _record_victims(
     fault: ProcessFault,
     onsets: tuple[tuple[str, str], ...],
     states: Mapping[str, InjectionState],
-    pods: Mapping[str, PodAt],
+    pods: Mapping[str, PodLocation],
 ) -> None:
     """Records which container a triggered kill has hit. It may have changed since the targets were chosen."""
     first_seen = {name for name, _ in onsets} - {onset.name for onset in fault.status.onsets}
@@ -168,7 +170,9 @@ def _note_victims(
                 victim.node = pods[victim.name].node
 
 
-def _not_applied(fault: ProcessFault, states: Mapping[str, InjectionState], pods: Mapping[str, PodAt]) -> str:
+def _describe_unconfirmed(
+    fault: ProcessFault, states: Mapping[str, InjectionState], pods: Mapping[str, PodLocation]
+) -> str:
     """Describes the first target for which no agent confirms the fault; empty if there is none."""
     for name in fault.status.targets:
         state = states.get(name)
@@ -179,8 +183,8 @@ def _not_applied(fault: ProcessFault, states: Mapping[str, InjectionState], pods
     return ""
 
 
-def _onsets(fault: ProcessFault, states: Mapping[str, InjectionState]) -> tuple[tuple[str, str], ...]:
+def _collect_onsets(fault: ProcessFault, states: Mapping[str, InjectionState]) -> tuple[tuple[str, str], ...]:
     """Returns each pod with the time at which it was hit, or the injection's if an older agent gives none."""
     injected_at = fault.status.injected_at
     undated = {name: injected_at for name, state in states.items() if state.applied and injected_at}
-    return tuple((undated | dict(moments.onsets(states.values()))).items())
+    return tuple((undated | dict(moments.extract_onsets(states.values()))).items())

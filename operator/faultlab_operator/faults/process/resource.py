@@ -5,24 +5,22 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from faultlab_operator.faults.resource import CHOSEN, ContainerStatus, FaultResource
-from faultlab_operator.faults.traced.moments import MomentSpec
+from faultlab_operator.faults.traced.moments import TriggeredSpec
 from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Time
 from faultlab_operator.resources.duration import Duration, cel_pattern
 
 SignalName = Literal["KILL", "TERM", "INT", "QUIT", "ABRT", "SEGV"]
 
 
-def _at_most(field: str, order: str) -> str:
+def _compare_restart_after(field: str, operator: str) -> str:
     """Returns the CEL condition `restartAfter OPERATOR field`, which also passes if either is no valid
     duration.
     """
     valid = " && ".join(f"self.{name}.matches('{cel_pattern()}')" for name in ("restartAfter", field))
-    return (
-        f"!has(self.restartAfter) || !({valid}) || duration(self.restartAfter) {order} duration(self.{field})"
-    )
+    return f"!has(self.restartAfter) || !({valid}) || duration(self.restartAfter) {operator} duration(self.{field})"
 
 
-class ProcessFaultSpec(MomentSpec):
+class ProcessFaultSpec(TriggeredSpec):
     """Whose processes, and what becomes of them."""
 
     first: ClassVar[tuple[str, ...]] = ("selector", "target", "action")
@@ -44,7 +42,7 @@ class ProcessFaultSpec(MomentSpec):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        *MomentSpec.rules,
+        *TriggeredSpec.rules,
         Rule(
             "!has(self.every) || !has(self.when)",
             "every cannot be combined with when: write repeat instead of every, or leave when out",
@@ -59,11 +57,11 @@ class ProcessFaultSpec(MomentSpec):
             "a pause must last: write a restartAfter of more than 0s, or leave it out",
         ),
         Rule(
-            _at_most("duration", "<="),
+            _compare_restart_after("duration", "<="),
             "restartAfter must be at most duration, with which every fault ends: write a longer duration",
         ),
         Rule(
-            f"!has(self.every) || {_at_most('every', '<')}",
+            f"!has(self.every) || {_compare_restart_after('every', '<')}",
             "restartAfter must be shorter than every, or there is nobody to kill: write a longer every",
         ),
     )
@@ -128,4 +126,4 @@ class ProcessFault(FaultResource):
     @property
     def refutation(self) -> str:
         done = "killed" if self.spec.action == "kill" else "paused"
-        return self.status.still_serving.in_words(done) if self.status.still_serving else ""
+        return self.status.still_serving.describe(done) if self.status.still_serving else ""

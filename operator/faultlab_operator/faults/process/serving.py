@@ -5,13 +5,13 @@ from typing import TYPE_CHECKING
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.process.resource import ProcessFault
-from faultlab_operator.faults.traced.serving import find_serving, may_ask_again
+from faultlab_operator.faults.traced.serving import can_recheck, find_serving
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
 
 
-async def ask_targets(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
+async def check_still_serving(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
     """Sets `status.still_serving` if a target responds without the container that the lab chose.
 
     Raises AgentError.
@@ -33,7 +33,7 @@ async def ask_targets(agents: "Agents", fault: ProcessFault, scope: Scope) -> No
     status.still_serving = serving
 
 
-async def ask_again(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
+async def recheck_still_serving(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
     """Repeats `check_still_serving` while the fault has enough time left. Raises AgentError."""
-    if may_ask_again(fault):
-        await ask_targets(agents, fault, scope)
+    if can_recheck(fault):
+        await check_still_serving(agents, fault, scope)

@@ -5,10 +5,10 @@ from typing import Any, Final
 from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction, Variant, Verb
 from faultlab_operator.faults.stress.resource import StressFault
 from faultlab_operator.faults.stress.stresses import choose, injections, verb_for
-from faultlab_operator.faults.traced.counters import measure, prove, targets_of
+from faultlab_operator.faults.traced.counters import get_targets, measure, prove
 
 
-def _starve(members: list[str], percent: int) -> dict[str, Any]:
+def _make_cpu_spec(members: list[str], percent: int) -> dict[str, Any]:
     return {"target": {"members": members}, "cpu": {"percent": percent}}
 
 
@@ -24,12 +24,12 @@ FAULT: Final = FaultKind(
         Variant[StressFault]("descriptors", ("disk",), lambda fault: bool(fault.spec.descriptors)),
     ),
     choose=choose,
-    touches=targets_of,
+    touches=get_targets,
     injections=injections,
     prove=prove,
     measure=measure,
-    makes=lambda fault: f"short of {fault.spec.scarce}",
+    makes=lambda fault: f"short of {fault.spec.scarce_resource}",
     verb_for=verb_for,
-    gestures=(UiAction("starveCpu", "Starve of CPU", "member", lambda member: _starve([member], 80)),),
-    nemesis=(NemesisFault("cpu", lambda members, rng: _starve(members, rng.randint(30, 80))),),
+    gestures=(UiAction("starveCpu", "Starve of CPU", "member", lambda member: _make_cpu_spec([member], 80)),),
+    nemesis=(NemesisFault("cpu", lambda members, rng: _make_cpu_spec(members, rng.randint(30, 80))),),
 )

@@ -8,7 +8,7 @@ from pydantic import Field
 from faultlab_operator.common.formatting import format_count, format_times
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
-from faultlab_operator.faults.traced.moments import MomentSpec
+from faultlab_operator.faults.traced.moments import TriggeredSpec
 from faultlab_operator.resources.base import Column, Model, Rule, worded
 from faultlab_operator.resources.quantity import Size
 
@@ -41,10 +41,14 @@ class CpuStress(Model):
         seconds, cores = totals["seconds"], float(self.cores or 0)
         if totals["hogSeconds"]:
             taken = totals["hogSeconds"] / seconds
-            effect = f"competing processes used {taken:.2f} cores{_instead(taken, cores, f'{cores:g}')}"
+            effect = (
+                f"competing processes used {taken:.2f} cores{_format_deviation(taken, cores, f'{cores:g}')}"
+            )
         else:
             held, requested = 100 * totals["heldSeconds"] / seconds, self.percent or 100 * cores / (cores + 1)
-            effect = f"held for {held:.0f} % of the time{_instead(held, requested, f'{requested:.0f} %')}"
+            effect = (
+                f"held for {held:.0f} % of the time{_format_deviation(held, requested, f'{requested:.0f} %')}"
+            )
         return f"{effect}, and it got {totals['cpuSeconds'] / seconds:.2f} cores"
 
 
@@ -70,12 +74,12 @@ class MemoryStress(Model):
         return effect
 
 
-def _instead(measured: float, requested: float, text: str) -> str:
+def _format_deviation(measured: float, requested: float, text: str) -> str:
     """Returns " instead of TEXT" if the measured value is outside the tolerance, and otherwise nothing."""
     return f" instead of {text}" if abs(measured - requested) > TOLERANCE * requested else ""
 
 
-class StressFaultSpec(MomentSpec):
+class StressFaultSpec(TriggeredSpec):
     """Who is short of which resource."""
 
     cpu: CpuStress | None = None
@@ -85,7 +89,7 @@ class StressFaultSpec(MomentSpec):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        *MomentSpec.rules,
+        *TriggeredSpec.rules,
         Rule(
             "(has(self.cpu) ? 1 : 0) + (has(self.memory) ? 1 : 0) + (self.descriptors ? 1 : 0) == 1",
             "write one of cpu: {percent: 80}, memory: {size: 256Mi} and descriptors: true",
@@ -93,14 +97,14 @@ class StressFaultSpec(MomentSpec):
     )
 
     @property
-    def scarce(self) -> str:
+    def scarce_resource(self) -> str:
         if self.cpu:
             return "CPU"
         return "memory" if self.memory else "descriptors"
 
     @property
     def restart_cause(self) -> str:
-        return "" if self.cpu else f"it probably ran out of {self.scarce}"
+        return "" if self.cpu else f"it probably ran out of {self.scarce_resource}"
 
 
 class StressFault(CountedFault):

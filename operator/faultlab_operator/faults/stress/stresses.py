@@ -6,10 +6,10 @@ from faultlab_chaos.contract.wire import AnyInjection, StressInjection
 from faultlab_operator.common.formatting import with_containers
 from faultlab_operator.faults.contract import LEASE_MS, Scope, Verb
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import choose_containers
 from faultlab_operator.faults.stress.resource import CpuStress, MemoryStress, StressFault
-from faultlab_operator.faults.traced.counters import by_node
+from faultlab_operator.faults.traced.counters import group_targets_by_node
 from faultlab_operator.resources.quantity import quantity
 
 
@@ -28,7 +28,7 @@ def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -
             )
 
 
-def injections(fault: StressFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
+def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     spec = fault.spec
     cpu, memory = spec.cpu or CpuStress(), spec.memory or MemoryStress()
     return {
@@ -43,7 +43,7 @@ def injections(fault: StressFault, pods: Mapping[str, PodAt]) -> dict[str, AnyIn
             memory_percent=memory.percent or 0,
             descriptors=spec.descriptors,
         )
-        for node, refs in by_node(fault.status, pods).items()
+        for node, refs in group_targets_by_node(fault.status, pods).items()
     }
 
 

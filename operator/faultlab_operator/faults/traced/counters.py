@@ -9,10 +9,10 @@ from pydantic import Field
 
 from faultlab_chaos.contract.wire import InjectionState, PodRef
 from faultlab_operator.faults.contract import Proof, Scope
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import ContainerStatus, FaultResource, TargetedStatus
-from faultlab_operator.faults.traced.moments import onsets
-from faultlab_operator.faults.traced.serving import check_again, unless_missed
+from faultlab_operator.faults.traced.moments import extract_onsets
+from faultlab_operator.faults.traced.serving import recheck_serving, withdraw_if_missed
 from faultlab_operator.resources.base import Model, ShownName
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ class CountedFault(FaultResource):
 
     @property
     def refutation(self) -> str:
-        return self.status.still_serving.in_words() if self.status.still_serving else ""
+        return self.status.still_serving.describe() if self.status.still_serving else ""
 
     def describe(self, member: str) -> str:
         """Describes what was measured on one member, for `status.measured`."""
@@ -78,11 +78,13 @@ class CountedFault(FaultResource):
         raise NotImplementedError
 
 
-def targets_of(fault: CountedFault) -> frozenset[str]:
+def get_targets(fault: CountedFault) -> frozenset[str]:
     return frozenset(fault.status.targets)
 
 
-def by_node(status: TargetedStatus, pods: Mapping[str, PodAt]) -> dict[str, tuple[PodRef, ...]]:
+def group_targets_by_node(
+    status: TargetedStatus, pods: Mapping[str, PodLocation]
+) -> dict[str, tuple[PodRef, ...]]:
     """Returns the references of the targets that have a container, by node."""
     refs_by_node: dict[str, tuple[PodRef, ...]] = {}
     for name in status.targets:
@@ -94,7 +96,7 @@ def by_node(status: TargetedStatus, pods: Mapping[str, PodAt]) -> dict[str, tupl
 
 async def measure(agents: "Agents", fault: CountedFault, scope: Scope) -> None:
     await _collect(agents, fault, scope)
-    await check_again(agents, fault, scope)
+    await recheck_serving(agents, fault, scope)
 
 
 async def prove(agents: "Agents", fault: CountedFault, scope: Scope, active: bool) -> Proof:
@@ -106,11 +108,13 @@ async def prove(agents: "Agents", fault: CountedFault, scope: Scope, active: boo
         return Proof(
             not remaining, "; ".join(remaining) or f"no tracer acts on {fault.status.shown} for it any more"
         )
-    unreported = targets_of(fault) - {state.pod.name for state in states}
+    unreported = get_targets(fault) - {state.pod.name for state in states}
     problems = [f"{state.pod.name}: {state.message}" for state in states if not state.applied]
     problems += [f"no agent reported on {name}" for name in sorted(unreported)]
-    proof = Proof(not problems, "; ".join(problems)[:1024] or fault.status.measured or "", onsets(states))
-    return await unless_missed(agents, fault, scope, proof)
+    proof = Proof(
+        not problems, "; ".join(problems)[:1024] or fault.status.measured or "", extract_onsets(states)
+    )
+    return await withdraw_if_missed(agents, fault, scope, proof)
 
 
 async def _collect(
@@ -118,7 +122,7 @@ async def _collect(
 ) -> tuple[list[InjectionState], list[InjectionState]]:
     """Updates the status; returns the fault's active and ended injections. Raises AgentError."""
     status = fault.status
-    members = targets_of(fault) | {measurement.member for measurement in status.measurements}
+    members = get_targets(fault) | {measurement.member for measurement in status.measurements}
     nodes = sorted({pod.node for name, pod in scope.pods.items() if name in members})
     states: list[InjectionState] = []
     ended: list[InjectionState] = []

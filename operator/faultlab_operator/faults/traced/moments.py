@@ -12,13 +12,15 @@ from faultlab_operator.core.clock import rfc3339
 from faultlab_operator.faults.resource import ContainerSpec, FaultStatus
 from faultlab_operator.resources.base import Rule, worded
 
-Moment = Annotated[str, worded("^[A-Za-z][-A-Za-z0-9]*$", "write the name of a moment, such as prepared", 63)]
+FailpointName = Annotated[
+    str, worded("^[A-Za-z][-A-Za-z0-9]*$", "write the name of a moment, such as prepared", 63)
+]
 
 
-class MomentSpec(ContainerSpec):
+class TriggeredSpec(ContainerSpec):
     """A fault on processes, which may begin at a failpoint."""
 
-    when: Moment | None = Field(
+    when: FailpointName | None = Field(
         default=None,
         description="Begin on each target exactly when its program reaches the moment of this name, such as "
         "committed or beforeWrite. The wait counts towards `duration`.",
@@ -50,7 +52,7 @@ class MomentSpec(ContainerSpec):
         return Trigger(self.when, self.nth or 1, tuple(onset.name for onset in status.onsets))
 
 
-def onsets(states: Iterable[InjectionState]) -> tuple[tuple[str, str], ...]:
+def extract_onsets(states: Iterable[InjectionState]) -> tuple[tuple[str, str], ...]:
     """Returns (pod name, time) for each pod that reached its failpoint.
 
     The time is from the clock of the pod's node, which also dates the pod's operations.

@@ -27,7 +27,7 @@ from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFou
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import UiAction
 from faultlab_operator.faults.rounds import awaits_round
-from faultlab_operator.faults.state import HEAL_NOW, is_finished, parsed
+from faultlab_operator.faults.state import HEAL_NOW, is_finished, parse_fault
 from faultlab_operator.http.observatory import all_members
 from faultlab_operator.http.observatory.keys import (
     KeyRequest,
@@ -208,7 +208,7 @@ class Actions:
         active: list[Key] = []
         for kind in FAULTS:
             for obj in self._services.cache.list(kind):
-                fault = parsed(obj)
+                fault = parse_fault(obj)
                 if fault is not None and is_finished(fault) and not awaits_round(fault):
                     continue
                 key = key_of(obj)

@@ -26,7 +26,7 @@ class OfContents(NamedTuple):
     workloads: tuple[str, ...]
     singular: str
     """The text that follows the number of violations if that is 1."""
-    more: str
+    plural: str
 
 
 _ALL: Final = ("set", "queue", "log")
@@ -116,7 +116,7 @@ def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckR
         return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE)
     if violations is None:
         return as_record(name, CheckOutcome(run.contents.checked), 0.0, "operation", None)
-    damage = counted_damage(violations.total, rule.singular, rule.more, [violations.proof[-1].start])
+    damage = counted_damage(violations.total, rule.singular, rule.plural, [violations.proof[-1].start])
     outcome = CheckOutcome(run.contents.checked, Violation(violations.message, violations.proof, damage))
     return as_record(
         name, outcome, 0.0, "operation", {"operations": list(map(as_evidence, violations.proof))}

@@ -13,7 +13,7 @@ from faultlab_chaos.contract.wire import PodRef
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.pods import located_network
+from faultlab_operator.faults.pods import locate_network
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 
 log = logging.getLogger(__name__)
@@ -153,7 +153,7 @@ class CpuSampler:
     async def _sample_forever(self, agents: Agents) -> None:
         while True:
             on_node: defaultdict[str, list[PodRef]] = defaultdict(list)
-            for location in filter(None, map(located_network, self._pods())):
+            for location in filter(None, map(locate_network, self._pods())):
                 on_node[location.node].append(location.ref)
             responses = await asyncio.gather(*(_read(agents, node, pods) for node, pods in on_node.items()))
             by_machine: defaultdict[str, dict[str, CpuCounters]] = defaultdict(dict)

@@ -17,11 +17,11 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.contract import RelayPlan
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
-from faultlab_operator.faults.leases import run_owner
+from faultlab_operator.faults.leases import make_run_owner
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.scope import find_scope
-from faultlab_operator.faults.state import parsed
-from faultlab_operator.faults.target_selection import why_node_cannot
+from faultlab_operator.faults.state import parse_fault
+from faultlab_operator.faults.target_selection import explain_missing_capability
 from faultlab_operator.scenario.manifests import fault_manifest, fault_name
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
@@ -86,7 +86,7 @@ class RunRelays:
     def __init__(self, services: Services, agents: Agents | None, scenario: Scenario) -> None:
         self._services = services
         self._agents = agents
-        self._owner = run_owner(scenario.metadata.uid)
+        self._owner = make_run_owner(scenario.metadata.uid)
         self._entries = [] if agents is None else list(_entries(scenario))
         self._able: dict[tuple[str, str], bool] = {}
         """Whether a node has a capability, by (node, capability)."""
@@ -178,7 +178,7 @@ class RunRelays:
         kind = FAULTS[fault.kind_name]
         for needs in kind.capabilities_for(fault):
             if (node, needs) not in self._able:
-                self._able[node, needs] = not await why_node_cannot(self._agents, node, needs)
+                self._able[node, needs] = not await explain_missing_capability(self._agents, node, needs)
             if not self._able[node, needs]:
                 return False
         return True
@@ -194,7 +194,7 @@ def _entries(scenario: Scenario) -> Iterator[_Entry]:
         if FAULTS[entry.fault.kind].relays is None:
             continue
         name = fault_name(metadata.name, index)
-        fault = parsed(fault_manifest(scenario, index, name, scenario.status.seed or 0))
+        fault = parse_fault(fault_manifest(scenario, index, name, scenario.status.seed or 0))
         if fault is None or fault.spec.dry_run or fault.spec.selector is None:
             continue
         if set(fault.spec.selector.namespaces or ()) <= {metadata.namespace}:

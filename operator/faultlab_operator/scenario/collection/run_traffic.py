@@ -10,7 +10,7 @@ from faultlab.contract.run import FaultRecord
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.traffic_sampler import TrafficSampler, pod_of
+from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
 from faultlab_operator.loads.dashboards import find_dashboards
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.metering.survey import Survey
@@ -60,7 +60,7 @@ class RunTraffic:
             self._started_s = self._now_s()
             self._note_members()
         for key in self._systems.keys() - set(self._ranked):
-            self._services.traffic_rankings[key] = lambda: self._survey().by_traffic()
+            self._services.traffic_rankings[key] = lambda: self._survey().rank_by_traffic()
             self._ranked.append(key)
 
     @property
@@ -143,4 +143,4 @@ class RunTraffic:
         self._note_members()
         for name, group in self._groups.items():
             if (pod := self._services.cache.get("Pod", self._scenario.metadata.namespace, name)) is not None:
-                yield pod_of(pod, group, is_polled=name in self._of_stores)
+                yield make_sampled_pod(pod, group, is_polled=name in self._of_stores)

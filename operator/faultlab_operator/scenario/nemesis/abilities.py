@@ -6,7 +6,7 @@ from itertools import product
 
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.target_selection import why_node_cannot
+from faultlab_operator.faults.target_selection import explain_missing_capability
 from faultlab_operator.scenario.nemesis.spec import Nemesis, catalog
 
 
@@ -17,7 +17,9 @@ async def impossible_faults(agents: Agents, nemesis: Nemesis, nodes: Collection[
     """
     needs = {name: FAULTS[catalog()[name][0]].needs for name in nemesis.faults}
     questions = list(product(sorted(nodes), filter(None, set(needs.values()))))
-    problems = await asyncio.gather(*(why_node_cannot(agents, node, need) for node, need in questions))
+    problems = await asyncio.gather(
+        *(explain_missing_capability(agents, node, need) for node, need in questions)
+    )
     reasons: dict[str, str] = {}
     for (node, need), problem in zip(questions, problems, strict=True):
         if problem:

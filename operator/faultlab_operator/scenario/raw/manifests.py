@@ -41,7 +41,7 @@ def _secure(pod: dict[str, Any]) -> None:
     security = _within(pod, "securityContext")
     security.setdefault("runAsNonRoot", True)
     security.setdefault("seccompProfile", {"type": "RuntimeDefault"})
-    for container in _containers(pod):
+    for container in _iter_containers(pod):
         security = _within(container, "securityContext")
         security.setdefault("allowPrivilegeEscalation", False)
         _within(security, "capabilities").setdefault("drop", ["ALL"])
@@ -61,7 +61,7 @@ def _within(obj: dict[str, Any], *path: str) -> dict[str, Any]:
     return obj
 
 
-def _containers(pod: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+def _iter_containers(pod: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
     for name in ("initContainers", "containers"):
         for container in pod.get(name) or ():
             if isinstance(container, dict):

@@ -167,7 +167,9 @@ class StatusPoller:
     def _nobody(self, pod: ExternalPod, error: Exception) -> str:
         assert pod.address is not None
         port = self.spec.client_port
-        message = f"{pod.name}: nobody answers at {format_host_port(pod.address, port)} ({_why(error)})"
+        message = (
+            f"{pod.name}: nobody answers at {format_host_port(pod.address, port)} ({_describe_error(error)})"
+        )
         if pod.problem:
             return pod.problem
         if not pod.ready:
@@ -176,7 +178,7 @@ class StatusPoller:
         return f"{message}: set spec.port to the port that clients of {self.spec.speaks} use{declared}"
 
 
-def _why(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     if isinstance(error, ConnectionRefusedError):
         return "connection refused"
     return str(error) or type(error).__name__

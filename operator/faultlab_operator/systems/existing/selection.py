@@ -78,7 +78,7 @@ def selects(selector: PodSelector, labels: Mapping[str, str]) -> bool:
     return bool(selector.match_labels or selector.match_expressions)
 
 
-def in_words(selector: PodSelector) -> str:
+def format_selector(selector: PodSelector) -> str:
     """Formats the selector for `kubectl -l`."""
     terms = [f"{key}={value}" for key, value in selector.match_labels.items()]
     for requirement in selector.match_expressions:
@@ -134,12 +134,12 @@ def find_external_pods(
     if not selected and any(is_terminating(pod) and selects(selector, _labels(pod)) for pod in pods):
         raise Unsuitable(
             TERMINATING,
-            f"all pods with the labels {in_words(selector)} are terminating, and none has replaced them yet",
+            f"all pods with the labels {format_selector(selector)} are terminating, and none has replaced them yet",
         )
     if not selected:
         raise Unsuitable(
             NOTHING_SELECTED,
-            f"no pod in namespace {name} has the labels {in_words(selector)}: write those in spec.selector "
+            f"no pod in namespace {name} has the labels {format_selector(selector)}: write those in spec.selector "
             f"that `kubectl -n {name} get pods --show-labels` shows",
         )
     for pod in selected:
@@ -151,12 +151,12 @@ def find_external_pods(
     if len(selected) > MOST_MEMBERS:
         raise Unsuitable(
             "TooManyMembers",
-            f"more than {MOST_MEMBERS} pods have the labels {in_words(selector)}, which is too many "
+            f"more than {MOST_MEMBERS} pods have the labels {format_selector(selector)}, which is too many "
             "members: add a label to spec.selector that only its members have",
         )
     return sorted(
         (_external_pod(pod, system.spec.client_port) for pod in selected),
-        key=lambda member: _ordinal(member.name),
+        key=lambda member: _ordinal_sort_key(member.name),
     )
 
 
@@ -280,6 +280,6 @@ def _started_at(container: Mapping[str, Any]) -> str:
     return ((container.get("state") or {}).get("running") or {}).get("startedAt") or ""
 
 
-def _ordinal(name: str) -> tuple[str, int]:
+def _ordinal_sort_key(name: str) -> tuple[str, int]:
     stem, _, ordinal = name.rpartition("-")
     return (stem, int(ordinal)) if ordinal.isdigit() else (name, -1)

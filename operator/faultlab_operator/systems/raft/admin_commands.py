@@ -76,10 +76,10 @@ async def _post(http: aiohttp.ClientSession, url: str, proof: str, body: bytes, 
         raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error
 
 
-def _refusal(url: str, status: int, answer: bytes) -> MemberRefused:
+def _refusal(url: str, status: int, body: bytes) -> MemberRefused:
     try:
-        refusal = msgspec.json.decode(answer, type=_Refusal)
+        refusal = msgspec.json.decode(body, type=_Refusal)
     except msgspec.DecodeError:
-        refusal = _Refusal(answer.decode(errors="replace")[:300].strip())
+        refusal = _Refusal(body.decode(errors="replace")[:300].strip())
     reason = refusal.error or ("another member leads" if refusal.leader else f"it answered {status}")
     return MemberRefused(f"{url}: {reason}", status, refusal.leader)

@@ -143,7 +143,7 @@ class RaftClusterReconciler:
                 await services.announce(key, event, uid=cluster.metadata.uid)
         if not condition_is(status.conditions, SETTLED) and status.leader is not None:
             return CHANGE_POLL_S
-        settled = services.members.settled(key) and is_rolled_out(status)
+        settled = services.members.is_settled(key) and is_rolled_out(status)
         return REAPPLY_S if settled and all(member.ready for member in members) else UNSETTLED_S
 
     async def _note_beginning(self, key: Key, cluster: RaftCluster) -> None:

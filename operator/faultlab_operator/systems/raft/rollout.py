@@ -146,7 +146,7 @@ def _member(
         made_at=str(metadata.get("creationTimestamp") or ""),
         template=template,
         stale=template != wanted_hash,
-        runs=_runs(pod),
+        runs=_is_running(pod),
         ready=ready and not terminating,
         trouble=pod_error,
         problem="its pod is terminating" if terminating else pod_error or _problem(name, view, led_by, ready),
@@ -176,6 +176,6 @@ def _problem(name: str, view: MemberView | None, led_by: MemberView | None, pod_
     return "" if pod_ready else "its pod is not Ready"
 
 
-def _runs(pod: Mapping[str, Any]) -> bool:
+def _is_running(pod: Mapping[str, Any]) -> bool:
     containers = (pod.get("status") or {}).get("containerStatuses") or ()
     return bool(containers) and all("running" in (container.get("state") or {}) for container in containers)

@@ -12,7 +12,7 @@ from faultlab_operator.systems.sharding.heat import balance
 from faultlab_operator.systems.sharding.moved_keys import keys_moved
 from faultlab_operator.systems.sharding.rejections import refused
 from faultlab_operator.systems.sharding.resource import ShardedStore
-from faultlab_operator.systems.sharding.settings import node_addresses, node_names, nodes_in, weak_reads
+from faultlab_operator.systems.sharding.settings import list_node_addresses, node_names, nodes_in, weak_reads
 from faultlab_operator.systems.sharding.view import DRAWING, spread, spread_seen
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ SYSTEM: Final = System(
         checksums=True,
         shard_events=GroupLed.EVENTS,
     ),
-    clients=Clients(endpoints=node_addresses, speaks=lambda _: "sharded"),
+    clients=Clients(endpoints=list_node_addresses, speaks=lambda _: "sharded"),
     checks=Checks(CHECKS, weak_reads=weak_reads),
     display=Display(
         account=account,

@@ -35,7 +35,7 @@ def directory_of(names: Collection[str]) -> tuple[str, ...]:
     return first if len(first) == DIRECTORY_REPLICAS else first[:1]
 
 
-def node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[PeerAddress, ...]:
+def list_node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[PeerAddress, ...]:
     """Returns each node's name and DNS name. `nodes` defaults to the number in the spec."""
     metadata = store.metadata
     names = node_names(metadata.name, store.spec.nodes if nodes is None else nodes)
@@ -51,7 +51,7 @@ def store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
     return StoreSettings(
         nodes=tuple(
             NodeSettings(address, capacity.slow_nodes.get(address.name, capacity.operations_per_second))
-            for address in node_addresses(store, nodes)
+            for address in list_node_addresses(store, nodes)
         ),
         mitigator=Mitigation(
             mode=mitigator.mode,

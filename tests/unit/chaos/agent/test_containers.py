@@ -73,7 +73,7 @@ def test_a_dead_process_is_no_container(proc: Path, tmp_path: Path, state: str) 
     make_state(tmp_path / "root", ID, init_process_pid=41)
     finder = ContainerFinder([tmp_path / "root"], proc)
     assert isinstance(found_by(finder, ref(ID)), ContainerNotFound)
-    assert list(finder.running()) == []
+    assert list(finder.iter_running()) == []
 
 
 def test_a_pid_with_another_start_time_is_another_process(proc: Path, tmp_path: Path) -> None:
@@ -180,7 +180,7 @@ def test_the_container_itself_is_found_and_not_its_monitor(proc: Path, tmp_path:
     finder = ContainerFinder([tmp_path], proc)
     pod = ref(f"cri-o://{ID}", UID)
     assert found_by(finder, pod) == Container(ID, 51, 501)
-    assert {Container(ID, 51, 501), Container(SANDBOX, 41, 401)} <= set(finder.running())
+    assert {Container(ID, 51, 501), Container(SANDBOX, 41, 401)} <= set(finder.iter_running())
     (proc / "51" / "stat").unlink()
     (proc / "52" / "stat").unlink()
     assert found_by(finder, pod) == Container(ID, 41, 401), "the sandbox, while the container is restarted"
@@ -249,7 +249,7 @@ def test_half_written_and_foreign_files_are_passed_over(proc: Path, tmp_path: Pa
     (tmp_path / "root" / "half").mkdir()
     (tmp_path / "root" / "half" / "state.json").write_text('{"init_pro')
     (tmp_path / "root" / "file").write_text("")
-    assert list(ContainerFinder([tmp_path / "root"], proc).running()) == [Container(ID, 41, 1000)]
+    assert list(ContainerFinder([tmp_path / "root"], proc).iter_running()) == [Container(ID, 41, 1000)]
 
 
 def test_no_injector_is_given_a_container_in_the_nodes_network(proc: Path, tmp_path: Path) -> None:

@@ -99,18 +99,20 @@ async def test_nobody_listening_and_a_missing_certificate_are_no_answer(tmp_path
 
 
 async def test_outside_a_pod_nobody_can_be_asked(tmp_path: Path) -> None:
-    assert await check_handover(ApiServer.of_this_pod("faultlab-agent", {}, tmp_path)) is Handover.UNKNOWN
+    assert (
+        await check_handover(ApiServer.from_environment("faultlab-agent", {}, tmp_path)) is Handover.UNKNOWN
+    )
 
 
 def test_the_server_is_found_as_kubelet_reports_it(tmp_path: Path) -> None:
     (tmp_path / "namespace").write_text("from-the-account\n")
     given = {"KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_SERVICE_PORT": "6443"}
-    api = ApiServer.of_this_pod("agents", given, tmp_path)
+    api = ApiServer.from_environment("agents", given, tmp_path)
     assert (api.url, api.namespace, api.daemon_set) == (
         "https://10.96.0.1:6443",
         "from-the-account",
         "agents",
     )
     given |= {"KUBERNETES_SERVICE_HOST": "fd00::1", "POD_NAMESPACE": "lab"}
-    api = ApiServer.of_this_pod("agents", given, tmp_path)
+    api = ApiServer.from_environment("agents", given, tmp_path)
     assert (api.url, api.namespace) == ("https://[fd00::1]:6443", "lab")

@@ -2,7 +2,7 @@
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from faultlab_chaos.agent.metrics import TYPES, Metrics
+from faultlab_chaos.agent.metrics import INJECTION_TYPES, Metrics
 from faultlab_chaos.contract.wire import (
     InjectionsStatus,
     InjectionState,
@@ -26,22 +26,22 @@ def test_an_injection_counts_until_its_lease_is_over_or_its_owner_wants_it_no_mo
     wanted = WantedInjections("operator", (ProcessInjection("a", 3000), ProcessInjection("b", 3000)))
     states = (InjectionState("a", "operator", POD, True), InjectionState("b", "operator", POD, False, "gone"))
 
-    metrics.took(wanted, InjectionsStatus(states), 0.01)
+    metrics.record_apply(wanted, InjectionsStatus(states), 0.01)
 
     active = ("faultlab_agent_injections", "process")
     assert shown(metrics)[active] == 1
     assert shown(metrics)["faultlab_agent_injection_failures_total",] == 1
     now[0] += 3
     assert shown(metrics)[active] == 0
-    metrics.took(wanted, InjectionsStatus(states), 0.01)
-    metrics.took(WantedInjections("operator", ()), InjectionsStatus(()), 0.01)
+    metrics.record_apply(wanted, InjectionsStatus(states), 0.01)
+    metrics.record_apply(WantedInjections("operator", ()), InjectionsStatus(()), 0.01)
     assert shown(metrics)[active] == 0
 
 
 def test_an_answer_that_took_too_long_for_a_lease_is_seen() -> None:
     metrics = Metrics()
     for seconds in (0.004, 0.2, 3.5):
-        metrics.took(WantedInjections("operator", ()), InjectionsStatus(()), seconds)
+        metrics.record_apply(WantedInjections("operator", ()), InjectionsStatus(()), seconds)
     found = shown(metrics)
     name = "faultlab_agent_apply_seconds"
     buckets = [found[f"{name}_bucket", bound] for bound in ("0.005", "0.1", "0.25", "3.0", "+Inf")]
@@ -50,4 +50,4 @@ def test_an_answer_that_took_too_long_for_a_lease_is_seen() -> None:
 
 
 def test_every_type_of_injection_is_shown() -> None:
-    assert {kind.__struct_config__.tag for kind in INJECTORS} == {*TYPES}
+    assert {kind.__struct_config__.tag for kind in INJECTORS} == {*INJECTION_TYPES}

@@ -16,7 +16,7 @@ from tests.support.polling import until
 async def test_requests_that_arrive_during_a_read_share_the_next_read(monkeypatch):
     keeper, may_finish, arrived = Mock(), threading.Event(), []
     keeper.read.return_value = InjectionsStatus(())
-    monkeypatch.setattr(server, "InjectionKeeper", lambda _: keeper)
+    monkeypatch.setattr(server, "InjectionManager", lambda _: keeper)
     monkeypatch.setattr(server, "capabilities", Mock())
 
     def read_slowly():

@@ -83,7 +83,7 @@ async def test_checks_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.
     node = Mock()
     node.read.return_value = node.put.return_value = adopted
     node.detect.return_value = Capabilities("", "", ())
-    monkeypatch.setattr(server, "InjectionKeeper", lambda _: node)
+    monkeypatch.setattr(server, "InjectionManager", lambda _: node)
     monkeypatch.setattr(server, "capabilities", node)
     app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).app()
     async with TestClient(TestServer(app), headers={"Authorization": "Bearer key"}) as client:

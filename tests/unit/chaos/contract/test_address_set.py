@@ -27,7 +27,7 @@ def test_operators_agree_with_those_of_sets(seed: int) -> None:
         got = getattr(AddressSet.of(one), operator)(AddressSet.of(other))
         expected = getattr(plain(one), operator)(plain(other))
         assert {each for each in EVERY if each.packed in got} == expected == plain(got.networks())
-        assert AddressSet.between(got.intervals()).networks() == got.networks()
+        assert AddressSet.from_intervals(got.intervals()).networks() == got.networks()
 
 
 def test_a_range_covers_only_its_own_family() -> None:

@@ -19,14 +19,14 @@ from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef,
 from faultlab_chaos.errors import ContainerNotFound, KernelRefused
 from faultlab_chaos.injectors.clock import old_go, placement, probe, shifting
 from faultlab_chaos.injectors.clock.injector import ClockInjector
-from faultlab_chaos.injectors.clock.probe import Clocks, Seen
+from faultlab_chaos.injectors.clock.probe import ClockReading, Clocks
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.architectures import NATIVE, UNSUPPORTED
-from faultlab_chaos.tracing.holds import Holder, state_of
-from faultlab_chaos.tracing.processes import started_ticks
-from faultlab_chaos.tracing.vdso import is_writable, vdso_of
+from faultlab_chaos.tracing.holds import Attacher, read_process_state
+from faultlab_chaos.tracing.processes import read_start_ticks
+from faultlab_chaos.tracing.vdso import is_writable, read_vdso
 
 from tests.support.free_ports import free_ports
 from tests.support.polling import MAX_WAIT_S, wait_until
@@ -59,10 +59,10 @@ import time
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import ClockInjection, PodRef
 from faultlab_chaos.injectors.clock.injector import ClockInjector
-from faultlab_chaos.tracing.processes import started_ticks
+from faultlab_chaos.tracing.processes import read_start_ticks
 class Pods:
     def find(self, pods):
-        return dict.fromkeys(pods, Container("demo-0", {process}, started_ticks({process})))
+        return dict.fromkeys(pods, Container("demo-0", {process}, read_start_ticks({process})))
 agent = ClockInjector(Pods(), 15)
 agent.apply("lab", [{jump}])
 print("shifted", flush=True)
@@ -148,11 +148,11 @@ class Program:
 
     def read_clocks(self, ask: str = "now") -> tuple[float, float]:
         """What both clocks say."""
-        self.ask(ask)
+        self.call(ask)
         wall, monotonic = map(float, self.answer().split())
         return wall, monotonic
 
-    def ask(self, what: str) -> None:
+    def call(self, what: str) -> None:
         assert self.process.stdin is not None
         self.process.stdin.write(what.encode() + b"\n")
         self.process.stdin.flush()
@@ -170,7 +170,7 @@ class Pods:
 
     def _container(self, name: str) -> Container:
         process = self.processes[name]
-        return Container(name, process, started_ticks(process))
+        return Container(name, process, read_start_ticks(process))
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
         return {pod: self._container(pod.name) for pod in pods}
@@ -238,7 +238,7 @@ def test_a_wall_clock_jumps_for_one_container_alone_and_is_true_again_when_it_en
         assert agent.apply("lab", []) == []
         assert program.shift() == near(0, 0)
         assert agent.active() == []
-    assert placement.installed(vdso_of(program.process.pid)) is None
+    assert placement.find_patch(read_vdso(program.process.pid)) is None
 
 
 @pytest.mark.usefixtures("strict_kernel")
@@ -251,27 +251,27 @@ def test_where_only_a_tracer_may_write_code_pages_are_mapped_once_and_renewals_s
             jump = ClockInjection(name, 60_000, (POD,), jump_ms=HOUR_MS)
             assert one(agent.apply("lab", [jump])).message == ""
             with monkeypatch.context() as patched:
-                patched.delattr(Holder, "still")
+                patched.delattr(Attacher, "pause_briefly")
                 assert one(agent.apply("lab", [jump])).message == ""
             assert one(agent.active()).message == ""
             assert program.shift() == near(3600, 0)
-            patch = placement.installed(vdso_of(process))
+            patch = placement.find_patch(read_vdso(process))
             assert patch is not None
             addresses.add(patch.address)
         agent.undo()
     assert len(addresses) == 1
-    assert vdso_of(process).image == placement.trampoline().pristine
+    assert read_vdso(process).image == placement.get_trampoline().pristine
 
 
 @pytest.mark.usefixtures("strict_kernel")
 def test_mapping_pages_neither_wakes_a_paused_process_nor_loses_its_signals(program: Program) -> None:
     process = program.process.pid
-    pause = Holder(TIMEOUT_S).hold(Container(POD.name, process, started_ticks(process)), 60_000)
+    pause = Attacher(TIMEOUT_S).attach(Container(POD.name, process, read_start_ticks(process)), 60_000)
     try:
         program.process.send_signal(signal.SIGUSR1)
         with injector(process) as agent:
             assert one(agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])).applied
-        assert state_of(process) == "t"
+        assert read_process_state(process) == "t"
     finally:
         pause.end()
     assert pause._worker._process.returncode == 0, "a tracer that is killed may take a signal with it"
@@ -306,10 +306,12 @@ def test_a_shift_is_seen_while_a_time_service_corrects_the_true_clock(
 def test_a_shifted_clock_is_corrected_with_the_true_one_and_a_frozen_one_is_not(
     program: Program, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    true = shifting._from_monotonic
+    true = shifting._measure_offset_from_monotonic
 
     def correct(seconds: int) -> None:
-        monkeypatch.setattr(shifting, "_from_monotonic", lambda clock: true(clock) + seconds * 1_000_000_000)
+        monkeypatch.setattr(
+            shifting, "_measure_offset_from_monotonic", lambda clock: true(clock) + seconds * 1_000_000_000
+        )
 
     with injector(program.process.pid) as agent:
         jump = ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)
@@ -331,12 +333,14 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
     drift = ClockInjection("f", 60_000, (POD,), drift_ppm=5000)
     with injector(program.process.pid) as agent:
         agent.apply("lab", [drift])
-        vdso = vdso_of(program.process.pid)
-        with Holder(TIMEOUT_S).still(Container(POD.name, vdso.process, started_ticks(vdso.process))) as hold:
-            originals = placement.trampoline().originals
+        vdso = read_vdso(program.process.pid)
+        with Attacher(TIMEOUT_S).pause_briefly(
+            Container(POD.name, vdso.process, read_start_ticks(vdso.process))
+        ) as hold:
+            originals = placement.get_trampoline().originals
             hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
         assert one(agent.active()).message == "its wall clock is not shifted"
-        sped_up = Clocks(wall=Seen(0, 5000), monotonic=Seen(0, 0))
+        sped_up = Clocks(wall=ClockReading(0, 5000), monotonic=ClockReading(0, 0))
         monkeypatch.setattr(
             probe.ClockProbe, "read_clocks", lambda _, processes: dict.fromkeys(processes, sped_up)
         )
@@ -371,7 +375,7 @@ def test_a_fast_monotonic_clock_keeps_what_it_gained_and_never_runs_back(program
         agent.apply("lab", [fast])
         assert one(agent.active()).applied
         time.sleep(0.25)
-        program.ask("spin")
+        program.call("spin")
         time.sleep(0.05)
         agent.apply("lab", [])
         most = time.monotonic() - before + 0.005
@@ -439,7 +443,7 @@ def test_on_arm64_a_go_program_that_did_not_find_the_vdso_is_refused(
 ) -> None:
     process = program.process.pid
     data = next(
-        each for each in memory.regions(process) if (each.permissions, each.name[:1]) == ("rw-p", "/")
+        each for each in memory.read_regions(process) if (each.permissions, each.name[:1]) == ("rw-p", "/")
     )
     key = old_go.WRONG_KEY + (data.start + 24).to_bytes(8, "little") + found_at.to_bytes(8, "little")
     program.process.send_signal(signal.SIGSTOP)  # It could not run with these data.

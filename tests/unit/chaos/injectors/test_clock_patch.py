@@ -18,15 +18,15 @@ from faultlab_chaos.injectors.clock import placement, shifting
 from faultlab_chaos.injectors.clock.injector import ClockInjector
 from faultlab_chaos.injectors.clock.note import Note
 from faultlab_chaos.injectors.clock.trampoline import (
+    CLOCK_COUNT,
     CLOCK_GETTIME,
-    CLOCKS,
     CODE,
     ORIGINAL,
     PATCH_BYTES,
     SETTINGS_BYTES,
     Settings,
     Trampoline,
-    decode,
+    decode_patch,
 )
 from faultlab_chaos.injectors.subject import NAME
 from faultlab_chaos.linux_calls import memfd_create
@@ -38,7 +38,7 @@ CLOCK = Path(shifting.__file__).parent
 
 
 def with_tail(free_bytes: int) -> bytes:
-    return placement.trampoline().pristine.rstrip(b"\0") + bytes(free_bytes)
+    return placement.get_trampoline().pristine.rstrip(b"\0") + bytes(free_bytes)
 
 
 def test_a_patch_goes_into_a_tail_of_0_to_2000_bytes_only_if_it_fits() -> None:
@@ -52,11 +52,11 @@ def test_a_patch_goes_into_a_tail_of_0_to_2000_bytes_only_if_it_fits() -> None:
         else:
             assert image[trampoline.tail :].startswith(bytes(PATCH_BYTES))
         offset = trampoline.tail or -NATIVE.reach // 2
-        writes = trampoline.writes(offset, settings, note)
-        assert decode(writes.pop(offset)) == (settings, note)
+        writes = trampoline.build_writes(offset, settings, note)
+        assert decode_patch(writes.pop(offset)) == (settings, note)
         for at, jump in writes.items():
             image[at : at + len(jump)] = jump
-        assert trampoline.offset_in(bytes(image)) == offset
+        assert trampoline.find_patch_offset(bytes(image)) == offset
 
 
 @pytest.mark.slow
@@ -64,7 +64,7 @@ def test_a_patch_goes_into_a_tail_of_0_to_2000_bytes_only_if_it_fits() -> None:
 def test_a_clock_is_shifted_whatever_the_tail_and_the_length_of_names(
     free_bytes: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    real = placement.trampoline()
+    real = placement.get_trampoline()
     monkeypatch.setattr(real, "tail", Trampoline(with_tail(free_bytes)[: len(real.pristine)]).tail)
     ClockInjector.capability_checks["clock"].attempt()
 
@@ -74,9 +74,9 @@ def test_pages_are_not_mapped_where_heap_or_stack_grow_or_beyond_a_jump() -> Non
         return memory.Region(page << 12, (page + 1) << 12, "rw-p", name)
 
     regions = [region(10, "[vdso]"), region(12, "[heap]"), region(100, "[stack]")]
-    assert placement.free_address(regions, 10 << 12) == 101 << 12
+    assert placement.find_free_address(regions, 10 << 12) == 101 << 12
     with pytest.raises(KernelRefused, match="no free addresses within"):
-        placement.free_address(regions, 1 << 40)
+        placement.find_free_address(regions, 1 << 40)
 
 
 def tool(machine: str, name: str) -> str:
@@ -126,13 +126,13 @@ def readings(code: bytes, seed: int) -> list[tuple[object, ...]]:
 
     results: list[tuple[object, ...]] = []
     for _ in range(300):
-        shown = [chance.choice((0, chance.getrandbits(60))) for _ in range(CLOCKS)]
+        shown = [chance.choice((0, chance.getrandbits(60))) for _ in range(CLOCK_COUNT)]
         since, rate = chance.getrandbits(40), chance.randint(-(2**32), 2**34)
         span, left = since + chance.choice((-1, 0, 1, 10**9)), chance.choice((0, chance.getrandbits(40)))
-        page[:SETTINGS_BYTES] = struct.pack(f"<{CLOCKS}qqqQq", *shown, now - since, rate, span, left)
-        failing = chance.choice((None, None, 1, chance.randrange(CLOCKS)))
+        page[:SETTINGS_BYTES] = struct.pack(f"<{CLOCK_COUNT}qqqQq", *shown, now - since, rate, span, left)
+        failing = chance.choice((None, None, 1, chance.randrange(CLOCK_COUNT)))
         told, zone = (ctypes.c_long * 2)(), (ctypes.c_long * 1)(-1)
-        results += [(clock, clock_gettime(clock, told), *told) for clock in range(-1, CLOCKS + 1)]
+        results += [(clock, clock_gettime(clock, told), *told) for clock in range(-1, CLOCK_COUNT + 1)]
         results.append((gettimeofday(told, zone), gettimeofday(None, None), *told, *zone))
         if "time" in NATIVE.vdso_clocks:
             results.append((time(told), time(None), told[0]))

@@ -19,8 +19,8 @@ from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjectio
 from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.holds import state_of
-from faultlab_chaos.tracing.processes import started_ticks, threads_of
+from faultlab_chaos.tracing.holds import read_process_state
+from faultlab_chaos.tracing.processes import list_threads, read_start_ticks
 
 from tests.support.concurrently import concurrently
 from tests.support.deadlines import assert_in_time, retry_if_late
@@ -60,7 +60,7 @@ class Pods:
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
         assert self.process is not None
-        here = Container("demo-0", self.process.pid, started_ticks(self.process.pid))
+        here = Container("demo-0", self.process.pid, read_start_ticks(self.process.pid))
         return {
             pod: here if pod.container_id == self.container else ContainerNotFound("gone") for pod in pods
         }
@@ -73,7 +73,7 @@ def own_pods() -> Iterator[Pods]:
         yield made
     finally:
         if made.process is not None:
-            for process in threads_of(made.process.pid):
+            for process in list_threads(made.process.pid):
                 with_suppress_kill(process)
             made.process.wait()
 
@@ -110,17 +110,17 @@ def test_a_container_is_paused_with_all_its_threads_and_children_until_its_lease
     pods: Pods,
 ) -> None:
     process = pods.start(TREE)
-    wait_until(lambda: len(threads_of(process)) == 6, "started its threads and its child")
+    wait_until(lambda: len(list_threads(process)) == 6, "started its threads and its child")
     pause = ProcessInjection("f", HOUR_MS, held=(POD,))
     with injector(pods) as agent:
         agent.tidy()
         assert one(agent.apply("lab", [pause])).applied
-        assert {state_of(thread) for thread in threads_of(process)} == {"t"}
+        assert {read_process_state(thread) for thread in list_threads(process)} == {"t"}
         assert one(agent.active()).applied
         asked = time.monotonic()
         agent.apply("lab", [msgspec.structs.replace(pause, lease_ms=LEASE_MS)])
         renewed = time.monotonic()
-        wait_until(lambda: state_of(process) != "t", "ended with its new lease", within_s=5)
+        wait_until(lambda: read_process_state(process) != "t", "ended with its new lease", within_s=5)
         assert time.monotonic() - asked >= LEASE_MS / 1000, "it ended before its lease"
         # The agent counts the lease from a little later than its tracer.
         time.sleep(max(0.0, renewed + LEASE_MS / 1000 - time.monotonic()))
@@ -131,23 +131,23 @@ def test_what_is_not_wanted_any_more_and_what_a_killed_agent_held_runs_again(pod
     process = pods.start(TREE)
     with injector(pods) as agent:
         agent.apply("lab", [ProcessInjection("f", 60_000, held=(POD,))])
-        assert state_of(process) == "t"
+        assert read_process_state(process) == "t"
         agent.apply("lab", [])
-        assert state_of(process) != "t"
+        assert read_process_state(process) != "t"
     agents = f"""
 import sys, time
 from faultlab_chaos.agent.containers import Container
-from faultlab_chaos.tracing.holds import Holder
-Holder({TIMEOUT_S}).hold(Container("demo-0", {process}, {started_ticks(process)}), 60_000)
+from faultlab_chaos.tracing.holds import Attacher
+Attacher({TIMEOUT_S}).hold(Container("demo-0", {process}, {read_start_ticks(process)}), 60_000)
 print("held", flush=True)
 time.sleep(60)
 """
     with subprocess.Popen([sys.executable, "-c", agents], stdout=subprocess.PIPE) as killed:
         assert killed.stdout is not None
         assert killed.stdout.readline() == b"held\n"
-        assert state_of(process) == "t"
+        assert read_process_state(process) == "t"
         killed.kill()
-    wait_until(lambda: state_of(process) != "t", "let go by the kernel")
+    wait_until(lambda: read_process_state(process) != "t", "let go by the kernel")
 
 
 def test_a_process_is_held_exactly_at_its_mark(pods: Pods, tmp_path: Path) -> None:
@@ -159,7 +159,10 @@ def test_a_process_is_held_exactly_at_its_mark(pods: Pods, tmp_path: Path) -> No
     with injector(pods) as agent:
         agent.apply("lab", [pause])
         wait_until(lambda: (agent.apply("lab", [pause]), one(agent.active()))[1].applied, "held at the mark")
-        wait_until(lambda: {state_of(thread) for thread in threads_of(process)} == {"t"}, "held as a whole")
+        wait_until(
+            lambda: {read_process_state(thread) for thread in list_threads(process)} == {"t"},
+            "held as a whole",
+        )
         assert output.read_text().split()[-1] == "checked"
         held = time.time_ns()
         assert before < one(agent.active()).marked_unix_ns < held
@@ -172,11 +175,11 @@ def test_a_container_is_killed_and_its_successor_is_not(pods: Pods) -> None:
     kill = ProcessInjection("f", 3000, killed=(POD,))
     with injector(pods) as agent:
         assert one(agent.apply("lab", [kill])).applied
-        assert state_of(first) in ("", "Z")
+        assert read_process_state(first) in ("", "Z")
         second = pods.start(TREE)
         pods.container = "embedded://the-next"
         assert one(agent.apply("lab", [kill])).applied
-        assert state_of(second) not in ("", "Z")
+        assert read_process_state(second) not in ("", "Z")
 
 
 @pytest.mark.slow
@@ -192,7 +195,7 @@ def _end_stays_unseen_while_it_is_renewed(number: int, scale: int) -> None:
     kill = ProcessInjection("f", HOUR_MS, killed=(POD,), signal=number, unseen=True)
     with own_pods() as pods, injector(pods) as agent:
         killed = pods.start(TREE)
-        wait_until(lambda: len(threads_of(killed)) == 6, "started its threads and its child")
+        wait_until(lambda: len(list_threads(killed)) == 6, "started its threads and its child")
         agent.tidy()
         asked = time.monotonic()
         assert one(agent.apply("lab", [msgspec.structs.replace(kill, lease_ms=lease_ms)])).applied
@@ -201,7 +204,7 @@ def _end_stays_unseen_while_it_is_renewed(number: int, scale: int) -> None:
         assert one(agent.apply("lab", [kill])).applied
         assert_in_time(time.monotonic() - asked < lease_ms / 1000, "the renewal")
         time.sleep(1.5 * lease_ms / 1000)  # The first lease is over.
-        assert (state_of(killed), pods.process.poll()) == ("Z", None)
+        assert (read_process_state(killed), pods.process.poll()) == ("Z", None)
         agent.apply("lab", [msgspec.structs.replace(kill, unseen=False)])
         assert pods.process.wait(timeout=TIMEOUT_S) == -number
 
@@ -220,7 +223,7 @@ def test_an_end_that_nobody_renews_is_learnt_of_with_its_lease(pods: Pods) -> No
 def test_the_agent_does_not_hold_itself(pods: Pods) -> None:
     pods.process = subprocess.Popen(["true"])
     pods.process.wait()
-    me = Container("me", os.getpid(), started_ticks(os.getpid()))
+    me = Container("me", os.getpid(), read_start_ticks(os.getpid()))
     pods.find = lambda found: dict.fromkeys(found, me)  # type: ignore[assignment]
     with injector(pods) as agent:
         state = one(agent.apply("lab", [ProcessInjection("f", 3000, held=(POD,))]))

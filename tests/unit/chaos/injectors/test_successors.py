@@ -18,8 +18,8 @@ from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import PodRef, ProcessInjection, Trigger
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.holds import state_of
-from faultlab_chaos.tracing.processes import awaits_exec, status_of
+from faultlab_chaos.tracing.holds import read_process_state
+from faultlab_chaos.tracing.processes import awaits_exec, read_status
 
 from tests.support.polling import wait_until
 
@@ -51,7 +51,7 @@ class Created:
 
     @property
     def traced(self) -> bool:
-        return status_of(self.pid)["TracerPid"] != "0"
+        return read_status(self.pid)["TracerPid"] != "0"
 
     def start(self) -> "Created":
         self.runtime.stdin.write(b"\n")
@@ -61,7 +61,7 @@ class Created:
     def start_paused(self) -> "Created":
         wait_until(lambda: self.traced, "noticed by the agent")
         self.start()
-        wait_until(lambda: state_of(self.pid) == "t", "paused")
+        wait_until(lambda: read_process_state(self.pid) == "t", "paused")
         return self
 
     def served(self, within_s: float = 0.0) -> bool:
@@ -114,7 +114,7 @@ def test_the_operator_finds_the_successor_paused_and_its_memory_can_be_edited(no
     successor = node.create().start_paused()
     node.agent.apply("lab", [msgspec.structs.replace(kill, held=(successor.ref,))])
     assert [state.applied for state in node.agent.active()] == [True, True]
-    with node.agent._holder.still(node.agent._finder.find([successor.ref])[successor.ref]) as hold:
+    with node.agent._attacher.pause_briefly(node.agent._finder.find([successor.ref])[successor.ref]) as hold:
         hold.write(successor.pid, {})  # As a ClockFault does.
     assert not successor.served()
     node.agent.apply("lab", [])

@@ -8,7 +8,7 @@ from typing import Any
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, HttpRule, RuleCounts, Stage
 from faultlab_chaos.relay.link import Close, Link, Peer, Reset, Session
 from faultlab_chaos.relay.messages import Lease, Settings
-from faultlab_chaos.relay.opening import Opening
+from faultlab_chaos.relay.opening import ProtocolDetector
 from faultlab_chaos.relay.rules import Rules
 
 _NUMBERS = itertools.count()
@@ -32,7 +32,7 @@ class _Timer:
 class FakeLink(Link):
     def __init__(self, *rules: HttpRule) -> None:
         super().__init__(Rules(Settings(80)), "10.0.0.1")
-        self.session: Session = Opening(self)
+        self.session: Session = ProtocolDetector(self)
         self.outcome: str | None = None
         self.reconnects = 0
         self._time = 1000.0

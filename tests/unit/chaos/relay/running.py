@@ -25,14 +25,14 @@ class RunningRelay:
         self.client = RelayClient([listener], Settings(server_port, **settings))
         self.counts()
 
-    def ask(self, **request: Any) -> RelayCounts:
-        return self.client.ask(Request(**request), TIMEOUT_S).counts
+    def call(self, **request: Any) -> RelayCounts:
+        return self.client.call(Request(**request), TIMEOUT_S).counts
 
     def counts(self) -> RelayCounts:
-        return self.ask()
+        return self.call()
 
     def apply(self, *rules: HttpRule, seconds: float = 3600) -> None:
-        self.ask(leases=tuple(Lease(rule, time.monotonic() + seconds) for rule in rules))
+        self.call(leases=tuple(Lease(rule, time.monotonic() + seconds) for rule in rules))
 
     def counts_of(self, rule: HttpRule) -> RuleCounts:
         return next(counts for counts in self.counts().rules if counts.id == rule.id)

@@ -296,7 +296,7 @@ def test_a_grpc_call_under_way_survives_draining(grpc_port: int) -> None:
         relay.apply(rule(delay_ms=3_600_000))
         call = channel.unary_unary("/shop/Echo").future(b"pay", TIMEOUT_S)
         relay.wait_for_counts(lambda counts: counts.requests)
-        relay.ask(drain_until=time.monotonic() + 3600)
+        relay.call(drain_until=time.monotonic() + 3600)
         relay.apply()
         assert call.result() == b"pay"
         assert relay.wait_for_counts(lambda counts: counts.open_connections == 0).cut_connections == 0

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from faultlab_chaos.contract.http import MAX_PATCHED_BODY
-from faultlab_chaos.relay.link import BUFFER_BYTES, MAX_HEAD, PATIENCE_S
+from faultlab_chaos.relay.link import BUFFER_BYTES, MAX_HEAD_BYTES, MAX_HOLDBACK_S
 
 from tests.support.budget import budget
 from tests.unit.chaos.relay.fake_link import FakeLink, rule
@@ -77,7 +77,7 @@ def test_pipelined_exchanges_pass_byte_for_byte_and_the_next_request_is_found(
     assert received.replace(UNAVAILABLE, b"") == responses
     assert received.rstrip().endswith(UNAVAILABLE.rstrip())
     assert (link.counts.seen, link.counts.matched, link.counts.affected) == (len(exchanges) + 1, 1, 1)
-    assert link.session.idle()
+    assert link.session.is_idle()
 
 
 @st.composite
@@ -123,7 +123,7 @@ def test_damaged_bytes_under_a_rule_neither_crash_nor_outlive_both_peers(
     link.ends(link.caller)
     for _ in range(20):
         link.ends(link.server)
-        link.wait(PATIENCE_S)
+        link.wait(MAX_HOLDBACK_S)
     assert link.outcome or (link.server.finished and link.caller.finished)
 
 
@@ -163,7 +163,7 @@ def test_a_stream_passes_as_it_comes(head: bytes) -> None:
         (b"*1\r\n$4\r\nPING\r\n", "other"),
         (b"GET /key\r\n", "other"),
         (b"\0\0\0\x08\x04\xd2\x16\x2f", "other"),
-        (b"GET / HTTP/1.1\r\nA: " + b"a" * MAX_HEAD, "other"),
+        (b"GET / HTTP/1.1\r\nA: " + b"a" * MAX_HEAD_BYTES, "other"),
     ],
     ids=["tls", "resp", "inline", "postgres", "long"],
 )
@@ -187,7 +187,7 @@ def test_a_server_may_speak_first_and_a_caller_may_send_one_letter() -> None:
     assert link.caller_gets() == b"220 mail\r\n"
     link = FakeLink()
     link.caller_sends(b"P")
-    link.wait(PATIENCE_S)
+    link.wait(MAX_HOLDBACK_S)
     assert link.server_gets() == b"P"
 
 
@@ -233,7 +233,7 @@ def test_an_endless_response_is_spoiled_too() -> None:
     link = FakeLink(rule("response", status_code=503))
     link.caller_sends(GET)
     link.server_sends(b"HTTP/1.1 200 OK\r\n" + CHUNKED)
-    link.wait(PATIENCE_S)
+    link.wait(MAX_HOLDBACK_S)
     assert (link.caller_gets(), link.outcome) == (UNAVAILABLE_AND_CLOSE, "close")
 
 
@@ -316,7 +316,7 @@ def test_a_server_that_the_relay_kept_idle_closes_a_busy_callers_connection_only
     link.ends(link.server)
     link.caller_sends(GET)
     assert (link.caller_gets(), link.caller.finished) == (UNAVAILABLE * 2, False)
-    link.wait(PATIENCE_S)
+    link.wait(MAX_HOLDBACK_S)
     assert link.caller.finished
 
 
@@ -363,7 +363,7 @@ def test_what_cannot_be_patched_passes_and_is_not_affected(response: bytes, reas
     link = FakeLink(rule("response", patch='{"a":1}'))
     link.caller_sends(GET)
     link.server_sends(response)
-    link.wait(PATIENCE_S)
+    link.wait(MAX_HOLDBACK_S)
     assert link.caller_gets() == response
     assert (link.counts.affected, link.counts.skipped) == (0, {reason: 1})
 

@@ -18,7 +18,7 @@ from faultlab_chaos.contract.http import HttpRule
 from faultlab_chaos.relay.http2 import session
 from faultlab_chaos.relay.http2.headers import Decoder, encode
 from faultlab_chaos.relay.http2.leg import MAX_STREAM_ID, PREFACE, STREAM_WINDOW, Code
-from faultlab_chaos.relay.link import PATIENCE_S
+from faultlab_chaos.relay.link import MAX_HOLDBACK_S
 
 from tests.support.budget import budget, seeds
 from tests.unit.chaos.relay.fake_link import FakeLink, rule
@@ -171,7 +171,7 @@ def test_heads_bodies_and_trailers_pass_however_the_bytes_are_split(piece: int) 
     assert (set(request.heads[0]["x-long"]), request.data, request.ended) == ({"~"}, b"question", True)
     heads = [{":status": "103"}, {":status": "200"}, {"grpc-status": "0"}]
     assert response == Received(heads, b"answer", ended=True)
-    assert (pair.link.session.idle(), pair.link.session.buffered) == (True, 0)
+    assert (pair.link.session.is_idle(), pair.link.session.buffered) == (True, 0)
 
 
 @pytest.mark.seeds
@@ -206,7 +206,7 @@ def test_concurrent_calls_under_random_rules_and_windows_each_get_their_own_resu
         assert response.data == (b"n" * 30_000 if response.heads[0][":status"] == "503" else body[::-1])
         assert (response.ended, response.reset) == (True, None)
     assert spoiled == sum(counts.affected for counts in pair.link.rules.rule_counts()[2:])
-    assert (pair.link.session.idle(), pair.link.session.buffered) == (True, 0)
+    assert (pair.link.session.is_idle(), pair.link.session.buffered) == (True, 0)
 
 
 def test_a_delayed_upload_is_bounded_and_later_calls_overtake_it() -> None:
@@ -256,7 +256,7 @@ def test_a_stream_whose_client_waits_for_headers_gets_them_and_then_the_fault_as
     response = pair.request(body=None, headers=GRPC)
     pair.server.h2.send_headers(1, OK + GRPC)
     pair.settle()
-    pair.wait(PATIENCE_S)
+    pair.wait(MAX_HOLDBACK_S)
     pair.server.h2.send_data(1, b"message")
     pair.settle()
     assert response == Received([dict(OK + GRPC), {"grpc-status": "14"}], ended=True)
@@ -267,7 +267,7 @@ def test_a_call_is_over_when_its_response_is_spoiled_while_its_upload_is_stuck()
     pair.server.reads = False
     response = pair.request(body=bytes(100_000))
     pair.respond(1)
-    assert (response.heads[0][":status"], pair.link.session.idle()) == ("503", True)
+    assert (response.heads[0][":status"], pair.link.session.is_idle()) == ("503", True)
 
 
 def test_the_same_compressed_bytes_mean_other_headers_once_the_table_has_changed() -> None:
@@ -309,7 +309,7 @@ def test_resets_of_either_peer_arrive_with_their_codes() -> None:
     pair.server.h2.reset_stream(3, Code.REFUSED_STREAM)
     pair.settle()
     assert (pair.server.streams[1].reset, refused.reset) == (Code.CANCEL, Code.REFUSED_STREAM)
-    assert pair.link.session.idle()
+    assert pair.link.session.is_idle()
 
 
 def test_a_server_that_answers_early_and_stops_the_upload_is_heard_out() -> None:
@@ -334,7 +334,7 @@ def test_a_cancellation_is_delayed_as_long_as_its_request(timeout_s: int, body: 
     request = pair.server.streams[1]
     assert (pair.arrived(), request.data, request.reset) == (["/hit"], body or b"", None)
     pair.wait(1)
-    assert (request.reset, pair.link.session.idle(), pair.link.session.buffered) == (Code.CANCEL, True, 0)
+    assert (request.reset, pair.link.session.is_idle(), pair.link.session.buffered) == (Code.CANCEL, True, 0)
 
 
 def test_the_response_to_a_cancelled_call_is_discarded() -> None:
@@ -346,7 +346,7 @@ def test_the_response_to_a_cancelled_call_is_discarded() -> None:
     pair.server.h2.send_headers(1, OK)
     pair.server.send_body(1, b"paid")
     pair.link.server_sends(pair.server.output())
-    assert (pair.link.caller_gets(), pair.link.session.idle()) == (b"", True)
+    assert (pair.link.caller_gets(), pair.link.session.is_idle()) == (b"", True)
 
 
 def test_after_the_heal_the_server_has_time_to_act_on_a_cancelled_call() -> None:
@@ -357,7 +357,7 @@ def test_after_the_heal_the_server_has_time_to_act_on_a_cancelled_call() -> None
     pair.link.apply()
     pair.settle()
     assert (pair.arrived(), pair.server.streams[1].reset) == (["/hit"], None)
-    pair.wait(PATIENCE_S)
+    pair.wait(MAX_HOLDBACK_S)
     assert pair.server.streams[1].reset == Code.CANCEL
 
 
@@ -416,7 +416,7 @@ def test_the_relay_answers_the_ping_that_its_own_data_provoked(fault: HttpRule) 
         pair.wait(1)
     assert response.data
     assert [pair.ping_reaches_server(), pair.ping_reaches_server()] == [False, True]
-    pair.wait(PATIENCE_S)
+    pair.wait(MAX_HOLDBACK_S)
     pair.respond(1, b"news")
     assert pair.ping_reaches_server()
 
@@ -492,7 +492,7 @@ def test_an_idle_timeout_is_hidden_only_while_the_relay_answers_for_the_server()
     pair.link.ends(pair.link.server)
     assert pair.link.outcome is None
     pair.accept_reconnection()
-    pair.wait(PATIENCE_S)
+    pair.wait(MAX_HOLDBACK_S)
     pair.link.ends(pair.link.server)
     assert pair.link.outcome == "close"
 
@@ -550,9 +550,9 @@ def test_draining_warns_the_caller_and_serves_the_calls_under_way() -> None:
     pair.link.draining = True
     pair.link.step()
     assert [frame.last_stream_id for frame in frames(pair.link.caller_gets())] == [MAX_STREAM_ID]
-    assert not pair.link.session.idle()
+    assert not pair.link.session.is_idle()
     pair.respond(1)
-    assert pair.link.session.idle()
+    assert pair.link.session.is_idle()
 
 
 @pytest.mark.parametrize(("broken", "outcome"), [(False, "close"), (True, "reset")])

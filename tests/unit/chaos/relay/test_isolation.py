@@ -24,9 +24,9 @@ async def running() -> AsyncIterator[Running]:
         listener = socket.create_server(("127.0.0.1", 0))
         relay = Relay(asyncio.get_running_loop(), [listener], Settings(server.getsockname()[1]))
         rules = (rule(path="/slow", delay_ms=3_600_000), rule(status_code=204))
-        relay.answer(Request(leases=tuple(Lease(each, float("inf")) for each in rules)))
+        relay.handle_request(Request(leases=tuple(Lease(each, float("inf")) for each in rules)))
         yield relay, listener.getsockname()[1]
-        relay.answer(Request(leases=(), drain_until=0))
+        relay.handle_request(Request(leases=(), drain_until=0))
         await relay.drained
 
 
@@ -46,23 +46,23 @@ async def test_a_connection_that_exceeds_the_shared_memory_is_reset(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     relay, port = running
-    monkeypatch.setattr(connection, "MAX_BUFFERED", 1000)
+    monkeypatch.setattr(connection, "MAX_BUFFERED_BYTES", 1000)
     await only_the_sender_is_reset(port, b"PUT /slow HTTP/1.1\r\nContent-Length: 2000\r\n\r\n" + bytes(2000))
-    assert relay.answer(Request()).refused_connections == 1
+    assert relay.handle_request(Request()).refused_connections == 1
 
 
 async def test_a_bug_is_counted_and_logged_without_the_requests_text(
     running: Running, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     relay, port = running
-    body_of = session.body_of
+    body_of = session.make_body
 
     def fail(head: session.Head) -> NoReturn:
-        monkeypatch.setattr(session, "body_of", body_of)
+        monkeypatch.setattr(session, "make_body", body_of)
         raise ValueError(head.raw)
 
-    monkeypatch.setattr(session, "body_of", fail)
+    monkeypatch.setattr(session, "make_body", fail)
     await only_the_sender_is_reset(port, b"GET / HTTP/1.1\r\nAuthorization: hunter2\r\n\r\n")
     logged = capsys.readouterr().err
     assert ("ValueError" in logged, "hunter2" in logged) == (True, False)
-    assert relay.answer(Request()).errors == 1
+    assert relay.handle_request(Request()).errors == 1

@@ -255,13 +255,13 @@ def test_draining_closes_idle_connections_finishes_requests_and_cuts_the_rest(ow
     for caller, server in (busy, stuck):
         caller.sendall(GET)
         receive(server, len(GET))
-    relay.ask(drain_until=time.monotonic() + 3600)
+    relay.call(drain_until=time.monotonic() + 3600)
     with pytest.raises(ConnectionRefusedError):
         relay.connect()
     assert idle[0].recv(1) == b""
     busy[1].sendall(OK)
     assert receive(busy[0], 1000).endswith(b"Connection: close\r\n\r\nok")
-    relay.ask(drain_until=time.monotonic())
+    relay.call(drain_until=time.monotonic())
     with pytest.raises(ConnectionResetError):
         stuck[0].recv(1)
     assert relay.wait_for_counts(lambda counts: counts.open_connections == 0).cut_connections == 1

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from faultlab_chaos.contract.http import MAX_CALLERS, OTHER_CALLERS, HttpEffects, HttpMatch, HttpRule, Probe
 from faultlab_chaos.relay.matching import Glob
 from faultlab_chaos.relay.messages import Lease, Settings
-from faultlab_chaos.relay.patching import CannotPatch, patched
+from faultlab_chaos.relay.patching import CannotPatch, patch_body
 from faultlab_chaos.relay.rules import Rules
 
 from tests.support.budget import budget
@@ -143,17 +143,21 @@ DOCUMENTS = st.recursive(
 @given(DOCUMENTS, DOCUMENTS)
 def test_a_patch_follows_the_rfc(target: Any, patch: Any) -> None:
     try:
-        result = json.loads(patched(json.dumps(target, indent=1).encode(), b"", json.dumps(patch, indent=1)))
+        result = json.loads(
+            patch_body(json.dumps(target, indent=1).encode(), b"", json.dumps(patch, indent=1))
+        )
     except CannotPatch:
         result = target
     assert result == merge_patch(target, patch)
 
 
 def test_a_patch_rounds_no_number() -> None:
-    assert patched(b'{"a":0.10000000000000000001}', b"", '{"b":1}') == b'{"a":0.10000000000000000001,"b":1}'
+    assert (
+        patch_body(b'{"a":0.10000000000000000001}', b"", '{"b":1}') == b'{"a":0.10000000000000000001,"b":1}'
+    )
 
 
 @pytest.mark.parametrize("body", [b"[" * 100_000, b'{"a":"\xff"}', b""], ids=["deep", "latin", "empty"])
 def test_a_body_that_cannot_be_parsed_is_not_patched(body: bytes) -> None:
     with pytest.raises(CannotPatch):
-        patched(body, b"", '{"b":1}')
+        patch_body(body, b"", '{"b":1}')

@@ -9,7 +9,7 @@ import pytest
 
 from faultlab.contract import probe_ports
 from faultlab_chaos.contract import effects
-from faultlab_chaos.contract.traffic import PROBE_PORTS, TEST, Train
+from faultlab_chaos.contract.traffic import PROBE_PORTS, TEST_PREFIX, Train
 from faultlab_chaos.contract.wire import Counter, PodRef
 from faultlab_chaos.shaping.messages import Rule
 from faultlab_chaos.shaping.pipeline import Filter, Pipeline
@@ -69,7 +69,7 @@ def test_loss_has_the_requested_share_and_burst_length(bursts: dict | None, run_
     effect = Loss.model_validate({"percent": "20", "bursts": bursts}).effect()
     numbers = [number for number, _ in carry(15_000, fault(effect))]
     runs = [after - before - 1 for before, after in itertools.pairwise(numbers) if after - before > 1]
-    assert effect.long_run == pytest.approx(0.2)
+    assert effect.long_run_chance == pytest.approx(0.2)
     assert sum(runs) == pytest.approx(3000, rel=0.1)
     assert statistics.mean(runs) == pytest.approx(run_length, rel=0.1)
 
@@ -135,7 +135,7 @@ def segment(source_port: int, target_port: int) -> bytes:
         (segment(80, PROBE_PORTS[-1]), 0),
         (segment(probe_ports.PROBE_PORTS[0], 80), 0),
         (segment(80, probe_ports.PROBE_PORTS[-1]), 0),
-        (struct.pack("!BxH5xB2x4B40x", 0x45, 56 + len(TEST), 1, 10, 0, 0, 1) + TEST, 0),
+        (struct.pack("!BxH5xB2x4B40x", 0x45, 56 + len(TEST_PREFIX), 1, 10, 0, 0, 1) + TEST_PREFIX, 0),
     ],
     ids=[
         "a client's",

@@ -13,8 +13,8 @@ from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.holds import state_of
-from faultlab_chaos.tracing.processes import started_ticks, status_of
+from faultlab_chaos.tracing.holds import read_process_state
+from faultlab_chaos.tracing.processes import read_start_ticks, read_status
 
 from tests.support.polling import wait_until
 
@@ -44,7 +44,7 @@ class Program:
             command, cwd=folder, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE
         )
         self.pid = self.process.pid
-        self.container = Container(f"{self.pid:064x}", self.pid, started_ticks(self.pid))
+        self.container = Container(f"{self.pid:064x}", self.pid, read_start_ticks(self.pid))
         self.pod = PodRef("lab", name, self.container.container_id)
 
     def __call__(self, expression: str) -> Any:
@@ -70,7 +70,7 @@ class Program:
 
     @property
     def tracer(self) -> int:
-        return int(status_of(self.pid)["TracerPid"])
+        return int(read_status(self.pid)["TracerPid"])
 
 
 class Node(ContainerFinder):
@@ -87,11 +87,11 @@ class Node(ContainerFinder):
             program("0")
         return program
 
-    def running(self) -> Iterator[Container]:
-        return (each.container for each in self.programs if state_of(each.pid) not in ("", "Z"))
+    def iter_running(self) -> Iterator[Container]:
+        return (each.container for each in self.programs if read_process_state(each.pid) not in ("", "Z"))
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
-        running = {each.container_id: each for each in self.running()}
+        running = {each.container_id: each for each in self.iter_running()}
         return {pod: running.get(pod.container_id) or ContainerNotFound("gone") for pod in pods}
 
     def request(self, *injections: Injection) -> list[str]:

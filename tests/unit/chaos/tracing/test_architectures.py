@@ -101,17 +101,21 @@ def test_arm64_knows_every_call_of_x86_64_that_has_no_newer_form() -> None:
 def test_on_arm64_a_landing_pad_stays_and_what_a_jump_displaces_does_the_same_elsewhere(
     begins: tuple[int, ...], hook: Hook, original: tuple[int, ...]
 ) -> None:
-    assert ARM64.hook(code(*begins), 0) == hook
-    assert ARM64.original(code(*begins), 0, at=256) == code(*original)
+    assert ARM64.find_hook(code(*begins), 0) == hook
+    assert ARM64.relocate_original(code(*begins), 0, at=256) == code(*original)
 
 
 @pytest.mark.usefixtures("node")
 def test_scratch_is_never_a_part_of_the_vdso_that_a_process_uses(monkeypatch: pytest.MonkeyPatch) -> None:
-    image = vdso.vdso_of(os.getpid()).image
-    assert max(vdso.functions(image).values()) < vdso.scratch_in(image) <= len(image) - NATIVE.scratch_bytes
-    monkeypatch.setattr(NATIVE, "scratch_bytes", len(image) - max(vdso.functions(image).values()))
+    image = vdso.read_vdso(os.getpid()).image
+    assert (
+        max(vdso.parse_functions(image).values())
+        < vdso.find_scratch(image)
+        <= len(image) - NATIVE.scratch_bytes
+    )
+    monkeypatch.setattr(NATIVE, "scratch_bytes", len(image) - max(vdso.parse_functions(image).values()))
     with pytest.raises(KernelRefused, match="bytes to spare"):
-        vdso.scratch_in(image)
+        vdso.find_scratch(image)
 
 
 def test_a_call_is_made_or_fails_whenever_the_tracer_that_fails_it_dies(node: Node, program: Program) -> None:

@@ -14,7 +14,7 @@ from faultlab_chaos.contract.wire import (
 from faultlab_chaos.errors import RequestRefused
 from faultlab_chaos.injectors.disk.injector import DiskInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
-from faultlab_chaos.tracing.holds import Holder
+from faultlab_chaos.tracing.holds import Attacher
 
 from tests.support.polling import wait_until
 from tests.unit.chaos.tracing.nodes import LEASE_MS, LOAD_IO_CALLS, Node, Program
@@ -70,7 +70,7 @@ def test_delays_add_up_and_are_reported_as_the_process_saw_them(node: Node, prog
 
 def test_an_observer_sees_the_delays_and_errors_of_other_effects(node: Node, program: Program) -> None:
     node.apply(disk(program, action="error"), disk(program, "g", delay_ms=20))
-    observer = Holder(TIMEOUT_S).hold(program.container, LEASE_MS, "watchCalls", {"path": "/"})
+    observer = Attacher(TIMEOUT_S).attach(program.container, LEASE_MS, "watchCalls", {"path": "/"})
     program("os.fsync(log)")
     observer.end()
     assert observer.report.counters.pop("fsync.seconds") >= 0.02

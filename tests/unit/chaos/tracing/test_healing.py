@@ -24,7 +24,7 @@ from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.linux_calls import pidfd_open, pidfd_send_signal
 from faultlab_chaos.tracing import holds
 from faultlab_chaos.tracing.architectures import NATIVE
-from faultlab_chaos.tracing.processes import tree_of
+from faultlab_chaos.tracing.processes import read_process_tree
 
 from tests.support.platforms import require_namespaces
 from tests.support.polling import wait_until
@@ -33,9 +33,9 @@ from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
 AGENT = """
 import sys
 from faultlab_chaos.agent.containers import Container
-from faultlab_chaos.tracing.holds import Holder
+from faultlab_chaos.tracing.holds import Attacher
 settings = dict(path="/", calls=["fsync"], delay_s=3600, error=0, share=1, seed=0)
-Holder(15).hold({container}, 60_000, "fileCalls", settings)
+Attacher(15).hold({container}, 60_000, "fileCalls", settings)
 print(flush=True)
 sys.stdin.read()
 """
@@ -105,7 +105,7 @@ while not os.path.exists("stop"):
 def test_disk_pause_and_clock_faults_overlap_and_heal_one_by_one(
     node: Node, program: Program, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(placement.trampoline(), "tail", None)  # The delayed thread has to map pages.
+    monkeypatch.setattr(placement.get_trampoline(), "tail", None)  # The delayed thread has to map pages.
     slow = stall(node, program)
     pause = ProcessInjection("p", LEASE_MS, held=(program.pod,))
     jump = ClockInjection("c", LEASE_MS, (program.pod,), jump_ms=3_600_000)
@@ -144,7 +144,7 @@ def test_random_overlaps_act_exactly_and_leak_nothing(node: Node, program: Progr
         DiskInjection("d", LEASE_MS, pods, action="loseUnsynced"),
         StressInjection("e", LEASE_MS, pods, held_percent=5),
     ]
-    descriptors, children = len(os.listdir("/proc/self/fd")), set(tree_of(os.getpid()))
+    descriptors, children = len(os.listdir("/proc/self/fd")), set(read_process_tree(os.getpid()))
     for _ in range(rounds):
         active = draw.sample(faults, draw.randint(0, len(faults)))
         node.apply(*active)
@@ -153,36 +153,36 @@ def test_random_overlaps_act_exactly_and_leak_nothing(node: Node, program: Progr
         assert bool(program.tracer) == bool(active)
     node.apply()
     assert len(os.listdir("/proc/self/fd")) <= descriptors
-    assert set(tree_of(os.getpid())) <= children
+    assert set(read_process_tree(os.getpid())) <= children
 
 
 def test_a_worker_that_is_slow_to_start_is_kept_for_the_next_attempt(program, monkeypatch):
-    start_worker, workers = holds._start, []
+    start_worker, workers = holds._start_worker, []
 
     def record_start():
         workers.append(start_worker())
         return workers[-1]
 
-    monkeypatch.setattr(holds, "_start", record_start)
-    monkeypatch.setattr(holds, "_WORKER", "import signal; signal.pause()")
-    with closing(holds.Holder(0.01)) as holder:
+    monkeypatch.setattr(holds, "_start_worker", record_start)
+    monkeypatch.setattr(holds, "_WORKER_PROGRAM", "import signal; signal.pause()")
+    with closing(holds.Attacher(0.01)) as holder:
         for _ in range(2):
             with pytest.raises(KernelRefused):
-                holder.hold(program.container, LEASE_MS)
+                holder.attach(program.container, LEASE_MS)
         assert [worker.poll() for worker in workers] == [None]
 
 
 def test_only_the_first_fault_waits_for_a_worker_that_is_slow_to_start(monkeypatch):
-    monkeypatch.setattr(holds, "_WORKER", "import signal; signal.pause()")
-    holder = holds.Holder(timeout_s=3600)
+    monkeypatch.setattr(holds, "_WORKER_PROGRAM", "import signal; signal.pause()")
+    holder = holds.Attacher(timeout_s=3600)
     would_wait = []
     monkeypatch.setattr(
-        holder, "wait_until_warm", lambda deadline: would_wait.append(deadline > time.monotonic())
+        holder, "wait_until_ready", lambda deadline: would_wait.append(deadline > time.monotonic())
     )
     try:
         for _ in range(3):
             with pytest.raises(KernelRefused):
-                holder.hold(holds.Container("unused", 0, 0), 1000)
+                holder.attach(holds.Container("unused", 0, 0), 1000)
     finally:
         holder.close()
     assert would_wait == [True, False, False]

@@ -17,7 +17,7 @@ from faultlab_chaos.contract.wire import DiskInjection, InjectionState, Unfollow
 from faultlab_chaos.tracing.effects import unsynced
 from faultlab_chaos.tracing.files import undo_log
 from faultlab_chaos.tracing.files.requests import Write
-from faultlab_chaos.tracing.syscalls import OpenFile, inode_of
+from faultlab_chaos.tracing.syscalls import OpenFile, read_inode
 
 from tests.unit.chaos.tracing.nodes import LEASE_MS, LOAD_IO_CALLS, Node, Program
 
@@ -339,8 +339,8 @@ def test_a_file_whose_attribute_syncs_every_write_loses_nothing(store: Store) ->
 def test_a_later_write_does_not_cut_off_a_synchronous_one_that_is_still_under_way(tmp_path: Path) -> None:
     log = undo_log.UndoLog()
     with (tmp_path / "log").open("wb", buffering=0) as opened:
-        file, inode = OpenFile(os.getpid(), opened.fileno()), inode_of(opened.fileno())
-        log.promise(inode, Write(file, 0, 6, synchronous=True))
+        file, inode = OpenFile(os.getpid(), opened.fileno()), read_inode(opened.fileno())
+        log.keep_future_write(inode, Write(file, 0, 6, synchronous=True))
         log.record(inode, Write(file, 6, 5, synchronous=False))
         opened.write(b"syncedlater")
         log.record(inode, Write(file, 11, 4, synchronous=False))

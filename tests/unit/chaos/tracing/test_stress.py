@@ -21,8 +21,8 @@ from faultlab_chaos.injectors.stress.injector import StressInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.effects.oom_kills import OomKills
 from faultlab_chaos.tracing.effects.process import Throttle
-from faultlab_chaos.tracing.holds import state_of
-from faultlab_chaos.tracing.processes import cpu_seconds
+from faultlab_chaos.tracing.holds import read_process_state
+from faultlab_chaos.tracing.processes import read_cpu_seconds
 
 from tests.support.platforms import UNSHARE, require_namespaces
 from tests.support.polling import wait_until
@@ -63,7 +63,7 @@ def hogs(cgroup: Path) -> list[int]:
 def test_a_throttle_holds_for_its_share_of_the_time_though_it_wakes_late(
     monkeypatch: pytest.MonkeyPatch, late_s: float
 ) -> None:
-    monkeypatch.setattr("faultlab_chaos.tracing.effects.process.status_of", lambda _: {"State": "t"})
+    monkeypatch.setattr("faultlab_chaos.tracing.effects.process.read_status", lambda _: {"State": "t"})
     throttle = Throttle(os.getpid(), 0.8)
     throttle.begin()
     try:
@@ -81,13 +81,13 @@ def test_without_its_own_cgroup_a_container_is_held_for_part_of_the_time(
     shared = add_cgroup(node, program, name="f" * 64)
     fault = stress(program, cores=4)
     node.apply(fault)
-    began, used = time.monotonic(), cpu_seconds(program.pid)
+    began, used = time.monotonic(), read_cpu_seconds(program.pid)
     program.send("any(iter(int, 1))")
     wait_until(lambda: node.state(fault).counters.get("seconds", 0) > 0.7, "measured")
-    assert cpu_seconds(program.pid) - used < 0.4 * (time.monotonic() - began)
+    assert read_cpu_seconds(program.pid) - used < 0.4 * (time.monotonic() - began)
     counters = node.heal(fault).counters
     assert 0 < counters["heldSeconds"] < counters["seconds"]
-    assert (hogs(shared), state_of(program.pid)) == ([], "R")
+    assert (hogs(shared), read_process_state(program.pid)) == ([], "R")
 
 
 @pytest.mark.slow
@@ -98,20 +98,20 @@ def test_two_throttles_add_up_and_the_second_outlasts_the_first(node: Node, prog
     counters = node.state(first).counters
     assert counters["heldSeconds"] > 0.3 * counters["seconds"]
     node.apply(second)
-    wait_until(lambda: state_of(program.pid) != "t", "resumed")
-    wait_until(lambda: state_of(program.pid) == "t", "held again")
+    wait_until(lambda: read_process_state(program.pid) != "t", "resumed")
+    wait_until(lambda: read_process_state(program.pid) == "t", "held again")
 
 
 def test_cpu_hogs_join_the_cgroup_and_die_with_the_worker(node: Node, program: Program) -> None:
     cgroup = add_cgroup(node, program)
     fault = stress(program, cores=1.2)
     node.apply(fault)
-    assert 0 < node.proven(fault).counters["hogSeconds"] <= sum(map(cpu_seconds, hogs(cgroup)))
+    assert 0 < node.proven(fault).counters["hogSeconds"] <= sum(map(read_cpu_seconds, hogs(cgroup)))
     assert len(hogs(cgroup)) == 2
     worker = program.tracer
     assert worker
     os.kill(worker, signal.SIGKILL)
-    wait_until(lambda: all(state_of(hog) in ("", "Z") for hog in hogs(cgroup)), "ended")
+    wait_until(lambda: all(read_process_state(hog) in ("", "Z") for hog in hogs(cgroup)), "ended")
 
 
 @pytest.mark.slow
@@ -129,7 +129,7 @@ def test_memory_is_taken_and_only_an_oom_kill_is_attributed_to_it(
     (cgroup / ("memory.oom_control" if v1 else "memory.events")).write_text(f"oom_kill {oom_kills}\n")
     program.crash()
     assert node.heal(fault).counters.get("memberKills", 0) == oom_kills
-    wait_until(lambda: state_of(hog) in ("", "Z"), "ended")
+    wait_until(lambda: read_process_state(hog) in ("", "Z"), "ended")
 
 
 @pytest.mark.slow

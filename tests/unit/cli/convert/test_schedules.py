@@ -8,7 +8,7 @@ import pytest
 from faultlab_cli.convert.chaos_mesh import Conversion, Converter
 from faultlab_cli.convert.draft import NoEquivalent
 from faultlab_cli.errors import CliError
-from faultlab_operator.faults.rounds import next_time
+from faultlab_operator.faults.rounds import compute_next_time
 
 SLOW = {"selector": {"labelSelectors": {"app": "web"}}, "action": "delay", "delay": {"latency": "20ms"}}
 ALLOW = {"concurrencyPolicy": "Allow"}
@@ -41,7 +41,7 @@ def spec_of(conversion: Conversion) -> dict[str, Any]:
 def days_of_june(times: str) -> set[int]:
     """June 2026 begins on a Monday."""
     days, now = set(), datetime(2026, 5, 31, 23, tzinfo=UTC)
-    while (now := next_time(times, now, now)).month == 6:
+    while (now := compute_next_time(times, now, now)).month == 6:
         days.add(now.day)
     return days
 

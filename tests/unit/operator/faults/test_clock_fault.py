@@ -10,14 +10,14 @@ from faultlab_operator.faults.clock import FAULT
 from faultlab_operator.faults.clock.resource import ClockFault
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 
 NAMES = ("demo-0", "demo-1", "demo-2")
 SCOPE = Scope(
     Key("RaftCluster", "lab", "demo"),
     NAMES,
     (),
-    {name: PodAt(PodRef("lab", name, name), f"node-{i % 2}", ()) for i, name in enumerate(NAMES)},
+    {name: PodLocation(PodRef("lab", name, name), f"node-{i % 2}", ()) for i, name in enumerate(NAMES)},
     "demo-1",
 )
 

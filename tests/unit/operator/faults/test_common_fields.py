@@ -13,7 +13,7 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.reconciler import FaultReconciler
 from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import Members, members_of
-from faultlab_operator.faults.rounds import next_time
+from faultlab_operator.faults.rounds import compute_next_time
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
 
 from tests.support.polling import until
@@ -77,7 +77,7 @@ async def test_a_system_without_a_leader_is_refused_at_once_but_an_election_is_a
 )
 def test_schedules(schedule: str, expected: str) -> None:
     origin = datetime(2030, 1, 1, 10, tzinfo=UTC)
-    assert f"{next_time(schedule, origin.replace(minute=2), origin):%d %T}" == expected
+    assert f"{compute_next_time(schedule, origin.replace(minute=2), origin):%d %T}" == expected
 
 
 @pytest.mark.parametrize("dry_run", [False, True])

@@ -12,8 +12,8 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import Proof
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.pods import PodAt, located
-from faultlab_operator.faults.scope import find_scope, place_pods
+from faultlab_operator.faults.pods import PodLocation, locate_container
+from faultlab_operator.faults.scope import find_scope, locate_pods
 from faultlab_operator.faults.target_selection import choose
 from faultlab_operator.scenario.observation import see_fault
 
@@ -127,11 +127,11 @@ def test_the_serving_container(
 
 def test_a_container_without_a_status_is_not_replaced_by_another() -> None:
     starting = pod(REDIS, LOGS)
-    at = located(starting)
+    at = locate_container(starting)
     assert at is not None
     assert at.ref.container_id == "containerd://redis"
     del starting["status"]["containerStatuses"][1]
-    assert located(starting) is None
+    assert locate_container(starting) is None
 
 
 def lab_with(*objects: Object, **system: Any) -> Lab:
@@ -166,7 +166,7 @@ async def chosen(lab: Lab, kind: str, *others: Any, **spec: Any) -> Any:
 
 
 def injected(lab: Lab, fault: Any) -> Any:
-    pods = place_pods(fault, fault.status.targets, NAMESPACE, lab.cache)
+    pods = locate_pods(fault, fault.status.targets, NAMESPACE, lab.cache)
     return FAULTS[fault.kind_name].injections(fault, pods)["node-0"]
 
 
@@ -250,7 +250,7 @@ class Node:
 
     put = active
 
-    async def states(self, fault: str, pods: Iterable[PodAt]) -> dict[str, InjectionState]:
+    async def states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
         if self.asked and self.ends_meanwhile:
             return {}
         return {at.ref.name: InjectionState(fault, "lab", at.ref, applied=True) for at in pods}
@@ -323,8 +323,8 @@ def test_a_fault_on_links_enters_a_pod_through_any_container_that_runs() -> None
     crashing = pod(REDIS, LOGS)
     crashing["status"]["containerStatuses"][1]["state"] = {"waiting": {"reason": "CrashLoopBackOff"}}
     fault = fault_of("NetworkFault", loss={"percent": "10"})
-    at = place_pods(fault, ["cache-0"], NAMESPACE, lab_with(crashing).cache)["cache-0"]
-    assert (at.ref.container_id, at.runs) == ("containerd://logs", True)
+    at = locate_pods(fault, ["cache-0"], NAMESPACE, lab_with(crashing).cache)["cache-0"]
+    assert (at.ref.container_id, at.is_running) == ("containerd://logs", True)
 
 
 @pytest.mark.parametrize(

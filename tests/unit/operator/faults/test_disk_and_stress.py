@@ -13,13 +13,13 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.pods import located
+from faultlab_operator.faults.pods import locate_container
 from faultlab_operator.scenario.observation import see_fault
 
 
 def scope(**limits: str) -> Scope:
     mounts = [{"name": name, "mountPath": f"/{name}"} for name in ("data", "host")]
-    at = located(
+    at = locate_container(
         {
             "metadata": {"namespace": "lab", "name": "demo-0"},
             "spec": {

@@ -11,12 +11,12 @@ from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.network import FAULT
 from faultlab_operator.faults.network.resource import MAX_HOST_ADDRESSES, NetworkFault
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.scenario.observation import see_fault
 
 from tests.support.fake_cluster_addresses import cluster
 
-POD = PodAt(PodRef("lab", "web-0", "id"), "node", ("10.244.0.5",))
+POD = PodLocation(PodRef("lab", "web-0", "id"), "node", ("10.244.0.5",))
 SCOPE = Scope(Key("ExistingSystem", "lab", "shop"), ("web-0",), (), {"web-0": POD})
 NODE = {
     "spec": {"podCIDRs": ["10.244.0.0/24"]},

@@ -10,7 +10,7 @@ from faultlab_chaos.contract.wire import DropRule, PartitionInjection
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS, FaultKind, Proof, Scope, Verb
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import FaultResource, FaultSpec, FaultStatus
 
 from tests.support.fake_clocks import ManualClock
@@ -39,7 +39,7 @@ def _choose(nap: Nap, scope: Scope, _others: tuple[Nap, ...]) -> None:
     nap.status.target = scope.leader or ""
 
 
-def _injections(nap: Nap, pods: Mapping[str, PodAt]) -> dict[str, Any]:
+def _injections(nap: Nap, pods: Mapping[str, PodLocation]) -> dict[str, Any]:
     return {at.node: PartitionInjection(nap.id, LEASE_MS, (DropRule(at.ref, ()),)) for at in pods.values()}
 
 

@@ -54,24 +54,24 @@ def clock() -> ManualClock:
 async def answered(lease: NodeLease) -> None:
     """Waits for the next answer or failure."""
     async with asyncio.timeout(MAX_WAIT_S):
-        await lease.next_answer
+        await lease.next_response
 
 
 async def test_a_request_to_an_agent_is_valid_for_a_second_of_its_own_clock(clock: ManualClock) -> None:
     agent = OneAgent(clock, ahead_s=5000.0)
     lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
-    lease.want((FAULT,))
+    lease.set_wanted((FAULT,))
     running = asyncio.create_task(lease.run())
     try:
         await answered(lease)
         assert agent.sent[-1].valid_until_ms == agent.clock_ms() + 1000
         agent.ahead_s = 1.0  # Another agent on another machine of this name: its answer counts from now on.
         agent.fails = AgentError("gone")
-        lease.want(())
+        lease.set_wanted(())
         await answered(lease)
         agent.fails = None
         clock.elapsed_s += 0.5
-        lease.want((FAULT,))
+        lease.set_wanted((FAULT,))
         await answered(lease)
         assert agent.sent[-1].valid_until_ms == agent.clock_ms() + 1000
     finally:
@@ -89,7 +89,7 @@ async def test_a_request_with_an_unknown_outcome_may_be_active_for_a_lease_after
         await answered(lease)
         clock.elapsed_s += LEASE_S
         agent.fails = AgentError("no answer", unsure=unsure)
-        lease.want((FAULT,))
+        lease.set_wanted((FAULT,))
         await answered(lease)
         assert lease.free_at() - clock.elapsed_s == pytest.approx(free_after_s)
     finally:
@@ -107,7 +107,7 @@ async def test_a_pod_that_could_not_be_hit_is_tried_again_long_before_the_next_r
         InjectionState(FAULT.id, leases.OWNER, pod, applied=True),  # the one before it was killed
     )
     lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
-    lease.want((FAULT,))
+    lease.set_wanted((FAULT,))
     running = asyncio.create_task(lease.run())
     try:
         await answered(lease)
@@ -122,15 +122,15 @@ async def test_a_fault_that_is_dropped_after_its_lease_had_run_out_is_known_to_h
 ) -> None:
     agent = OneAgent(clock, ahead_s=0.0)
     lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
-    lease.want((FAULT,))
+    lease.set_wanted((FAULT,))
     running = asyncio.create_task(lease.run())
     try:
         await answered(lease)
-        assert not lease.overdue(FAULT.id)
+        assert not lease.is_overdue(FAULT.id)
         agent.fails = AgentError("gone")
         clock.elapsed_s += LEASE_S + 0.1
-        assert lease.overdue(FAULT.id)
-        lease.want(())
+        assert lease.is_overdue(FAULT.id)
+        lease.set_wanted(())
         assert lease.lapsed == {FAULT.id}
     finally:
         running.cancel()
@@ -168,7 +168,7 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
         clock.elapsed_s += LEASE_S - 0.1
         leases.sync()
         assert FAULT in leases.node("near").requested, "within the lease nothing is lost"
-        await leases.node("near").next_answer
+        await leases.node("near").next_response
         clock.elapsed_s += 0.2
         leases.sync()
         assert not await leases.settle(FAULT.id, [leases.node("near")], 5)
@@ -177,7 +177,7 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
         leases.sync()
         assert [lease.node for lease in leases.overdue(FAULT.id)] == ["far"], "what is withheld is not lost"
         agents.of["far"].fails = None
-        await leases.node("far").next_answer
+        await leases.node("far").next_response
         assert agents.sent("far") == [FAULT.id]
         leases.sync()
         assert not await leases.settle(FAULT.id, leases.nodes_of(FAULT.id), 5)
@@ -201,7 +201,7 @@ class BusyAgent(OneAgent):
 
     async def answer(self, lease: NodeLease, meanwhile: tuple[PartitionInjection, ...]) -> None:
         may_answer = await asyncio.wait_for(self.requests.get(), MAX_WAIT_S)
-        lease.want(meanwhile)
+        lease.set_wanted(meanwhile)
         may_answer.set()
         await answered(lease)
 
@@ -210,7 +210,7 @@ async def test_a_fault_is_confirmed_while_others_keep_changing(clock: ManualCloc
     first, second = (PartitionInjection(f"lab/{name}/1", 3000, ()) for name in ("first", "second"))
     agent = BusyAgent(clock)
     lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
-    lease.want((FAULT,))
+    lease.set_wanted((FAULT,))
     running = asyncio.create_task(lease.run())
     try:
         await agent.answer(lease, meanwhile=(FAULT, first))
@@ -218,7 +218,7 @@ async def test_a_fault_is_confirmed_while_others_keep_changing(clock: ManualCloc
         await agent.answer(lease, meanwhile=(first,))
         assert (lease.has_settled(FAULT.id), lease.has_settled(first.id)) == (False, True)
         await agent.answer(lease, meanwhile=(first, second))
-        assert (lease.has_settled(FAULT.id), lease.settled) == (True, False)
+        assert (lease.has_settled(FAULT.id), lease.is_settled) == (True, False)
     finally:
         running.cancel()
 

@@ -21,7 +21,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.lie import FAULT, lies
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 
 from tests.support.polling import wait_until
 
@@ -31,7 +31,7 @@ SCOPE = Scope(
     Key("RaftCluster", "lab", "demo"),
     NAMES,
     (),
-    {name: PodAt(PodRef("lab", name, name), "node", ("127.0.0.1",)) for name in NAMES},
+    {name: PodLocation(PodRef("lab", name, name), "node", ("127.0.0.1",)) for name in NAMES},
     "demo-0",
 )
 MEMBER = """
@@ -135,7 +135,7 @@ async def test_a_raft_leaders_lie_is_proven_by_two_logs_that_differ_at_one_index
             "demo-2": {"appliedIndex": index, "digest": digest},
         }
 
-    monkeypatch.setattr(lies, "_statuses", statuses)
+    monkeypatch.setattr(lies, "_fetch_statuses", statuses)
     agents: Any = SimpleNamespace(active=active)
     assert (await FAULT.prove(agents, fault, SCOPE, True)).holds == holds
     assert not (await FAULT.prove(agents, fault, SCOPE, False)).holds

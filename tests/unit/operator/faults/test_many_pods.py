@@ -14,7 +14,7 @@ from faultlab_operator.common.workloads import few, pods_in_words
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.network import proof as network_proof
 from faultlab_operator.faults.scope import find_scope
-from faultlab_operator.faults.target_selection import choose_now, note_services
+from faultlab_operator.faults.target_selection import choose_now, record_services
 
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab, make_lab
 
@@ -47,7 +47,7 @@ async def chosen(lab: Lab, kind: str, **spec: Any) -> Any:
     fault = FAULTS[kind].resource.parse(manifest)
     scope = find_scope(fault, lab.cache)
     status = choose_now(lab.services, fault, scope)
-    await note_services(lab.services, status, scope)
+    await record_services(lab.services, status, scope)
     return FAULTS[kind].resource.parse({**manifest, "status": status.wire()})
 
 
@@ -87,7 +87,7 @@ async def test_a_delay_between_halves_is_injected_and_probed_in_every_pod() -> N
     shaped = [each for injection in injections.values() for each in injection.pods]
     assert [len(each.peers) for each in shaped] == [125] * 250
     assert {each.pod.name[:3] for each in shaped if each.services} == {"api"}
-    paths = network_proof._paths(fault.status.sources, pods)
+    paths = network_proof._sample_paths(fault.status.sources, pods)
     assert len(paths) == 250
     assert {path.source.ref.name for path in paths} == {path.target.ref.name for path in paths} == set(pods)
 

@@ -10,12 +10,12 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.network import FAULT
-from faultlab_operator.faults.network.figures import effect_count, figures
+from faultlab_operator.faults.network.figures import compute_figures, make_effect_count
 from faultlab_operator.faults.network.resource import NetworkFault
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.scenario.observation import see_fault
 
-PODS = {name: PodAt(PodRef("lab", name, name), f"node-{name}", (f"fd00::{name}",)) for name in "abcd"}
+PODS = {name: PodLocation(PodRef("lab", name, name), f"node-{name}", (f"fd00::{name}",)) for name in "abcd"}
 SCOPE = Scope(Key("RaftCluster", "lab", "demo"), tuple("abc"), ("d",), PODS, leader="a")
 LEADER, FOLLOWER, B = {"role": "leader"}, {"role": "follower"}, {"members": ["b"]}
 
@@ -108,14 +108,14 @@ def test_figures_say_what_was_achieved(
 ) -> None:
     specs = {"delay": {"time": "10ms"}, "loss": {"percent": "10"}, "rate": "1Mbit"}
     fault = chosen(of=B, **{effect: specs[effect]})
-    fault.status.counts = [effect_count("node", "epoch", effect, counter)]
-    assert list(figures(fault))[-1] == (text, as_requested)
+    fault.status.counts = [make_effect_count("node", "epoch", effect, counter)]
+    assert list(compute_figures(fault))[-1] == (text, as_requested)
 
 
 @pytest.mark.parametrize(("seen", "matched"), [((), None), ((0, 0), False), ((0, 3), True)])
 def test_the_record_says_whether_any_traffic_matched(seen: tuple[int, ...], matched: bool | None) -> None:
     fault = chosen(of=B, loss={"percent": "1"})
     fault.status.counts = [
-        effect_count(f"n{n}", "epoch", "loss", Counter(each)) for n, each in enumerate(seen)
+        make_effect_count(f"n{n}", "epoch", "loss", Counter(each)) for n, each in enumerate(seen)
     ]
     assert see_fault(fault).record.matched_traffic is matched

@@ -11,7 +11,7 @@ import pytest
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.wire import DropRule, PartitionInjection, ProbeDatagram, WantedInjections
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.preflight import MAX_PROBED_PODS, check_network, pods_under_faults
+from faultlab_operator.faults.preflight import MAX_PROBED_PODS, check_network, find_faulted_pods
 from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.state import BEGIN_AT, FaultIndex
 
@@ -118,7 +118,7 @@ async def test_the_pods_of_an_active_fault_are_left_out() -> None:
     key = await lab.partition(selector=SHOP, **CUT)
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("EffectObserved") == "True")
-    faulted = pods_under_faults(FaultIndex(lab.cache).all(), NAMESPACE, lab.services.clock.now())
+    faulted = find_faulted_pods(FaultIndex(lab.cache).all(), NAMESPACE, lab.services.clock.now())
     assert faulted == {"cache-x", "web-a", "web-b"}
     sent, fault = drop_probes(lab, lambda *_: True), await chosen(lab, "NetworkFault", **DELAY)
     await check_network(lab.agents, fault.status, find_scope(fault, lab.cache), faulted)  # type: ignore[arg-type]

@@ -12,7 +12,7 @@ from faultlab_operator.core import Key, rfc3339
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.impact import record_onsets
-from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.process import FAULT
 from faultlab_operator.faults.process.resource import ProcessFault
 
@@ -28,7 +28,9 @@ def fault(**spec: Any) -> ProcessFault:
 def scope(**containers: str) -> Scope:
     """Member i is on node i % 2; `demo_1="second"` names its container."""
     pods = {
-        name: PodAt(PodRef("lab", name, containers.get(name.replace("-", "_"), "first")), f"node-{i % 2}", ())
+        name: PodLocation(
+            PodRef("lab", name, containers.get(name.replace("-", "_"), "first")), f"node-{i % 2}", ()
+        )
         for i, name in enumerate(NAMES)
     }
     return Scope(Key("RaftCluster", "lab", "demo"), NAMES, (), pods, "demo-1")

@@ -9,7 +9,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.scope import find_scope
-from faultlab_operator.faults.target_selection import choose_now, note_services
+from faultlab_operator.faults.target_selection import choose_now, record_services
 
 from tests.support.polling import until
 from tests.unit.operator.faults.driving import driven
@@ -54,7 +54,7 @@ async def chosen(lab: Lab, kind: str, **spec: Any) -> Any:
     fault = FAULTS[kind].resource.parse({"metadata": metadata, "spec": spec})
     scope = find_scope(fault, lab.cache)
     fault.status = choose_now(lab.services, fault, scope)
-    await note_services(lab.services, fault.status, scope)
+    await record_services(lab.services, fault.status, scope)
     return fault
 
 

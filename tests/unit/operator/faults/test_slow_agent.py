@@ -46,12 +46,12 @@ async def test_only_a_slow_agent_gets_new_faults_one_at_a_time(start_s, request_
     try:
         async with asyncio.timeout(MAX_WAIT_S):
             leases.sync()
-            lease = leases.node("node")
-            await lease.next_answer
+            lease = leases.get_node("node")
+            await lease.next_response
             wanted["node"], selected_at = FAULTS, clock.now()
             leases.sync()
-            while not lease.settled:
-                await lease.next_answer
+            while not lease.is_settled:
+                await lease.next_response
                 stalled_for = clock.now() - leases.last_progress_at(FAULTS[-1].id, selected_at)
                 assert stalled_for < timedelta(seconds=INJECT_WINDOW_S)
     finally:

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from rich.console import Console
 
-from faultlab_chaos.agent.capabilities import _try
+from faultlab_chaos.agent.capabilities import _run_check
 from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.contract import CapabilityCheck
@@ -22,7 +22,7 @@ from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.target_selection import why_node_cannot
+from faultlab_operator.faults.target_selection import explain_missing_capability
 from faultlab_operator.http.fault_support import FaultSupportReport
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 
@@ -36,12 +36,12 @@ class Cluster(Agents):
 
     def __init__(self) -> None:
         super().__init__(Cache(), Mock(), "faultlab-system", Mock(value="key"))
-        self.listed: list[dict[str, Any]] = []
+        self.list_ids: list[dict[str, Any]] = []
         self.answers: dict[str, Capabilities] = {}
-        self.kube = SimpleNamespace(list=AsyncMock(return_value=self.listed))
+        self.kube = SimpleNamespace(list=AsyncMock(return_value=self.list_ids))
 
     def add_node(self, name: str, pool: str = "lab", **fields: Any) -> None:
-        self.listed.append({"metadata": {"name": name, "labels": {"pool": pool}}, **fields})
+        self.list_ids.append({"metadata": {"name": name, "labels": {"pool": pool}}, **fields})
 
     def add_agent(self, name: str, spec: dict[str, Any], status: dict[str, Any]) -> None:
         metadata = {"name": name, "namespace": self.namespace, "labels": {APP_NAME: AGENT_APP}}
@@ -94,7 +94,7 @@ async def test_a_missing_capability_is_shown_with_its_faults_and_the_reason_that
     cluster.add("limited", lacks)
     code, text = await cluster.doctor()
     assert code == 1
-    reason = await why_node_cannot(cluster, "limited", lacks)
+    reason = await explain_missing_capability(cluster, "limited", lacks)
     assert f"cannot {faults} why: {reason} to do: get {lacks} node sound" in text
 
 
@@ -176,9 +176,9 @@ def test_an_operator_without_the_route_is_called_too_old() -> None:
 
 
 def test_a_failed_check_carries_its_remedy(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("faultlab_chaos.agent.capabilities.leave_for_new_network", lambda: None)
+    monkeypatch.setattr("faultlab_chaos.agent.capabilities.enter_new_network", lambda: None)
     check = CapabilityCheck("purpose", Mock(side_effect=OSError("refused")), "load it")
-    assert _try("name", check) == Capability("name", False, "refused", "load it")
+    assert _run_check("name", check) == Capability("name", False, "refused", "load it")
 
 
 @pytest.mark.parametrize(

@@ -147,14 +147,14 @@ async def test_a_change_of_leader_is_reported_at_once(
     for member in members:
         member.leader = "demo-0"
     members[0].role = "leader"
-    await until(lambda: hub.settled(DEMO))
+    await until(lambda: hub.is_settled(DEMO))
     changes.clear()
     members[1].role, members[1].term, members[1].leader = "leader", 2, "demo-1"
     members[1].emit("LeaderElected", term=2)
     await until(lambda: changes)
     assert changes[0] == DEMO
     assert hub.statuses(DEMO)["demo-1"].status.term == 2  # type: ignore[union-attr]
-    assert not hub.settled(DEMO)
+    assert not hub.is_settled(DEMO)
 
 
 async def test_a_settled_cluster_is_polled_seldom_and_often_in_a_hurry(
@@ -175,7 +175,7 @@ async def test_a_settled_cluster_is_polled_seldom_and_often_in_a_hurry(
         member.leader = "demo-0"
     members[0].role = "leader"
     follow(hub, members)
-    await until(lambda: hub.settled(DEMO))
+    await until(lambda: hub.is_settled(DEMO))
     await until(lambda: follower.SLOW_S in pauses_s)
 
     pauses_s.clear()

@@ -67,7 +67,7 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
         hub.follow(
             STORE, NAMES, {name: f"10.0.0.{name[-1]}" for name in NAMES}, fetch_status=store.fetch_status
         )
-        await until(lambda: hub.settled(STORE) and len(seen) == 6)
+        await until(lambda: hub.is_settled(STORE) and len(seen) == 6)
         assert event_messages() == [
             "store-0 is the primary",
             "store-0 runs as primary",
@@ -79,14 +79,14 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
         seen.clear()
         store.silent = {"store-0"}
         await until(lambda: not hub.statuses(STORE)["store-0"].reachable)
-        assert (seen, hub.settled(STORE), find_leader(hub.statuses(STORE))) == ([], False, None)
+        assert (seen, hub.is_settled(STORE), find_leader(hub.statuses(STORE))) == ([], False, None)
         store.primary = "store-1"
         await until(lambda: len(seen) == 2)
         assert event_messages() == ["store-1 is now the primary", "store-2 follows store-1"]
         assert find_leader(hub.statuses(STORE)) == "store-1"
         seen.clear()
         store.silent, store.starts = set(), {"store-0": 3}
-        await until(lambda: hub.settled(STORE) and len(seen) == 2)
+        await until(lambda: hub.is_settled(STORE) and len(seen) == 2)
     assert event_messages() == ["store-0 follows store-1", "store-0 started again"]
     assert seen[0].wall_time == "2026-01-01T00:03:01.000000Z"  # The end of the second in which it started.
 

@@ -308,7 +308,7 @@ def test_the_busiest_pod_has_the_most_work_of_late_and_not_the_most_chatter():
         work("web-0", "db-1", 0.5),
         work("load", "web-1", 0.01, end_s=END - 3),
     ]
-    ranked = measured(talks, fault_on("web-0"))[0].by_traffic()
+    ranked = measured(talks, fault_on("web-0"))[0].rank_by_traffic()
     assert ranked == ["web-0", "db-1", "web-1"]
 
 

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from faultlab_chaos.contract.wire import Leftovers
-from faultlab_operator.faults.leases import run_owner
+from faultlab_operator.faults.leases import make_run_owner
 from faultlab_operator.http.fault_audit import FaultAudit
 from faultlab_operator.scenario.collection import run_relays
 from faultlab_operator.scenario.collection.run_relays import RunRelays
@@ -21,7 +21,7 @@ from tests.unit.operator.faults.fakes import NAMESPACE, Lab
 from tests.unit.operator.faults.relay_lab import PAYMENTS, SPEC, relay_lab, run_shop
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld
 
-OWNER = run_owner("1")
+OWNER = make_run_owner("1")
 
 
 def scenario_with(kind: str = "HttpFault", **fault: Any) -> Scenario:

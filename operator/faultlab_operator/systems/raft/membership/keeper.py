@@ -21,8 +21,8 @@ from faultlab_operator.systems.raft.membership.plan import number_of, rendered, 
 from faultlab_operator.systems.raft.membership.refusals import (
     REFUSED_AS,
     Refusal,
+    find_replaced_pods,
     next_refusal,
-    replaced_pods,
 )
 from faultlab_operator.systems.raft.membership.words import MembershipResult
 from faultlab_operator.systems.raft.resource import RaftCluster
@@ -86,7 +86,7 @@ class MembershipKeeper:
 
         Call it after the children were applied. Raises KubeError.
         """
-        for pod in replaced_pods(outcome.configuration, pods):
+        for pod in find_replaced_pods(outcome.configuration, pods):
             name = pod["metadata"]["name"]
             if await self._services.kube.delete("Pod", key.namespace, name, uid=pod["metadata"]["uid"]):
                 log.info("%s: %s restarts under its new id", key, name)

@@ -45,7 +45,7 @@ class Refusal:
 
 def is_refused(pod: Object) -> bool:
     """Returns whether the member's process ended for lack of its data, and is not running again."""
-    return _ended(pod) is not None and not _runs(pod) and not is_terminating(pod)
+    return _ended(pod) is not None and not _is_running(pod) and not is_terminating(pod)
 
 
 def refused_as(pod: Object) -> str | None:
@@ -67,7 +67,7 @@ def next_refusal(
             str(pod["metadata"].get("uid") or ""),
             refused_as(pod) is not None,
             _why(pod),
-            runs=_runs(pod),
+            runs=_is_running(pod),
         )
         for pod in pods
         if _is_without_data(pod, views)
@@ -89,7 +89,7 @@ def next_refusal(
     return replace(first, blocked=blocked)
 
 
-def replaced_pods(configuration: ConfigurationStatus | None, pods: Sequence[Object]) -> list[Object]:
+def find_replaced_pods(configuration: ConfigurationStatus | None, pods: Sequence[Object]) -> list[Object]:
     """Returns the pods whose refused id has been replaced, so that a restart picks up the new id."""
     if configuration is None:
         return []
@@ -120,7 +120,7 @@ def _is_without_data(pod: Object, views: Mapping[str, MemberView]) -> bool:
     if _ended(pod) is None or is_terminating(pod):
         return False
     view = views.get(pod["metadata"]["name"])
-    return not _runs(pod) or view is None or not view.reachable
+    return not _is_running(pod) or view is None or not view.reachable
 
 
 def _ended(pod: Object) -> Mapping[str, Any] | None:
@@ -133,7 +133,7 @@ def _ended(pod: Object) -> Mapping[str, Any] | None:
     return None
 
 
-def _runs(pod: Object) -> bool:
+def _is_running(pod: Object) -> bool:
     containers = (pod.get("status") or {}).get("containerStatuses") or ()
     return any("running" in (container.get("state") or {}) for container in containers)
 

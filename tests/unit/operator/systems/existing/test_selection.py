@@ -9,7 +9,7 @@ import pytest
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem, PodSelector
-from faultlab_operator.systems.existing.selection import find_external_pods, in_words, selects
+from faultlab_operator.systems.existing.selection import find_external_pods, format_selector, selects
 from faultlab_operator.systems.existing.status import behind_service, observed, refused
 
 LABELS = {"app": "etcd", "tier": "data"}
@@ -44,7 +44,7 @@ def test_expressions_mean_what_they_mean_to_kubectl(
 ) -> None:
     selector = PodSelector.model_validate({"matchExpressions": [expression]})
     assert selects(selector, LABELS) is selected
-    assert in_words(selector) == words
+    assert format_selector(selector) == words
 
 
 def test_a_member_that_its_statefulset_is_about_to_make_is_still_a_member() -> None:

@@ -67,13 +67,13 @@ async def test_pods_of_several_deployments_are_members_and_are_followed_when_rep
     }
     (endpoint,) = SYSTEM.endpoints(SYSTEM.resource.parse(shop))
     assert (endpoint.host, endpoint.client_port) == ("shop", 80)
-    assert lab.services.members.settled(KEY)
+    assert lab.services.members.is_settled(KEY)
 
     lab.registry.delete("pods", NAMESPACE, "database-5d9c-bbbbb", grace_seconds=0)
     make_pod(lab, "database", "ccccc", ready=False)
     await until(lambda: ready(lab)["message"] == "not ready: database-5d9c-ccccc")
     assert list(lab.services.members.statuses(KEY)) == ["database-5d9c-ccccc", "web-5d9c-aaaaa"]
-    assert not lab.services.members.settled(KEY)
+    assert not lab.services.members.is_settled(KEY)
 
 
 @pytest.mark.slow

@@ -19,7 +19,7 @@ from faultlab_operator.systems.raft.membership.configuration import (
     is_confirmed,
 )
 from faultlab_operator.systems.raft.membership.plan import number_of, rendered, request
-from faultlab_operator.systems.raft.membership.refusals import next_refusal, replaced_pods
+from faultlab_operator.systems.raft.membership.refusals import find_replaced_pods, next_refusal
 from faultlab_operator.systems.raft.membership.words import (
     MembershipResult,
     membership_condition,
@@ -223,12 +223,12 @@ def test_nobody_is_replaced_unless_the_others_are_a_majority(lost: list[str], bl
 
 def test_a_pod_is_ended_once_its_name_has_another_id() -> None:
     old = [pod("demo-1", EXIT_DATA, refused_as="demo-1")]
-    assert replaced_pods(configured(0, THREE), old) == []
-    assert replaced_pods(configured(1, ["demo-0", "demo-2"]), old) == [], "it has none yet"
+    assert find_replaced_pods(configured(0, THREE), old) == []
+    assert find_replaced_pods(configured(1, ["demo-0", "demo-2"]), old) == [], "it has none yet"
     after = configured(2, ["demo-0", "demo-2"], learners=["demo-1#2"])
-    assert replaced_pods(after, old) == old
+    assert find_replaced_pods(after, old) == old
     assert next_refusal(after, old, views(after)) is None, "its id is out already"
-    assert replaced_pods(after, [pod("demo-1", EXIT_DATA)]) == [], "one made anew is another"
+    assert find_replaced_pods(after, [pod("demo-1", EXIT_DATA)]) == [], "one made anew is another"
 
 
 def outcome(configuration: ConfigurationStatus, **more: Any) -> MembershipResult:

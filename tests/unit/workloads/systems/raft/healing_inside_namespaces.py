@@ -16,7 +16,7 @@ from pyroute2 import IPRoute
 
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.injectors import nftables
-from faultlab_chaos.injectors.partition.tables import Label, Partitions, table_name
+from faultlab_chaos.injectors.partition.tables import Label, Partitions, make_table_name
 
 PROGRAM = "from faultlab.node import main; main()"
 CUT_S = 4.0
@@ -63,15 +63,15 @@ class Member:
 
     def deafen(self, sources: list[str]) -> None:
         def work() -> None:
-            with nftables.kernel() as kernel:
+            with nftables.open_kernel() as kernel:
                 label = Label("test", "cut", "test", self.name)
-                Partitions(kernel).cut(table_name("test", "cut"), label, sources, 60_000)
+                Partitions(kernel).cut(make_table_name("test", "cut"), label, sources, 60_000)
 
         self.network.run(work)
 
     def heal(self) -> None:
         def work() -> None:
-            with nftables.kernel() as kernel:
+            with nftables.open_kernel() as kernel:
                 partitions = Partitions(kernel)
                 partitions.heal(partitions.tables())
 
