@@ -29,7 +29,7 @@ from msgspec.structs import replace
 from faultlab.history import Event, read_events, write_events
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.outputs import file_argument
-from faultlab_operator.common.times import from_wall_ns, wall_ns
+from faultlab_operator.common.times import format_wall_ns, parse_wall_ns
 from faultlab_operator.runs.record import HISTORY_FILE, read_record, write_record
 
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
@@ -51,7 +51,9 @@ def lengthen(short: Path, long: Path, operations: int) -> int:
     settled = next(phase.started_at for phase in record.phases if phase.name == "Settle")
 
     def later(moment: str) -> str:
-        return from_wall_ns(wall_ns(moment) + (copies - 1) * period_ns) if moment > settled else moment
+        return (
+            format_wall_ns(parse_wall_ns(moment) + (copies - 1) * period_ns) if moment > settled else moment
+        )
 
     phases = tuple(
         replace(phase, started_at=later(phase.started_at), ended_at=phase.ended_at and later(phase.ended_at))

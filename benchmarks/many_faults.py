@@ -23,7 +23,7 @@ from faultlab.contract.run import FaultRecord, Phase, PhaseRecord
 from faultlab.history import Event, write_events
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.outputs import file_argument
-from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, from_wall_ns, wall_ns
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, format_wall_ns, parse_wall_ns
 from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, write_record
 
 EXPECTED_GROWTH = 1.2
@@ -43,7 +43,7 @@ SPEC = {
 
 
 def at(second: int) -> str:
-    return from_wall_ns(wall_ns("2026-01-01T00:00:00Z") + second * NS_PER_S)
+    return format_wall_ns(parse_wall_ns("2026-01-01T00:00:00Z") + second * NS_PER_S)
 
 
 def write_run(folder: Path, requests: int) -> int:

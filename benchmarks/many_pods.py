@@ -27,7 +27,7 @@ from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
 from faultlab_cli.outputs import file_argument
 from faultlab_operator.faults.state import HEAL_NOW
-from faultlab_operator.systems.existing.resource import MOST_MEMBERS
+from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 
 HALVES = {"web": "front", "api": "front", "cache": "back", "worker": "back"}
 """The half that each workload belongs to."""
@@ -177,8 +177,8 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3, help="for each fault in each system")
     parser.add_argument("--json", type=file_argument, help="write the results here")
     options = parser.parse_args(namespace=argparse.Namespace(world=None))
-    if options.rounds < 1 or not len(HALVES) <= options.pods <= MOST_MEMBERS:
-        parser.error(f"--rounds must be at least 1, and --pods {len(HALVES)} to {MOST_MEMBERS}")
+    if options.rounds < 1 or not len(HALVES) <= options.pods <= MAX_MEMBERS:
+        parser.error(f"--rounds must be at least 1, and --pods {len(HALVES)} to {MAX_MEMBERS}")
     end_descendants_with_me()
     with opened(options) as (kube, _, usage):
         bench = Bench(kube, usage)

@@ -39,7 +39,7 @@ from faultlab_operator.judge.invariants import system_runs
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.windows import fault_windows
 from faultlab_operator.systems.shop.history import ShopRun
-from faultlab_operator.systems.shop.speed import Speed, speeds
+from faultlab_operator.systems.shop.speed import PeriodSpeed, measure_speeds
 
 KINDS = ("none", "twoPhaseCommit", "saga")
 ALL_ITEMS = 9
@@ -64,7 +64,7 @@ class Subject(NamedTuple):
     hot_items: int = ALL_ITEMS
 
 
-def one_run(subject: Subject, rate: int, folder: Path, *, fault: bool = True) -> list[Speed]:
+def one_run(subject: Subject, rate: int, folder: Path, *, fault: bool = True) -> list[PeriodSpeed]:
     """The speed in each period."""
     kind = subject.kind
     settings = {
@@ -92,10 +92,10 @@ def one_run(subject: Subject, rate: int, folder: Path, *, fault: bool = True) ->
         raise error(f"{kind} at {rate} orders/s did not pass:\n{done.stdout}{done.stderr}")
     run = load_run(folder / "out")
     ((_, _, shop),) = system_runs(run, fault_windows(run.record))
-    return speeds(ShopRun(shop))
+    return measure_speeds(ShopRun(shop))
 
 
-def medians(rounds: list[Speed]) -> dict[str, float]:
+def medians(rounds: list[PeriodSpeed]) -> dict[str, float]:
     return {
         "placedPerS": median(each.offered_per_s for each in rounds),
         "finishedPerS": median(each.throughput_per_s for each in rounds),
@@ -154,7 +154,7 @@ def highest_rates(subject: Subject, first_rate: int, periods: Collection[str]) -
 
 
 def at_rates(subjects: list[Subject], rates: list[int], rounds: int) -> list[dict[str, object]]:
-    measured: dict[tuple[int, str, str], list[Speed]] = defaultdict(list)
+    measured: dict[tuple[int, str, str], list[PeriodSpeed]] = defaultdict(list)
     for number in range(1, rounds + 1):
         for rate in rates:
             for subject in subjects:

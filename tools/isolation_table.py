@@ -17,7 +17,7 @@ import msgspec
 from faultlab.contract.run import VerdictDocument
 from faultlab.course.lesson import Live
 from faultlab_cli.library import SCENARIOS
-from faultlab_operator.course.scenarios import is_run_of, manifest_of
+from faultlab_operator.course.scenarios import build_lesson_manifest, is_run_of
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import read_record, read_verdict
 
@@ -73,7 +73,7 @@ def cells() -> Iterator[tuple[str, Live]]:
             settings = [f"load.transactions.isolation={level}"]
             if (scenario, level) == ("long-fork", "serializable"):
                 # A replica refuses this level.
-                (alternative,) = manifest_of(Live(scenario=scenario), SCENARIOS.folder)["spec"][
+                (alternative,) = build_lesson_manifest(Live(scenario=scenario), SCENARIOS.folder)["spec"][
                     "alternatives"
                 ]
                 settings += alternative["set"]
@@ -139,7 +139,7 @@ def _run(live: Live, folder: Path) -> Path:
 
 
 def _stored(live: Live, folders: Sequence[Path]) -> Path | None:
-    manifest = manifest_of(live, SCENARIOS.folder)
+    manifest = build_lesson_manifest(live, SCENARIOS.folder)
     return next((each for each in reversed(folders) if is_run_of(read_record(each), manifest)), None)
 
 

@@ -18,8 +18,8 @@ from faultlab.course.run import Run, Value
 from faultlab_cli.errors import CliError
 from faultlab_cli.learn.live import run_live
 from faultlab_cli.library import SCENARIOS
-from faultlab_operator.course.scenarios import for_lesson, is_run_of, manifest_of
-from faultlab_operator.course.stored import run_of
+from faultlab_operator.course.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
+from faultlab_operator.course.stored import read_lesson_run
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import read_record
 
@@ -36,10 +36,10 @@ def lessons(names: Sequence[str]) -> Iterator[Lesson]:
 
 def stored_run(lesson: Lesson, settings: Mapping[str, Value], folders: Sequence[Path]) -> Run | None:
     """Raises CourseError if the last one that fits proves nothing."""
-    manifest = manifest_of(lesson.build_live_run(settings), SCENARIOS.folder)
+    manifest = build_lesson_manifest(lesson.build_live_run(settings), SCENARIOS.folder)
     for folder in reversed(folders):
         if is_run_of(read_record(folder), manifest):
-            return for_lesson(run_of(folder), lesson, settings)
+            return adapt_to_lesson(read_lesson_run(folder), lesson, settings)
     return None
 
 

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import msgspec
 
 from faultlab.locks import Locker, LockError, locker
-from faultlab_operator.systems.locks.throughput import jain
+from faultlab_operator.systems.locks.throughput import compute_jain_index
 
 from .processes import BenchmarkError
 
@@ -78,6 +78,6 @@ def contend(url: str, clients: int, seconds: float) -> Contention:
         len(ranked) / took_s,
         ranked[len(ranked) // 2] * 1000,
         ranked[int(len(ranked) * 0.99)] * 1000,
-        jain([len(each) for each in measured]),
+        compute_jain_index([len(each) for each in measured]),
         (looks - done) / done if clients > 1 else 0.0,
     )

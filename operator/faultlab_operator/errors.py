@@ -78,8 +78,8 @@ class StorageError(OperatorError):
     """A run's file cannot be stored: the disk is full, or the file would exceed its size limit."""
 
     @classmethod
-    def after(cls, error: OSError, what: str) -> Self:
+    def from_os_error(cls, error: OSError, failure: str) -> Self:
         """Returns an error whose message says what failed, the system's reason, and what to do."""
         reason = error.strerror or type(error).__name__
         advice = "give the operator's data directory more room, or lower FAULTLAB_KEEP_BYTES"
-        return cls(f"{what}: {reason}; {advice}")
+        return cls(f"{failure}: {reason}; {advice}")

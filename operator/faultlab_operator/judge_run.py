@@ -21,7 +21,7 @@ from faultlab_operator.judge.diagnosis.findings import diagnose
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.replay.playback import history_for_replay, replay
+from faultlab_operator.replay.playback import build_replay, read_history_for_replay
 from faultlab_operator.report.page import render_reports
 from faultlab_operator.runs.diagnostics import PUBLIC_REPORT_FILE, has_private_files
 from faultlab_operator.runs.errors import ScenarioError
@@ -57,12 +57,14 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     `timeout_s` overrides the run's own time limit for judging.
     """
     started = time.monotonic()
-    run = load_run(directory, history_for_replay(directory) if is_long(directory / HISTORY_FILE) else None)
+    run = load_run(
+        directory, read_history_for_replay(directory) if is_long(directory / HISTORY_FILE) else None
+    )
     if timeout_s is None:
         timeout_s = check_timeout_s(run.record.spec, directory)
     deadline = started + CHECKS_SHARE * timeout_s
     verdict = judge(run, faultlab_checker, deadline)
-    changes = replay(directory, verdict).changes
+    changes = build_replay(directory, verdict).changes
     findings = diagnose(directory, run, verdict)
     reports = render_reports(run, verdict, changes, findings)
     replace_file(directory / REPORT_FILE, next(reports).encode())

@@ -10,7 +10,7 @@ from faultlab_kube.parsing import MAX_DEPTH, parse_value
 
 Document = dict[str, Any]
 
-OF_A_SCENARIO: Final = frozenset(
+SCENARIO_FIELDS: Final = frozenset(
     {
         "title",
         "description",
@@ -39,7 +39,7 @@ OF_A_SCENARIO: Final = frozenset(
     }
 )
 """The fields of a scenario's spec. A path that starts with any other name refers to the system under load."""
-PREVENT_NOTHING: Final = frozenset(
+NEUTRAL_FIELDS: Final = frozenset(
     {"title", "description", "expect", "abortWhen", "cleanup", "timeout", "checkTimeout", "seed"}
     | {"auditTimeout", "alternatives", "unpreventable", "invocation", "diagnostics"}
     | {"minimumOperationsPerFault"}
@@ -47,13 +47,13 @@ PREVENT_NOTHING: Final = frozenset(
 """Fields that change neither systems, load nor faults, and so cannot prevent an anomaly."""
 ENV: Final = "env"
 """The prefix of a variable of the scenario's own containers."""
-MAX_PREVENTED_BY: Final = 256
+MAX_PREVENTED_BY_LENGTH: Final = 256
 _QUOTED_OR_NULL: Final = r""""(\\.|[^"\\])*"|'(''|[^'])*'|null|"""
 GROUP: Final = "faultlab.dev"
 EXAMPLE: Final = "write for example --set preVote=false, --set load.users=50 or --set timeline.0.at=2s"
 
 
-def vary(
+def apply_overrides(
     scenario: Document, settings: Sequence[str], check: Callable[[Document, str], None] = lambda *_: None
 ) -> Document:
     """Returns a copy of the scenario with each `FIELD=VALUE` setting applied. Values are parsed as YAML.
@@ -71,27 +71,27 @@ def vary(
         names = path.split(".")
         if len(names) > MAX_DEPTH:
             raise InputError(f"--set: the path is nested more than {MAX_DEPTH} levels deep")
-        value = _value(path, text)
-        spec = _child(varied, "spec")
-        before = effective(spec)
+        value = _parse_override_value(path, text)
+        spec = _ensure_field(varied, "spec")
+        before = fill_defaults(spec)
         if names[0] == ENV:
             _set_variable(spec, ".".join(names[1:]), value, setting)
         else:
-            target = spec if names[0] in OF_A_SCENARIO else _system_under_load(spec, setting)
-            _put(target, names, value, text, setting)
+            target = spec if names[0] in SCENARIO_FIELDS else _find_system_under_load(spec, setting)
+            _set_at_path(target, names, value, text, setting)
         check(varied, f"--set {path}")
-        if names[0] not in PREVENT_NOTHING and effective(spec) != before:
+        if names[0] not in NEUTRAL_FIELDS and fill_defaults(spec) != before:
             causes.append(setting)
     if causes:
         # An anomaly that --set itself asks for is expected under the new settings.
-        original = entries_of(scenario.get("spec") or {}, "expect")
-        for entry in entries_of(varied["spec"], "expect"):
+        original = get_list_entries(scenario.get("spec") or {}, "expect")
+        for entry in get_list_entries(varied["spec"], "expect"):
             if "anomaly" in entry and entry in original:
-                entry["preventedBy"] = ", ".join(causes)[:MAX_PREVENTED_BY]
+                entry["preventedBy"] = ", ".join(causes)[:MAX_PREVENTED_BY_LENGTH]
     return varied
 
 
-def _value(path: str, text: str) -> Any:
+def _parse_override_value(path: str, text: str) -> Any:
     """Parses the text as YAML. Prose and variables stay literal unless quoted: `Disk: full #2` is a title."""
     is_variable = path.startswith(
         ("load.locustfile.env.", "load.client.env.", "load.locustfile.settings.", f"{ENV}.")
@@ -106,20 +106,20 @@ def _value(path: str, text: str) -> Any:
         raise InputError(f"--set {path}: the argument is not valid UTF-8") from error
 
 
-def _child(parent: Document, name: str) -> Any:
+def _ensure_field(parent: Document, name: str) -> Any:
     """Returns the field's value, after setting a missing or null field to an empty mapping."""
     if parent.get(name) is None:
         parent[name] = {}
     return parent[name]
 
 
-def entries_of(spec: Document, field: str) -> list[Document]:
+def get_list_entries(spec: Document, field: str) -> list[Document]:
     """Returns the mappings in a list field. Other values are skipped: the API server refuses them later."""
     value = spec.get(field)
     return [entry for entry in value if isinstance(entry, dict)] if isinstance(value, list) else []
 
 
-def effective(spec: Document) -> Document:
+def fill_defaults(spec: Document) -> Document:
     """Returns a copy of a scenario's spec, with the defaults filled in if the spec is valid.
 
     Comparing such copies shows that setting a field to its default changes nothing.
@@ -137,9 +137,9 @@ def effective(spec: Document) -> Document:
     return copy.deepcopy(full_spec)
 
 
-def _system_under_load(spec: Document, setting: str) -> Document:
+def _find_system_under_load(spec: Document, setting: str) -> Document:
     """Returns the spec of the system under load; without a load, that of the scenario's only system."""
-    systems = entries_of(spec, "systems")
+    systems = get_list_entries(spec, "systems")
     if reference := (spec.get("load") or {}).get("system"):
         systems = [
             system
@@ -157,7 +157,7 @@ def _system_under_load(spec: Document, setting: str) -> Document:
         raise InputError(
             f"--set {setting!r} is for the system under load, and the scenario creates none: {EXAMPLE}"
         )
-    system_spec: Document = _child(systems[0], "spec")
+    system_spec: Document = _ensure_field(systems[0], "spec")
     return system_spec
 
 
@@ -166,7 +166,7 @@ def _set_variable(spec: Document, name: str, value: str | None, setting: str) ->
 
     Raises InputError if no container has it, because adding a variable would hide a misspelt name.
     """
-    variables = [variable for variable in _variables(spec) if "value" in variable]
+    variables = [variable for variable in _iter_variables(spec) if "value" in variable]
     matching = [variable for variable in variables if variable.get("name") == name]
     if not matching:
         known = ", ".join(sorted({str(variable.get("name")) for variable in variables})) or "none"
@@ -175,33 +175,35 @@ def _set_variable(spec: Document, name: str, value: str | None, setting: str) ->
         variable["value"] = value or ""
 
 
-def _variables(spec: Document) -> Iterator[Document]:
+def _iter_variables(spec: Document) -> Iterator[Document]:
     """Yields the `env` entries of all containers of the scenario's workloads."""
-    for system in entries_of(spec, "systems"):
+    for system in get_list_entries(spec, "systems"):
         pod: Any = system
         for field in ("spec", "template", "spec"):
             pod = pod.get(field) if isinstance(pod, dict) else None
         if isinstance(pod, dict):
-            for container in (*entries_of(pod, "initContainers"), *entries_of(pod, "containers")):
-                yield from entries_of(container, "env")
+            for container in (*get_list_entries(pod, "initContainers"), *get_list_entries(pod, "containers")):
+                yield from get_list_entries(container, "env")
 
 
-def _put(place: Any, names: Sequence[str], value: Any, text: str, setting: str) -> None:
+def _set_at_path(node: Any, names: Sequence[str], value: Any, text: str, setting: str) -> None:
     """Sets the field at the path `names` to `value`, which is `text` parsed as YAML.
 
     A field that holds a string gets `text` if YAML read a boolean or a number, as in `off` or `1.25`.
     """
     *parents, last = names
     for name in parents:
-        place = place[_index(place, name, setting)] if isinstance(place, list) else _child(place, name)
-        if not isinstance(place, dict | list):
+        node = (
+            node[_parse_index(node, name, setting)] if isinstance(node, list) else _ensure_field(node, name)
+        )
+        if not isinstance(node, dict | list):
             raise InputError(f"--set {setting!r}: {name} is a value and has no fields: {EXAMPLE}")
-    key: Any = _index(place, last, setting) if isinstance(place, list) else last
-    old_value = place[key] if isinstance(place, list) else place.get(key)
-    place[key] = text if isinstance(old_value, str) and isinstance(value, bool | int | float) else value
+    key: Any = _parse_index(node, last, setting) if isinstance(node, list) else last
+    old_value = node[key] if isinstance(node, list) else node.get(key)
+    node[key] = text if isinstance(old_value, str) and isinstance(value, bool | int | float) else value
 
 
-def _index(entries: list[Any], name: str, setting: str) -> int:
+def _parse_index(entries: list[Any], name: str, setting: str) -> int:
     if not re.fullmatch(r"\d{1,9}", name) or int(name) >= len(entries):
         raise InputError(
             f"--set {setting!r}: {name!r} is not an index into a list of {len(entries)}: indexes start at 0"

@@ -27,7 +27,7 @@ from faultlab_operator.http import server
 from faultlab_operator.kinds import CUSTOM_RESOURCES
 from faultlab_operator.kube.agent_key import AgentKey
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.connection import Connection, find_connection
+from faultlab_operator.kube.connection import KubeConnection, find_connection
 from faultlab_operator.kube.lease import LeaderLock
 from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
@@ -42,7 +42,7 @@ log = logging.getLogger(__name__)
 API_TIMEOUT_S: Final = 60.0
 """How long the API server may be unreachable at the start before the process exits, to be restarted."""
 
-REFILL_S: Final = 60.0
+RELIST_INTERVAL_S: Final = 60.0
 """The interval between full relists."""
 
 STOP_TIMEOUT_S: Final = 1.0
@@ -64,15 +64,15 @@ class Operator:
         self._cache = Cache()
         self._queue = WorkQueue(self._clock)
         self._registry = kopf.OperatorRegistry()
-        self._kopf_settings = _kopf_settings()
+        self._kopf_settings = _create_kopf_settings()
         self._stop = asyncio.Event()
         self._watches: asyncio.Task[None] | None = None
         self._store = RunStore(settings.data_dir)
-        self._filled = False
+        self._cache_filled = False
 
     async def run(self) -> None:
         """Serves until SIGTERM or SIGINT. Raises OperatorError if it cannot start, or must not continue."""
-        self._take_signals()
+        self._install_signal_handlers()
         connection = find_connection(os.environ)
         # The lock has its own client: its renewals must not wait behind other requests, and must be sent even
         # when the lock is not held.
@@ -82,7 +82,7 @@ class Operator:
         async with (
             lock_client,
             KubeClient(
-                connection, self._cache, may_write=lambda: lock.held, custom_resources=CUSTOM_RESOURCES
+                connection, self._cache, may_write=lambda: lock.is_held, custom_resources=CUSTOM_RESOURCES
             ) as kube,
             aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http,
         ):
@@ -98,27 +98,34 @@ class Operator:
                 wake=self._queue.wake,
                 key=lambda: agent_key.value,
             )
-            agents = Agents(self._cache, http, self._settings.namespace, agent_key, may_act=lambda: lock.held)
-            self._connect(members, loads)
+            agents = Agents(
+                self._cache, http, self._settings.namespace, agent_key, may_act=lambda: lock.is_held
+            )
+            self._subscribe_queue(members, loads)
             http_server = await server.start(
-                services, self._store, lambda: self._unready(lock), services.key, self._queue, agents
+                services,
+                self._store,
+                lambda: self._explain_not_ready(lock),
+                services.key,
+                self._queue,
+                agents,
             )
             try:
-                await self._until_stopped(self._lead(connection, services, agents, lock, agent_key))
+                await self._run_until_stopped(self._lead(connection, services, agents, lock, agent_key))
             finally:
                 await http_server.close()
                 await members.close()
                 await loads.close()
                 if self._watches is not None:
-                    await _end([self._watches])
+                    await _cancel_and_wait([self._watches])
 
-    def _unready(self, lock: LeaderLock) -> str | None:
+    def _explain_not_ready(self, lock: LeaderLock) -> str | None:
         """Returns why this process does not serve resources, or None if it does."""
-        if not lock.held:
+        if not lock.is_held:
             return "the leader lock is not held"
-        return None if self._filled else "the caches are not filled yet"
+        return None if self._cache_filled else "the caches are not filled yet"
 
-    async def _until_stopped(self, work: Coroutine[Any, Any, None]) -> None:
+    async def _run_until_stopped(self, work: Coroutine[Any, Any, None]) -> None:
         """Runs `work` until it ends or a shutdown signal arrives, then cancels it and lets it clean up."""
         work_task, stop_task = asyncio.create_task(work), asyncio.create_task(self._stop.wait())
         await asyncio.wait((work_task, stop_task), return_when=asyncio.FIRST_COMPLETED)
@@ -128,23 +135,23 @@ class Operator:
             await work_task
 
     async def _lead(
-        self, connection: Connection, services: Services, agents: Agents, lock: LeaderLock, key: AgentKey
+        self, connection: KubeConnection, services: Services, agents: Agents, lock: LeaderLock, key: AgentKey
     ) -> None:
         """Waits for the lock, serves for as long as it is held, and releases it."""
         # The key comes before the lock: new agents need it, whether or not this process leads.
-        await self._patiently(key.establish)
+        await self._retry_at_start(key.establish)
         await lock.acquire()
-        renewal = asyncio.create_task(lock.keep(), name="leader lock")
+        renewal = asyncio.create_task(lock.keep_renewed(), name="leader lock")
         try:
-            await self._patiently(lambda: self._fill(services.kube))
-            self._filled = True
+            await self._retry_at_start(lambda: self._relist(services.kube))
+            self._cache_filled = True
             await self._serve(connection, services, agents, renewal)
         finally:
-            await _end([renewal])
+            await _cancel_and_wait([renewal])
             await lock.release()
 
     async def _serve(
-        self, connection: Connection, services: Services, agents: Agents, renewal: asyncio.Task[None]
+        self, connection: KubeConnection, services: Services, agents: Agents, renewal: asyncio.Task[None]
     ) -> None:
         """Runs kopf, the work queue and the background tasks until one of them or `renewal` ends."""
         systems = {kind: system.reconciler(services) for kind, system in SYSTEMS.items()}
@@ -156,13 +163,13 @@ class Operator:
             **dict.fromkeys(FAULTS, faults),
             "Scenario": scenarios,
         }
-        watch.login(connection, self._registry)
+        watch.register_login(connection, self._registry)
         watch.register(self._registry, self._cache, self._settings.watch_namespaces)
-        watches = asyncio.create_task(self._watch(), name="kopf")
+        watches = asyncio.create_task(self._run_kopf(), name="kopf")
         own_tasks = [
             asyncio.create_task(self._queue.run(reconcilers), name="work queue"),
             *(asyncio.create_task(reconciler.run(), name=kind) for kind, reconciler in systems.items()),
-            asyncio.create_task(self._refill(services.kube), name="refill"),
+            asyncio.create_task(self._relist_periodically(services.kube), name="refill"),
             asyncio.create_task(RunRetention(services, self._store).run(), name="artifacts"),
             asyncio.create_task(keep_trimmed(), name="heap"),
         ]
@@ -175,19 +182,19 @@ class Operator:
                 task.result()
         finally:
             log.info("stopping")
-            await _end(own_tasks)
+            await _cancel_and_wait(own_tasks)
             await scenarios.close()
             await faults.close()
             # `run` stops the watches last, because kopf waits for every task that was created on this loop
             # after its own.
             self._watches = watches
 
-    async def _watch(self) -> None:
+    async def _run_kopf(self) -> None:
         """Runs kopf's watches until cancelled."""
-        namespaces = self._settings.seen_namespaces
+        namespaces = self._settings.visible_namespaces
         scope: dict[str, Any] = {"namespaces": namespaces} if namespaces else {"clusterwide": True}
         ready = asyncio.Event()
-        signals_task = asyncio.create_task(self._take_signals_back(ready), name="signals")
+        signals_task = asyncio.create_task(self._restore_signal_handlers(ready), name="signals")
         try:
             await kopf.operator(
                 registry=self._registry,
@@ -201,20 +208,20 @@ class Operator:
         finally:
             signals_task.cancel()
 
-    async def _take_signals_back(self, ready: asyncio.Event) -> None:
+    async def _restore_signal_handlers(self, ready: asyncio.Event) -> None:
         """Replaces kopf's signal handlers with ours once kopf has started.
 
         kopf's own shutdown would wait up to 5 s for tasks that are not kopf's.
         """
         await ready.wait()
-        self._take_signals()
+        self._install_signal_handlers()
 
-    def _take_signals(self) -> None:
+    def _install_signal_handlers(self) -> None:
         """Makes SIGTERM and SIGINT stop the operator. Called early, since PID 1 ignores unhandled signals."""
         for signal_number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(signal_number, self._stop.set)
 
-    async def _patiently(self, request: Callable[[], Awaitable[None]]) -> None:
+    async def _retry_at_start(self, request: Callable[[], Awaitable[None]]) -> None:
         """Retries the request after each KubeError, for up to `API_TIMEOUT_S`."""
         deadline = self._clock.monotonic() + API_TIMEOUT_S
         while True:
@@ -227,26 +234,26 @@ class Operator:
                 log.warning("%s; trying again", error)
                 await asyncio.sleep(0.5)
 
-    async def _fill(self, kube: KubeClient) -> None:
-        await watch.fill(self._cache, kube, self._settings.watch_namespaces, self._settings.namespace)
+    async def _relist(self, kube: KubeClient) -> None:
+        await watch.relist(self._cache, kube, self._settings.watch_namespaces, self._settings.namespace)
 
-    async def _refill(self, kube: KubeClient) -> None:
+    async def _relist_periodically(self, kube: KubeClient) -> None:
         """Lists all watched kinds again at intervals, because the watches may have missed a deletion."""
         while True:
-            await asyncio.sleep(REFILL_S)
+            await asyncio.sleep(RELIST_INTERVAL_S)
             try:
-                await self._fill(kube)
+                await self._relist(kube)
             except KubeError as error:
-                log.warning("%s; listing again in %d s", error, REFILL_S)
+                log.warning("%s; listing again in %d s", error, RELIST_INTERVAL_S)
 
-    def _connect(self, members: MembersHub, loads: LoadsHub) -> None:
+    def _subscribe_queue(self, members: MembersHub, loads: LoadsHub) -> None:
         """Makes changes of the cache, of members and of loads wake the work queue."""
         watch.wake_on_changes(self._cache, self._queue)
         members.listen(self._queue.wake)
         loads.listen(lambda namespace, name: self._queue.wake(Key("LoadTest", namespace, name)))
 
 
-async def _end(tasks: Sequence[asyncio.Task[Any]]) -> None:
+async def _cancel_and_wait(tasks: Sequence[asyncio.Task[Any]]) -> None:
     """Cancels the tasks and waits for them, for at most `STOP_TIMEOUT_S`."""
     for task in tasks:
         task.cancel()
@@ -254,7 +261,7 @@ async def _end(tasks: Sequence[asyncio.Task[Any]]) -> None:
         await asyncio.wait(tasks, timeout=STOP_TIMEOUT_S)
 
 
-def _kopf_settings() -> kopf.OperatorSettings:
+def _create_kopf_settings() -> kopf.OperatorSettings:
     settings = kopf.OperatorSettings()
     settings.posting.enabled = False
     settings.queueing.exit_timeout = 0.2

@@ -38,8 +38,8 @@ class Services:
     """Functions that list a system's busy members, busiest first, for the systems whose traffic is measured.
     """
 
-    async def announce(self, key: Key, news: tuple[str, str, str], *, uid: str) -> None:
+    async def post_event(self, key: Key, event: tuple[str, str, str], *, uid: str) -> None:
         """Posts an Event (kind, reason, message) about the object with this uid, unless it is gone."""
         obj = self.cache.get(*key)
         if obj is not None and obj["metadata"].get("uid") == uid:
-            await self.kube.create_event(obj, *news)
+            await self.kube.create_event(obj, *event)

@@ -34,13 +34,13 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.pods import get_addresses
 from faultlab_operator.kinds import KINDS, RESOURCES, WATCHED
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.connection import Connection, Login
+from faultlab_operator.kube.connection import KopfLogin, KubeConnection
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.external_pods import is_kept, systems_of
+from faultlab_operator.systems.external_pods import find_selecting_systems, should_cache
 
 log = logging.getLogger(__name__)
 
-SAME_AGAIN_S: Final = 1.0
+LOGIN_RETRY_S: Final = 1.0
 """The delay before kopf retries refused credentials when there are no newer ones."""
 
 
@@ -70,7 +70,7 @@ def _create_handler(kind: str, api_version: str, cache: Cache, namespaces: tuple
         deleted = event["type"] == "DELETED"
         if kind == "Pod":
             _update_pod_addresses(cache, obj, deleted=deleted)
-        if deleted or not is_kept(obj, cache):
+        if deleted or not should_cache(obj, cache):
             cache.drop(obj)
         else:
             cache.put(obj)
@@ -103,7 +103,7 @@ def keys_to_wake(key: Key, obj: Object, cache: Cache) -> set[Key]:
     - for a built-in object, the system whose labels it carries, and the systems that select it;
     - for a system, the LoadTests and faults that refer to it.
     """
-    keys = {key} if key.kind in KINDS else systems_of(obj, cache)
+    keys = {key} if key.kind in KINDS else find_selecting_systems(obj, cache)
     metadata = obj["metadata"]
     for owner in metadata.get("ownerReferences") or ():
         if owner["kind"] in KINDS:
@@ -140,7 +140,7 @@ def wake_on_changes(cache: Cache, queue: WorkQueue) -> None:
     cache.listen(on_change)
 
 
-async def fill(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: str) -> None:
+async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: str) -> None:
     """Lists every watched kind, and makes the cache match the result.
 
     At the start, this lets the first reconciles see all objects, and not only those that the watches have
@@ -168,7 +168,7 @@ async def fill(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: st
                 if kind == "Pod":
                     _update_pod_addresses(cache, obj)
                     unlisted_pods.discard(key_of(obj))
-                if is_kept(obj, cache):
+                if should_cache(obj, cache):
                     cache.put(obj)
                     listed_keys.add(key_of(obj))
         for deleted_key in unlisted_pods:
@@ -180,22 +180,22 @@ async def fill(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: st
                 cache.drop(cached)
 
 
-def login(connection: Connection, registry: kopf.OperatorRegistry) -> None:
+def register_login(connection: KubeConnection, registry: kopf.OperatorRegistry) -> None:
     """Registers a kopf login handler that supplies the same credentials as the operator's own client uses.
 
     kopf calls the handler at the start, and whenever the API server has refused the previous credentials. The
     handler never reports a lack of credentials: the leader lock decides when a refused process exits.
     """
-    last_login: list[Login] = []
+    last_login: list[KopfLogin] = []
 
-    async def on_login(**_: Any) -> Login:
+    async def on_login(**_: Any) -> KopfLogin:
         refused = last_login[0].credential if last_login else None
-        new_login = await asyncio.to_thread(Login.to, connection, refused)
+        new_login = await asyncio.to_thread(KopfLogin.from_connection, connection, refused)
         if last_login and new_login.credential == refused:
             log.warning("the API server refuses the operator's credentials, and there are no newer ones yet")
-            await asyncio.sleep(SAME_AGAIN_S)
-            new_login = await asyncio.to_thread(Login.to, connection, refused)
+            await asyncio.sleep(LOGIN_RETRY_S)
+            new_login = await asyncio.to_thread(KopfLogin.from_connection, connection, refused)
         last_login[:] = [new_login]
         return new_login
 
-    kopf.on.login(registry=registry, id="faultlab", backoff=SAME_AGAIN_S)(on_login)
+    kopf.on.login(registry=registry, id="faultlab", backoff=LOGIN_RETRY_S)(on_login)

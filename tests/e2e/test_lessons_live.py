@@ -11,7 +11,7 @@ from faultlab.course import catalogue, play
 from faultlab.course.run import Run
 from faultlab_cli.learn import live, sitting
 from faultlab_cli.learn.dialogue import Dialogue
-from faultlab_operator.course.stored import run_of
+from faultlab_operator.course.stored import read_lesson_run
 
 from tests.e2e.lab import Lab
 from tests.support.kernel import skip_if_scenario_cannot_run
@@ -26,9 +26,9 @@ def _keep_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
     def keeping(folder: Path) -> Run:
         shutil.copytree(folder, tmp_path / folder.name)
-        return run_of(folder)
+        return read_lesson_run(folder)
 
-    monkeypatch.setattr(live, "run_of", keeping)
+    monkeypatch.setattr(live, "read_lesson_run", keeping)
 
 
 @pytest.mark.timeout(900)

@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.store.patches.merge import merge
-from faultlab_operator.core import Cache, SystemClock, rfc3339
+from faultlab_operator.core import Cache, SystemClock, format_rfc3339
 from faultlab_operator.errors import NotFound
-from faultlab_operator.kube.merge import merge_patch
+from faultlab_operator.kube.merge import compute_merge_patch
 
 _versions = itertools.count(1)
 
@@ -43,7 +43,7 @@ class CachedKube:
         if (
             known is None
             or known["metadata"]["uid"] != uid
-            or not merge_patch(known.get("status") or {}, status)
+            or not compute_merge_patch(known.get("status") or {}, status)
         ):
             return False
         self.put({**known, "status": dict(status)})
@@ -65,7 +65,7 @@ class CachedKube:
             "metadata": {
                 "uid": f"uid-{version}",
                 "generation": 1,
-                "creationTimestamp": rfc3339(SystemClock().now()),
+                "creationTimestamp": format_rfc3339(SystemClock().now()),
                 **metadata,
                 "resourceVersion": str(version),
             },

@@ -8,7 +8,7 @@ A Pass must prove that the alternative keeps its promise. Applying its settings 
 from contextlib import suppress
 
 from faultlab_cli.errors import CliError
-from faultlab_operator.overrides import Document, entries_of
+from faultlab_operator.overrides import Document, get_list_entries
 
 
 def expect_of(alternative: Document, varied: Document, written: Document, unless: str = "") -> Document:
@@ -85,7 +85,7 @@ def _expectations(spec: Document) -> list[Document]:
     from faultlab_operator.scenario.expectation import default_expectations
 
     if spec.get("expect") is not None:
-        return entries_of(spec, "expect")
+        return get_list_entries(spec, "expect")
     has_faults = bool(spec.get("timeline") or spec.get("nemesis"))
     return [expectation.wire() for expectation in default_expectations(has_faults=has_faults)]
 
@@ -95,7 +95,7 @@ def _parts(scenario: Document) -> set[str]:
     from faultlab_operator.systems import SYSTEMS
 
     names: set[str] = set()
-    for manifest in entries_of(scenario.get("spec") or {}, "systems"):
+    for manifest in get_list_entries(scenario.get("spec") or {}, "systems"):
         if manifest.get("kind") in SYSTEMS:
             with suppress(ValueError):  # The API server refuses such a system, and says why.
                 names.update(SYSTEMS[manifest["kind"]].topology.parts(manifest))

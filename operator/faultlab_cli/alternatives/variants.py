@@ -13,7 +13,7 @@ from faultlab_cli.library import SCENARIOS, SUFFIXES
 from faultlab_cli.manifest_files import Manifest, read_file
 from faultlab_cli.runs.overrides import vary
 from faultlab_cli.runs.scenario_file import load_series
-from faultlab_operator.overrides import MAX_PREVENTED_BY, PREVENT_NOTHING, Document, entries_of
+from faultlab_operator.overrides import MAX_PREVENTED_BY_LENGTH, NEUTRAL_FIELDS, Document, get_list_entries
 
 AS_WRITTEN: Final = "As written"
 
@@ -86,10 +86,10 @@ def as_requested(scenario: Document, request: Request) -> Variant:
         return Variant(_finished(document, request))
     further_settings = tuple(setting for setting in request.settings if setting not in alternative["set"])
     causes = [
-        setting for setting in further_settings if _field(setting).partition(".")[0] not in PREVENT_NOTHING
+        setting for setting in further_settings if _field(setting).partition(".")[0] not in NEUTRAL_FIELDS
     ]
     alternative_fields = expect_of(
-        alternative, document, scenario, unless=", ".join(causes)[:MAX_PREVENTED_BY]
+        alternative, document, scenario, unless=", ".join(causes)[:MAX_PREVENTED_BY_LENGTH]
     )
     return Variant(
         _finished(document, replace(request, settings=further_settings), alternative_fields),
@@ -103,7 +103,7 @@ def alternatives_of(scenario: Document, request: Request) -> list[Variant]:
     Each variant expects the outcome that its alternative promises.
     """
     variants = []
-    for alternative in entries_of(scenario["spec"], "alternatives"):
+    for alternative in get_list_entries(scenario["spec"], "alternatives"):
         try:
             variants.append(Variant(_alternative(scenario, alternative, request), alternative["title"]))
         except CliError as error:
@@ -138,7 +138,7 @@ def _chosen(scenario: Document, settings: Sequence[str]) -> Document | None:
         return None  # The user has said what to expect.
     matches = [
         alternative
-        for alternative in entries_of(scenario.get("spec") or {}, "alternatives")
+        for alternative in get_list_entries(scenario.get("spec") or {}, "alternatives")
         if alternative.get("set") and set(alternative["set"]) <= set(in_effect.values())
     ]
     return max(matches, key=lambda alternative: len(alternative["set"]), default=None)
@@ -183,7 +183,7 @@ def _finished(document: Document, request: Request, about_alternative: Document 
     spec = document.get("spec") or {}
     spec.pop("invocation", None)  # A report's manifest has that of its own run.
     sources = {}
-    for alternative in entries_of(spec, "alternatives"):
+    for alternative in get_list_entries(spec, "alternatives"):
         if (name := alternative.get("scenario")) and (source := _other(name, request).source) != [name]:
             sources[name] = source
     invocation = {

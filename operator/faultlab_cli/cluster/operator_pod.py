@@ -244,7 +244,7 @@ class OperatorPod:
 
     def _observe(self) -> _Observation:
         """Lists the operator's pods, and returns a ready one or else what is wrong with them."""
-        pods = self._pods(f"/api/v1/namespaces/{self.lab_namespace}/pods")
+        pods = self._list_pods(f"/api/v1/namespaces/{self.lab_namespace}/pods")
         live_pods = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
         for pod in live_pods:
             if _is_ready(pod):
@@ -280,7 +280,7 @@ class OperatorPod:
             return _Observation(
                 None, f"{problem}: {'; '.join(causes) or 'its Deployment has not created a pod yet'}"
             )
-        other_pods = _or_none(lambda: self._pods("/api/v1/pods")) or []
+        other_pods = _or_none(lambda: self._list_pods("/api/v1/pods")) or []
         if other_pods:
             namespaces = ", ".join(sorted({pod["metadata"]["namespace"] for pod in other_pods}))
             return _Observation(
@@ -288,7 +288,7 @@ class OperatorPod:
             )
         return _Observation(None, problem, f". {INSTALL}", hopeless=True)
 
-    def _pods(self, path: str) -> list[Document]:
+    def _list_pods(self, path: str) -> list[Document]:
         return self._kube.items(path, params={"labelSelector": SELECTOR})
 
 

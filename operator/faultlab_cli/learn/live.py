@@ -18,8 +18,8 @@ from faultlab_cli.images import prefetch
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.runs.run import RunningScenario
 from faultlab_cli.terminal.console import PipedConsole
-from faultlab_operator.course.scenarios import for_lesson, manifest_of
-from faultlab_operator.course.stored import run_of
+from faultlab_operator.course.scenarios import adapt_to_lesson, build_lesson_manifest
+from faultlab_operator.course.stored import read_lesson_run
 
 
 def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
@@ -30,7 +30,7 @@ def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
     if sys.platform != "linux":
         raise CliError("real processes need Linux: leave --live out")
     console = PipedConsole()
-    prefetch(manifest_of(lesson.build_live_run(settings), SCENARIOS.folder), console)
+    prefetch(build_lesson_manifest(lesson.build_live_run(settings), SCENARIOS.folder), console)
     with contexts.held(None, None, None, console) as kube:
         console.print(
             "The lab starts the servers, loads them and injects the fault. That takes a minute or two."
@@ -41,7 +41,7 @@ def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
 
 def run_in(kube: Kube, namespace: str, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
     """Runs the lesson's scenario silently, because its title and its verdict would give the answer away."""
-    manifest = manifest_of(lesson.build_live_run(settings), SCENARIOS.folder)
+    manifest = build_lesson_manifest(lesson.build_live_run(settings), SCENARIOS.folder)
     running = RunningScenario(kube, OperatorPod(kube), manifest, namespace, Console(file=io.StringIO()))
     with tempfile.TemporaryDirectory(prefix="faultlab-lesson-") as folder:
         try:
@@ -50,4 +50,4 @@ def run_in(kube: Kube, namespace: str, lesson: Lesson, settings: Mapping[str, Va
         except KeyboardInterrupt:
             running.abandon()
             raise
-        return for_lesson(run_of(Path(folder)), lesson, settings)
+        return adapt_to_lesson(read_lesson_run(Path(folder)), lesson, settings)

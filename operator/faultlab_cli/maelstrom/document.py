@@ -52,7 +52,7 @@ def document(
     )
 
 
-def _sentence(clause: str, nodes: Sequence[str]) -> str:
+def _to_sentence(clause: str, nodes: Sequence[str]) -> str:
     """Capitalizes a clause and adds a full stop. A node's name at the start stays in lower case."""
     first = clause.split(maxsplit=1)[0].removesuffix("'s")
     return (clause[0].upper() + clause[1:] if first.isalpha() and first not in nodes else clause) + "."
@@ -72,7 +72,7 @@ def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Sum
             f"Every check held, through {format_list(fault_kinds)}." if fault_kinds else "Every check held."
         )
     else:
-        happened = _sentence(decisive.message, record.options.nodes)
+        happened = _to_sentence(decisive.message, record.options.nodes)
         causes = [decisive.advice] if decisive.advice else []
         if scene.stale:
             causes.append(f"When {scene.stale.dest} asked, {scene.stale.note}.")

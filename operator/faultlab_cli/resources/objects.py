@@ -152,9 +152,9 @@ def _describe(kube: Kube, console: Printer, resource: Resource, name: str, names
     document = response.json()
     document["metadata"].pop("managedFields", None)
     if document.get("kind") in ("Scenario", "LoadTest"):
-        from faultlab_operator.common.masking import masked
+        from faultlab_operator.common.masking import mask_manifest
 
-        document = masked(document)
+        document = mask_manifest(document)
     conditions = document.get("status", {}).pop("conditions", [])
     sys.stdout.write(to_yaml(document))
     if conditions:

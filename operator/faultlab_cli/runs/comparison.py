@@ -30,14 +30,14 @@ NARROWEST_COLUMN: Final = 18
 """The width, in characters, that a column needs for sentences. Otherwise they are printed below the table."""
 
 
-def earlier_run(wanted: str, name: str, out: Path | None = None) -> Path:
+def earlier_run(reference: str, name: str, out: Path | None = None) -> Path:
     """Returns the folder of the run to compare with. Raises CliError if there is none.
 
     `reference` is a folder, or `last` for the latest run of the scenario `name` in `results/` or beside
     `out`.
     """
-    if wanted != LAST:
-        folder = Path(wanted)
+    if reference != LAST:
+        folder = Path(reference)
         if not (folder / VERDICT_FILE).is_file():
             raise CliError(
                 f"{folder} has no {VERDICT_FILE}: name the folder of a run, or write --compare {LAST}"
@@ -138,7 +138,7 @@ def compare_lessons(
 def _judged(runs: Sequence[tuple[str, Path]], page: Path) -> "list[Judged]":
     # Imported late: these modules load slowly, and are only needed after a run has ended.
     from faultlab_operator.judge.loaded_run import load_run
-    from faultlab_operator.replay.playback import replay
+    from faultlab_operator.replay.playback import build_replay
     from faultlab_operator.report.comparison import Judged
     from faultlab_operator.runs.errors import ScenarioError
 
@@ -151,7 +151,9 @@ def _judged(runs: Sequence[tuple[str, Path]], page: Path) -> "list[Judged]":
         link = quote(Path(os.path.relpath(report, page.parent)).as_posix()) if report.is_file() else ""
         try:
             run = load_run(folder)
-            changes = replay(folder).changes if len(runs) == 2 else ()  # Only a pair is played together.
+            changes = (
+                build_replay(folder).changes if len(runs) == 2 else ()
+            )  # Only a pair is played together.
         except ScenarioError as error:
             raise CliError(str(error)) from error
         judged.append(Judged(run, verdict, changes, label, link))

@@ -20,8 +20,8 @@ from faultlab.contract.wording import add_missing_weight
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.in_order import InOrder
-from faultlab_operator.common.formatting import format_duration, names, number
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.formatting import format_duration, format_number, join_names
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.common.workloads import MAX_NAMED
 
 HOLD_S: Final = 1.0
@@ -44,7 +44,7 @@ class EventLog:
 
     def __init__(self, console: Console) -> None:
         self._console = console
-        self._waiting: InOrder[RunEvent] = InOrder(HOLD_S, lambda event: wall_ns(event.wall_time))
+        self._waiting: InOrder[RunEvent] = InOrder(HOLD_S, lambda event: parse_wall_ns(event.wall_time))
         self._editor = _Editor()
         self._latest_ns = 0
 
@@ -64,7 +64,7 @@ class EventLog:
                 self._print(edited)
 
     def _print(self, event: RunEvent) -> None:
-        time_ns, text = wall_ns(event.wall_time), single_line(event.message)
+        time_ns, text = parse_wall_ns(event.wall_time), single_line(event.message)
         clock = datetime.fromisoformat(event.wall_time).astimezone().strftime("%H:%M:%S.%f")[:-3]
         if time_ns < self._latest_ns:  # It came too late to be sorted in, and times must not run backwards.
             clock, text = " " * len(clock), f"{text} (reported late; it happened at {clock})"
@@ -172,14 +172,14 @@ class _Editor:
     def _report_lowered_rate(self, event: RunEvent) -> Iterator[RunEvent]:
         """Yields one event for all the steps in which the warm-up has lowered the rate, if there were any."""
         if self._lowered_rates is not None:
-            old, new = map(number, self._lowered_rates)
+            old, new = map(format_number, self._lowered_rates)
             self._lowered_rates = None
             message = f"This machine is busy: lowered the load from {old} to {new} operations/s."
             yield replace(event, type="LoadChanged", message=message)
 
 
 def _list(members: Sequence[str]) -> str:
-    return names(members) if len(members) <= MAX_NAMED else f"{members[0]} and {len(members) - 1} others"
+    return join_names(members) if len(members) <= MAX_NAMED else f"{members[0]} and {len(members) - 1} others"
 
 
 def _are(members: Sequence[str]) -> str:

@@ -10,8 +10,14 @@ from faultlab.contract.lesson import Summary, Tone
 from faultlab.contract.run import VerdictDocument
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.terminal.escaping import escape_controls, single_line
-from faultlab_operator.common.formatting import quantity
-from faultlab_operator.common.presentation import REMEDIES_HEADING, TILES, CheckState, check_state, harm_of
+from faultlab_operator.common.formatting import format_quantity
+from faultlab_operator.common.presentation import (
+    MAX_TILES,
+    REMEDIES_HEADING,
+    CheckState,
+    classify_harm,
+    get_check_state,
+)
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.released import upgraded
 from faultlab_operator.runs.lead import format_quotes, read_quotes
@@ -96,27 +102,27 @@ def _lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
     if verdict.checks:
         yield from ("", "| check | result | what was found |", "|---|---|---|")
     for check in verdict.checks:
-        yield f"| {_text(check.name)} | {RESULTS[check_state(check)]} | {_text(_shorten(check.message))} |"
+        yield f"| {_text(check.name)} | {RESULTS[get_check_state(check)]} | {_text(_shorten(check.message))} |"
 
 
-def _remedies(lesson: Summary) -> Iterator[str]:
-    if lesson.remedies or lesson.no_remedy:
+def _remedies(summary: Summary) -> Iterator[str]:
+    if summary.remedies or summary.no_remedy:
         yield from ("", f"### {REMEDIES_HEADING}")
-    for remedy in lesson.remedies:
+    for remedy in summary.remedies:
         # An indented block, which nothing in the command can close.
         yield from ("", f"{_text(remedy.title)}:", "", f"    {single_line(remedy.command)}")
-    if lesson.no_remedy:
-        yield from ("", _text(lesson.no_remedy))
+    if summary.no_remedy:
+        yield from ("", _text(summary.no_remedy))
 
 
-def _figures(lesson: Summary) -> Iterator[str]:
-    figures = lesson.figures[:TILES]
+def _figures(summary: Summary) -> Iterator[str]:
+    figures = summary.figures[:MAX_TILES]
     if not figures:
         return
     values = []
     for figure in figures:
-        harm = harm_of(figure, lesson)
-        value = _text(quantity(figure.value, figure.unit))
+        harm = classify_harm(figure, summary)
+        value = _text(format_quantity(figure.value, figure.unit))
         values.append(f"{MARKS[harm]} **{value}**" if harm else value)
     yield ""
     yield f"| {' | '.join(_text(figure.label) for figure in figures)} |"

@@ -17,7 +17,7 @@ import msgspec
 from faultlab.contract.lesson import Summary
 from faultlab.contract.run import SIMULATION, CheckRecord, VerdictDocument
 from faultlab_cli.terminal.escaping import escape_controls
-from faultlab_operator.common.formatting import quantity
+from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import REMEDIES_HEADING
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.steady.evidence import evidence_tables
@@ -97,17 +97,17 @@ def reasons_not_to_count(verdict: VerdictDocument) -> list[str]:
     return [reason for reason in verdict.reasons if reason not in check_reasons]
 
 
-def _lesson_lines(verdict: VerdictDocument, lesson: Summary) -> Iterator[str]:
-    yield f"{verdict.verdict}: {lesson.title}"
-    yield lesson.happened
+def _lesson_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[str]:
+    yield f"{verdict.verdict}: {summary.title}"
+    yield summary.happened
     yield from verdict.reasons
-    yield from filter(None, (lesson.cause, *lesson.remarks, lesson.why))
-    if lesson.remedies or lesson.no_remedy:
+    yield from filter(None, (summary.cause, *summary.remarks, summary.why))
+    if summary.remedies or summary.no_remedy:
         yield f"{REMEDIES_HEADING}:"
-        yield from (f"  {remedy.title}: {remedy.command}" for remedy in lesson.remedies)
-        if lesson.no_remedy:
-            yield f"  {lesson.no_remedy}"
-    yield from (f"{figure.label}: {quantity(figure.value, figure.unit)}" for figure in lesson.figures)
+        yield from (f"  {remedy.title}: {remedy.command}" for remedy in summary.remedies)
+        if summary.no_remedy:
+            yield f"  {summary.no_remedy}"
+    yield from (f"{figure.label}: {format_quantity(figure.value, figure.unit)}" for figure in summary.figures)
 
 
 def _cases(verdict: VerdictDocument, top: str) -> Iterator[_Case]:

@@ -22,8 +22,8 @@ from faultlab_cli.runs.summary import MARKS, print_verdict
 from faultlab_cli.runs.verdict_line import verdict_line
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
-from faultlab_operator.common.formatting import format_count, names
-from faultlab_operator.common.presentation import CheckState, check_state
+from faultlab_operator.common.formatting import format_count, join_names
+from faultlab_operator.common.presentation import CheckState, get_check_state
 from faultlab_operator.judge.declared import declaration
 from faultlab_operator.judge.doubts import (
     ABORTED,
@@ -123,7 +123,7 @@ def _lay_out(sections: Sequence[Sequence[Paragraph]], console: Console, width: i
 
 
 def _describe_left_out(kinds: Counter[str], width: int) -> Text:
-    listed = names([format_count(count, kind) for kind, count in kinds.items()])
+    listed = join_names([format_count(count, kind) for kind, count in kinds.items()])
     line = f"  Not shown: {listed}. See the report, or add --verbose."
     if len(line) > width:
         line = f"  In the report: {listed}."
@@ -132,13 +132,13 @@ def _describe_left_out(kinds: Counter[str], width: int) -> Text:
     return Text(line, "dim")
 
 
-def _story(verdict: VerdictDocument, lesson: Summary) -> Iterator[Paragraph]:
+def _story(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
     indent = Text("  ")
-    yield Paragraph(Text(), lesson.title, _Priority.TITLE, first_share=0, style="bold")
-    if lesson.cause:
-        yield Paragraph(indent, lesson.cause, _Priority.CAUSE, "remark")
-    for remark in lesson.remarks:
-        if remark not in (*verdict.notes, *lesson.remarks_in_checks):
+    yield Paragraph(Text(), summary.title, _Priority.TITLE, first_share=0, style="bold")
+    if summary.cause:
+        yield Paragraph(indent, summary.cause, _Priority.CAUSE, "remark")
+    for remark in summary.remarks:
+        if remark not in (*verdict.notes, *summary.remarks_in_checks):
             yield Paragraph(indent, remark, _Priority.REMARK, "remark")
     for warning in (*verdict.substitutions, *verdict.notes):
         yield Paragraph(indent, warning, _Priority.WARNING, "note", style="yellow")
@@ -150,11 +150,14 @@ def _checks(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
         return  # The run never started, so there was nothing to check.
     states = list(CHECK_KINDS)
     others = [check for check in verdict.checks if check.result != "fail"]
-    checks = [*failures(verdict.checks), *sorted(others, key=lambda check: states.index(check_state(check)))]
+    checks = [
+        *failures(verdict.checks),
+        *sorted(others, key=lambda check: states.index(get_check_state(check))),
+    ]
     check_names = [_shorten(check.name, width * 9 // 20) for check in checks]
     name_width = max((name.cell_len for name in check_names), default=0)
     for position, (check, name) in enumerate(zip(checks, check_names, strict=True)):
-        state = check_state(check)
+        state = get_check_state(check)
         name.align("left", name_width)
         label = Text.assemble("  ", MARKS[state], " ", name, "  ")
         priority = _check_priority(check, position)
@@ -176,7 +179,7 @@ def _shorten(check_name: str, width: int) -> Text:
 
 
 def _check_priority(check: CheckRecord, position: int) -> _Priority:
-    if check_state(check) != "pass":
+    if get_check_state(check) != "pass":
         return _Priority.LEADING_CHECK if position < MAX_LEADING_CHECKS else _Priority.FURTHER_PROBLEM
     return _Priority.INVARIANT if declaration(check.check).invariant else _Priority.PASSED_CHECK
 
@@ -191,13 +194,13 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
 
 
 def _ending(
-    outcome: Outcome, verdict: VerdictDocument, lesson: Summary, next_steps: Sequence[NextStep], width: int
+    outcome: Outcome, verdict: VerdictDocument, summary: Summary, next_steps: Sequence[NextStep], width: int
 ) -> list[Paragraph]:
     """Returns the reasons, the advice and the links. The links are last, or first if Inconclusive."""
     links = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
     if outcome.page:
         links.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))
-    steps = _steps(next_steps, list(_advice(outcome, lesson)))
+    steps = _steps(next_steps, list(_advice(outcome, summary)))
     if verdict.verdict == "Inconclusive":
         return [*links, *_reasons(verdict), *_remedies(verdict, width), *steps]
     return [*_reasons(verdict), *steps, *links]
@@ -265,7 +268,7 @@ def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
         yield Paragraph(_label("Remedy"), remedy, priority, "suggestion", first_share=3)
 
 
-def _advice(outcome: Outcome, lesson: Summary) -> Iterator[NextStep]:
+def _advice(outcome: Outcome, summary: Summary) -> Iterator[NextStep]:
     """Yields the steps that follow from a Pass or a Fail."""
     verdict = outcome.verdict
     if verdict.verdict == "Inconclusive":
@@ -275,11 +278,11 @@ def _advice(outcome: Outcome, lesson: Summary) -> Iterator[NextStep]:
         yield NextStep("Replay the same faults:", f"faultlab run {replay}")
     elif verdict.verdict == "Fail":
         yield NextStep("Open the report for the evidence and the timeline, or add --verbose.")
-    for remedy in lesson.remedies:
+    for remedy in summary.remedies:
         yield NextStep(f"{remedy.title}:", remedy.command)
-    if lesson.no_remedy:
-        yield NextStep(lesson.no_remedy)
-    if verdict.verdict == "Pass" and not (lesson.remedies or lesson.no_remedy):
+    if summary.no_remedy:
+        yield NextStep(summary.no_remedy)
+    if verdict.verdict == "Pass" and not (summary.remedies or summary.no_remedy):
         yield NextStep("Open the report for the whole story, or pick another scenario:", "faultlab scenarios")
 
 

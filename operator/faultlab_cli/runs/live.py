@@ -18,7 +18,7 @@ from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import CutEdge, LiveView
 from faultlab.masking import mask_text
 from faultlab_cli.terminal.escaping import escape_controls, single_line
-from faultlab_operator.common.formatting import format_count, format_progress, milliseconds
+from faultlab_operator.common.formatting import format_count, format_milliseconds, format_progress
 
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
 HANGING_MS = 1000
@@ -202,7 +202,7 @@ def _cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
 
 
 def _ms(value: float | None) -> str:
-    return "-" if value is None else milliseconds(value)
+    return "-" if value is None else format_milliseconds(value)
 
 
 def _sparkline(values: list[float]) -> str:

@@ -16,8 +16,8 @@ from faultlab_cli.runs.load_files.inventory import left_behind
 from faultlab_cli.runs.load_files.parcel import Parcel
 from faultlab_cli.runs.load_files.search import Found, Search
 from faultlab_cli.runs.load_files.settings import Settings, settings_for
-from faultlab_operator.common.formatting import byte_size, format_count
-from faultlab_operator.loads.locustfile import DEFAULT_KEY, LONGEST_INLINE
+from faultlab_operator.common.formatting import format_bytes, format_count
+from faultlab_operator.loads.locustfile import DEFAULT_KEY, MAX_INLINE_LENGTH
 
 MOST_LISTED: Final = 20
 _REPLACED: Final = ("inline", "configMap", "files", "packedFiles", "leftBehind", "path", "workingDirectory")
@@ -142,7 +142,7 @@ def _fields(
     """Returns the load's fields with the files, laid out as on this machine below their deepest common
     folder.
     """
-    is_inline = len(text.encode()) <= LONGEST_INLINE
+    is_inline = len(text.encode()) <= MAX_INLINE_LENGTH
     if is_inline and len(parcel.contents) == 1:
         return {"inline": text, "leftBehind": left_behind(parcel, found, file, Path.cwd(), file.parent)}
     working_directory = file.parent if found.runs_beside else Path.cwd()
@@ -182,7 +182,7 @@ def _report(
     `supplied` are the variables that the load gets.
     """
     sent = [parcel.shown(path) for path in (file, *sorted(parcel.contents.keys() - {file}))]
-    size = f" ({byte_size(sum(map(len, parcel.contents.values())))})" if parcel.contents else ""
+    size = f" ({format_bytes(sum(map(len, parcel.contents.values())))})" if parcel.contents else ""
     yield f"Sending {format_count(len(sent), 'file')}{size}: {_listed(sent)}"
     if settings.values or settings.env:
         sources = [*map(parcel.shown, settings.sources), *(["the shell"] if settings.env else [])]

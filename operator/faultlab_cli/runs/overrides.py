@@ -11,7 +11,7 @@ from faultlab_operator import overrides
 def vary(scenario: Document, settings: Sequence[str]) -> Document:
     """Returns the scenario with each `FIELD=VALUE` applied. Raises CliError if one does not fit."""
     try:
-        return overrides.vary(
+        return overrides.apply_overrides(
             scenario, settings, lambda varied, source: check_fields(varied, SCENARIO_FIELDS, source)
         )
     except InputError as error:

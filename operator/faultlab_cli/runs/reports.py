@@ -26,7 +26,7 @@ from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import SCENARIOS
 from faultlab_cli.terminal.browser import browser_at_hand
 from faultlab_cli.terminal.documents import Output, show
-from faultlab_operator.common.formatting import byte_size, milliseconds
+from faultlab_operator.common.formatting import format_bytes, format_milliseconds
 
 SHORT_UID = 8
 """How many characters of a uid are shown. Any unique prefix selects a run."""
@@ -122,22 +122,22 @@ def _folder(run: RunSummary) -> Path:
     return artifacts.default_folder(run.name, datetime.fromisoformat(run.started_at))
 
 
-def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary, wanted: str) -> Path:
+def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary, reference: str) -> Path:
     """Fetches the run to compare with, and returns its folder. Raises CliError if there is none.
 
     `reference` is `last` for the previous run, a prefix of a uid, or a folder.
     """
-    if Path(wanted).is_dir():
-        return comparison.earlier_run(wanted, run.name)
+    if Path(reference).is_dir():
+        return comparison.earlier_run(reference, run.name)
     judged = [other for other in runs if VERDICT_FILE in other.files and other.uid != run.uid]
-    if wanted == comparison.LAST:
+    if reference == comparison.LAST:
         matches = [other for other in judged if other.started_at < run.started_at][-1:]
     else:
-        matches = [other for other in judged if other.uid.startswith(wanted)]
+        matches = [other for other in judged if other.uid.startswith(reference)]
     if len(matches) != 1:
         known = ", ".join(other.uid for other in judged) or "none"
         raise CliError(
-            f"--compare {wanted} does not match exactly one other run of {run.namespace}/{run.name}; "
+            f"--compare {reference} does not match exactly one other run of {run.namespace}/{run.name}; "
             f"runs with a verdict: {known}. You can also give a run's folder"
         )
     folder = _folder(matches[0])
@@ -211,6 +211,6 @@ def _row(run: RunSummary) -> list[str]:
         run.phase,
         run.verdict or "-",
         started.strftime("%Y-%m-%d %H:%M:%S"),
-        "-" if failover is None else milliseconds(failover),
-        byte_size(sum(run.files.values())),
+        "-" if failover is None else format_milliseconds(failover),
+        format_bytes(sum(run.files.values())),
     ]

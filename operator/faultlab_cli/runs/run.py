@@ -31,7 +31,7 @@ from faultlab_cli.runs.event_log import EventLog
 from faultlab_cli.runs.live import LiveScreen, print_title
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.terminal.browser import browser_at_hand, open_beside
-from faultlab_operator.common.masking import Secrets
+from faultlab_operator.common.masking import ManifestSecrets
 
 POLL_S = 0.25
 OPERATOR_SILENCE_LIMIT_S = 60.0
@@ -122,7 +122,7 @@ class RunningScenario:
         try:
             created = self._kube.request("POST", self._collection, params=STRICT, json=document).json()
         except ApiError as error:  # A refusal quotes the value that is wrong.
-            error.args = (Secrets(document).masker.mask(str(error)),)
+            error.args = (ManifestSecrets(document).masker.mask(str(error)),)
             raise
         self._uid = created["metadata"]["uid"]
 
@@ -134,7 +134,7 @@ class RunningScenario:
     def watch(self) -> LiveView:
         """Shows the run until it is Done and returns the last view."""
         spec = self._scenario.get("spec", {})
-        title = Secrets(spec).masker.mask(spec["title"]) if spec.get("title") else self.name
+        title = ManifestSecrets(spec).masker.mask(spec["title"]) if spec.get("title") else self.name
         print_title(self._console, title)
         screen = LiveScreen(f"{title}  ·  {self._namespace}/{self.name}")
         console, log = self._console, EventLog(self._console)

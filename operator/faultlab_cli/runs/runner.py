@@ -17,7 +17,7 @@ from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, RunWorld, World
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import namespace_for, run_scenario
-from faultlab_operator.common.masking import placeholder_problem
+from faultlab_operator.common.masking import describe_placeholder_problem
 
 Run = Callable[[Document, Path | None, ci.Papers], Outcome]
 """Runs a scenario into a folder. The caller prints its last screen. Raises CliError."""
@@ -77,7 +77,7 @@ def world_for(
     With `keep`, the world outlives a run that came to a verdict.
     """
     for scenario in scenarios:
-        if problem := placeholder_problem(scenario.get("spec")):
+        if problem := describe_placeholder_problem(scenario.get("spec")):
             raise CliError(problem)
     if place.is_simulation:
         from faultlab_cli.simulated.run import simulate_scenario

@@ -7,7 +7,7 @@ from pathlib import Path
 from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.ci import SeriesPapers
 from faultlab_cli.terminal.plain import Printer
-from faultlab_operator.common.formatting import format_count, names
+from faultlab_operator.common.formatting import format_count, join_names
 
 _VERBS = {"Pass": "passed", "Fail": "failed", "Inconclusive": "proved nothing"}
 
@@ -49,7 +49,7 @@ def describe_worst(codes: Collection[int], noun: str, *, simulated: bool) -> str
         f"{counts[EXIT_CODES[name]]} {verb}" for name, verb in _VERBS.items() if counts[EXIT_CODES[name]]
     ]
     suffix = " (simulated)" if simulated else ""
-    return f"{verdict.upper()}{suffix}  Of {format_count(len(codes), noun)}, {names(clauses)}."
+    return f"{verdict.upper()}{suffix}  Of {format_count(len(codes), noun)}, {join_names(clauses)}."
 
 
 def worst(codes: Collection[int]) -> int:

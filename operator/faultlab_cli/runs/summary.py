@@ -15,14 +15,14 @@ from faultlab.contract.lesson import Summary, Tone
 from faultlab.contract.run import PartRecord, VerdictDocument
 from faultlab_cli.runs.heat import print_heat
 from faultlab_cli.terminal.fitted_table import fitted_table
-from faultlab_operator.common.formatting import quantity
+from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import (
     REMEDIES_HEADING,
     CheckState,
     Harm,
-    check_state,
-    harm_of,
-    statistics,
+    classify_harm,
+    get_check_state,
+    list_statistics,
 )
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.released import upgraded
@@ -82,7 +82,7 @@ def print_verdict(
     console.print(_statistics(verdict, summary))
     printed_proofs = []
     for check in verdict.checks:
-        mark, style = MARKS[check_state(check)]
+        mark, style = MARKS[get_check_state(check)]
         line = Text(f"  {mark} ", style=style)
         line.append(f"{check.name}", style="bold")
         line.append(f"  {check.message}" if check.message else "")
@@ -107,43 +107,43 @@ def print_verdict(
         console.print(f"  page     {page}", soft_wrap=True)
 
 
-def badge(verdict: VerdictDocument, lesson: Summary) -> Text:
+def badge(verdict: VerdictDocument, summary: Summary) -> Text:
     """Renders the verdict's word in the colour of its summary's tone."""
-    colour = COLOURS[lesson.tone]
+    colour = COLOURS[summary.tone]
     text_colour = "black" if colour == "yellow" else "white"
     return Text.assemble((f" {verdict.verdict.upper()} ", f"bold {text_colour} on {colour}"))
 
 
-def _print_lesson(console: Console, verdict: VerdictDocument, lesson: Summary) -> None:
-    colour = COLOURS[lesson.tone]
-    lines = Text.assemble(badge(verdict, lesson), "  ", (lesson.title, "bold"))
-    lines.append(f"\n\n{lesson.happened}", style=f"bold {colour}")
+def _print_lesson(console: Console, verdict: VerdictDocument, summary: Summary) -> None:
+    colour = COLOURS[summary.tone]
+    lines = Text.assemble(badge(verdict, summary), "  ", (summary.title, "bold"))
+    lines.append(f"\n\n{summary.happened}", style=f"bold {colour}")
     for reason in verdict.reasons:
         lines.append(f"\n{reason}")
-    if explanation := [sentence for sentence in (lesson.cause, *lesson.remarks) if sentence]:
+    if explanation := [sentence for sentence in (summary.cause, *summary.remarks) if sentence]:
         lines.append("\n\n" + "\n".join(explanation))
-    if lesson.why:
-        lines.append(f"\n\n{lesson.why}", style="dim")
+    if summary.why:
+        lines.append(f"\n\n{summary.why}", style="dim")
     for substitution in verdict.substitutions:
         lines.append(f"\n\nWarning: {substitution}", style="yellow")
     name = Text(verdict.scenario)
     console.print(Panel(lines, title=name, title_align="right", border_style=colour, padding=(1, 2)))
-    if lesson.remedies or lesson.no_remedy:
+    if summary.remedies or summary.no_remedy:
         console.print(Text(f"  {REMEDIES_HEADING}", style="bold"))
-        for remedy in lesson.remedies:
+        for remedy in summary.remedies:
             console.print(Padding.indent(Text(f"{remedy.title}:"), 4))
             # Outside the frame and on one line, so that it can be copied.
             console.print(Text(f"      {remedy.command}", style="cyan"), soft_wrap=True)
-        if lesson.no_remedy:
-            console.print(Padding.indent(Text(lesson.no_remedy), 4))
+        if summary.no_remedy:
+            console.print(Padding.indent(Text(summary.no_remedy), 4))
         console.print()
-    if lesson.figures:
+    if summary.figures:
         figures = Table(box=None, show_header=False, padding=(0, 0, 0, 2))
         figures.add_column()
         figures.add_column(justify="right")
-        for figure in lesson.figures:
-            style = HARM_STYLES[harm_of(figure, lesson)]
-            figures.add_row(Text(figure.label), Text(quantity(figure.value, figure.unit), style))
+        for figure in summary.figures:
+            style = HARM_STYLES[classify_harm(figure, summary)]
+            figures.add_row(Text(figure.label), Text(format_quantity(figure.value, figure.unit), style))
         console.print(figures)
         console.print()
 
@@ -159,13 +159,13 @@ def _build_table(heads: Sequence[str], rows: Sequence[Sequence[str]], width: int
     return fitted_table([Text(head) for head in heads], [body], width)
 
 
-def _statistics(verdict: VerdictDocument, lesson: Summary) -> Table:
+def _statistics(verdict: VerdictDocument, summary: Summary) -> Table:
     table = Table(box=None, show_header=False, padding=(0, 2))
     table.add_column(style="dim")
     table.add_column()
     for system, programs in verdict.programs.items():
         table.add_row(f"system {system}", programs)
-    for name, text in statistics(verdict, lesson):
+    for name, text in list_statistics(verdict, summary):
         table.add_row(name, text)
     if verdict.service is not None:
         table.add_row()

@@ -6,20 +6,20 @@ from faultlab.contract.lesson import Summary
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs.summary import badge
 from faultlab_cli.terminal.escaping import single_line
-from faultlab_operator.common.formatting import format_count, names
+from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.judge.declared import declaration
 from faultlab_operator.judge.lesson.happened import failures, occurred
 from faultlab_operator.judge.steady.catalog import AUDIT
 
 
-def verdict_line(verdict: VerdictDocument, lesson: Summary, width: int) -> Text:
+def verdict_line(verdict: VerdictDocument, summary: Summary, width: int) -> Text:
     """Returns the verdict as one line of at most `width` columns.
 
     Numbers are left to the checks' own rows.
     """
-    start = badge(verdict, lesson)
+    start = badge(verdict, summary)
     start.append(" (simulated) " if verdict.world == "simulation" else " ")
-    meaning, details = _meaning(verdict, lesson)
+    meaning, details = _meaning(verdict, summary)
     line = Text.assemble(start, (f"{meaning}.", "bold"))
     if details:
         listed = single_line("; ".join(dict.fromkeys(details)))
@@ -30,10 +30,10 @@ def verdict_line(verdict: VerdictDocument, lesson: Summary, width: int) -> Text:
     return line
 
 
-def _meaning(verdict: VerdictDocument, lesson: Summary) -> tuple[str, list[str]]:
+def _meaning(verdict: VerdictDocument, summary: Summary) -> tuple[str, list[str]]:
     """Returns a sentence without its full stop, and clauses that may follow if there is room."""
     checks = verdict.checks
-    match lesson.tone:
+    match summary.tone:
         case "shown":
             anomalies = [declaration(check.check).violated for check in checks if occurred(check)]
             return "The expected anomaly occurred", anomalies
@@ -47,7 +47,9 @@ def _meaning(verdict: VerdictDocument, lesson: Summary) -> tuple[str, list[str]]
             )
         case "unproven":
             undecided = [check.name for check in checks if check.result == "unknown"]
-            details = [f"{names(undecided)} could not be decided"] if undecided and not verdict.doubts else []
+            details = (
+                [f"{join_names(undecided)} could not be decided"] if undecided and not verdict.doubts else []
+            )
             return "This run proves nothing either way", details
         case "held":
             return ("The check passed" if len(checks) == 1 else f"All {len(checks)} checks passed"), []

@@ -26,9 +26,9 @@ from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import namespace_for
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.world import SimulatedWorld, only_cluster
-from faultlab_operator.children.validation_messages import model_problem
-from faultlab_operator.common.masking import Secrets
-from faultlab_operator.common.times import NS_PER_S, parse_time, wall_ns
+from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.masking import ManifestSecrets
+from faultlab_operator.common.times import NS_PER_S, parse_time, parse_wall_ns
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
@@ -55,7 +55,7 @@ class PrintingRecorder(Recorder):
         """Records an event of the simulated run, and queues it for printing."""
         event = super().add(*arguments, **fields)
         if event is not None:
-            self._log.add([event], wall_ns(event.wall_time) / NS_PER_S)
+            self._log.add([event], parse_wall_ns(event.wall_time) / NS_PER_S)
             if event.type == "PhaseChanged" and event.subject == "Check":
                 self._log.flush()  # Virtual time stands still while the judge works.
         return event
@@ -80,7 +80,7 @@ def simulate_scenario(
     chosen_seed = DEFAULT_SEED if chosen_seed is None else chosen_seed
     folder = out or default_folder(scenario.metadata.name, datetime.now())
     check_folder(folder)
-    title = Secrets(scenario.spec.wire()).masker.mask(scenario.spec.title)
+    title = ManifestSecrets(scenario.spec.wire()).masker.mask(scenario.spec.title)
     print_title(console, title or scenario.metadata.name)
     console.print(f"Simulating {scenario.metadata.name} with seed {chosen_seed}: time is virtual.")
     started_at = time.monotonic()
@@ -136,7 +136,7 @@ def _admitted(document: Document, namespace: str) -> Scenario:
     try:
         scenario = Scenario.parse(admitted)
     except ValidationError as error:
-        raise CliError(f"the scenario is not valid: {model_problem(error)}") from error
+        raise CliError(f"the scenario is not valid: {describe_validation_error(error)}") from error
     except msgspec.ValidationError as error:
         raise CliError(f"the scenario is not valid: {error}") from error
     only_cluster(scenario)

@@ -18,12 +18,12 @@ from faultlab.systems.raft.simulation.world import RaftSimulation
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.faults import SimulatedFaults, unsupported
 from faultlab_cli.simulated.users import Users
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.errors import OperatorError
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.loads.pod import load_config, load_pod_name
+from faultlab_operator.loads.pod import build_load_config, get_load_pod_name
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.record import HISTORY_FILE, history_bytes, write_record
@@ -57,7 +57,11 @@ from faultlab_operator.scenario.world import (
     Progress,
     SystemSeen,
 )
-from faultlab_operator.systems.raft.children import founding, peer_addresses, raft_config
+from faultlab_operator.systems.raft.children import (
+    build_initial_membership,
+    build_raft_config,
+    list_peer_addresses,
+)
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 MAX_LOG_BYTES = 2 * 1024 * 1024
@@ -85,7 +89,7 @@ class SimulatedWorld:
         for machine in self.sim.machines.values():
             machine.clock = MachineClock(self.sim.loop, 1.0, 0, 0)
         self._supervisor = Supervisor(self.sim)
-        self._pod = load_pod_name(load_name(scenario))
+        self._pod = get_load_pod_name(load_name(scenario))
         self._faults = SimulatedFaults(self.sim, self._pod, self.now)
         self._users: Users | None = None
         self._load_started_at: str | None = None
@@ -172,11 +176,11 @@ class SimulatedWorld:
         # The prefix of keys comes from the LoadTest's uid, which only an API server gives.
         manifest["metadata"]["uid"] = f"{self.seed:08x}"
         cluster = only_cluster(self.scenario)
-        config = load_config(LoadTest.parse(manifest), peer_addresses(cluster), self.seed)
+        config = build_load_config(LoadTest.parse(manifest), list_peer_addresses(cluster), self.seed)
         config = msgspec.structs.replace(config, workers=1, data_dir=str(self.directory))
         self._users = Users(self.sim, config, self._pod, self.now)
         self._load_started_at = self.now()
-        self.recorder.load_start_ns = wall_ns(self._load_started_at)
+        self.recorder.load_start_ns = parse_wall_ns(self._load_started_at)
 
     def _collect(self, progress: Progress) -> None:
         """Moves the load's history into the run's directory, and writes the run's record."""
@@ -278,7 +282,7 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
 def _config(scenario: Scenario) -> RaftConfig:
     """Builds the configuration that each member would read on a cluster."""
     cluster = only_cluster(scenario)
-    return raft_config(cluster, founding(cluster, cluster.spec.replicas))
+    return build_raft_config(cluster, build_initial_membership(cluster, cluster.spec.replicas))
 
 
 def _options(scenario: Scenario) -> Options:

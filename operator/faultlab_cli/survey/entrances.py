@@ -6,7 +6,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 from faultlab_cli.survey.settings import WEB_PORTS, labels_of, probes_of
 from faultlab_cli.survey.workloads import Workload
-from faultlab_operator.common.containers import containers_of
+from faultlab_operator.common.containers import list_containers
 
 Object = Mapping[str, Any]
 Protocol = Literal["HTTP", "gRPC", "TLS", "metrics", "a store's protocol", "unknown"]
@@ -132,7 +132,7 @@ def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -
 def _target(port: Object, workload: Workload) -> Object:
     """Returns the container's port to which a Service's port leads, as far as the pod declares it."""
     target = port.get("targetPort") or port["port"]
-    for container in containers_of(workload.pods[0]):
+    for container in list_containers(workload.pods[0]):
         for declared in container.get("ports") or ():
             if target in (declared["containerPort"], declared.get("name")):
                 container_port: Object = declared
@@ -149,7 +149,7 @@ def _protocol(port: Object, workload: Workload, route: Route | None) -> Protocol
         return "a store's protocol"
     target = _target(port, workload)
     probes: list[Object] = []
-    for container in containers_of(workload.pods[0]):
+    for container in list_containers(workload.pods[0]):
         probes += probes_of(container)
     if _probe_actions(probes, "grpc", target):
         return "gRPC"

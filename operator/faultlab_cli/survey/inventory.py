@@ -15,7 +15,7 @@ from faultlab_cli.survey.workloads import BUILT_IN, Source, Surroundings, Worklo
 from faultlab_operator.faults.partition.resource import ZONE_LABEL
 from faultlab_operator.faults.pods import explain_protection
 from faultlab_operator.resources.base import DNS_LABEL
-from faultlab_operator.systems.existing.selection import LONGEST_NAME
+from faultlab_operator.systems.existing.selection import MAX_NAME_LENGTH
 
 Object = Mapping[str, Any]
 
@@ -189,8 +189,8 @@ def _why_left_out(source: Source, namespace: str) -> str:
         return "runs to completion"
     if not source.labels:
         return "has no label by which its pods could be selected"
-    if any(len(pod["metadata"]["name"]) > LONGEST_NAME for pod in source.pods):
-        return f"has a pod whose name is longer than the {LONGEST_NAME} characters that a fault can name"
+    if any(len(pod["metadata"]["name"]) > MAX_NAME_LENGTH for pod in source.pods):
+        return f"has a pod whose name is longer than the {MAX_NAME_LENGTH} characters that a fault can name"
     return explain_protection(
         {**source.template, "metadata": {"namespace": namespace, "labels": source.labels}}
     )

@@ -19,14 +19,14 @@ from faultlab_cli.survey.service_experiments import Experiments
 from faultlab_cli.survey.settings import labels_of
 from faultlab_cli.survey.store_experiments import store_scenario, why_untestable
 from faultlab_cli.survey.workloads import Workload, covers
-from faultlab_operator.common.formatting import names
-from faultlab_operator.common.workloads import few
-from faultlab_operator.systems.existing.resource import MOST_MEMBERS
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.common.workloads import abbreviate_names
+from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 
 _LOGIN: Final = re.compile(r"([^=]+)=([a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?)")
 _RECONNECT_EVERY: Final = "2s"
 """How often the load's users reconnect: several times within a fault."""
-_TOO_MANY: Final = f"does not fit: a system has at most {MOST_MEMBERS} pods"
+_TOO_MANY: Final = f"does not fit: a system has at most {MAX_MEMBERS} pods"
 _NOT_UNDER_TEST: Final = {
     "load generator": "makes load itself, and serves no users",
     "tool": "monitors or administers the others, and serves no users",
@@ -70,13 +70,13 @@ def plan_for(inventory: Inventory, service: str | None = None, logins: Sequence[
     plan.needs[:0] = _consents(plan, inventory)
     if policies := _policies_on(plan.members, inventory):
         plan.needs.append(
-            f"NetworkPolicies select these pods ({names(few(policies))}). Make sure that they admit the "
+            f"NetworkPolicies select these pods ({join_names(abbreviate_names(policies))}). Make sure that they admit the "
             "load's pod, and UDP ports 32768-60999 in both directions among these pods and the load. "
             "Otherwise partitions and network faults are refused, because their probes cannot pass."
         )
     if unready := [member.name for member in plan.members if member.ready < member.replicas]:
         plan.needs.append(
-            f"A scenario begins when all pods are ready; those of {names(unready)} are not yet."
+            f"A scenario begins when all pods are ready; those of {join_names(unready)} are not yet."
         )
     return plan
 
@@ -127,7 +127,7 @@ def _best_entrance(inventory: Inventory) -> Entrance | None:
         for port in inventory.entrances
         if port.protocol == "HTTP"
         and port.workload.purpose == "service"
-        and port.workload.replicas <= MOST_MEMBERS
+        and port.workload.replicas <= MAX_MEMBERS
     ]
     fronts = {port.workload for port in usable}
 
@@ -196,7 +196,7 @@ def _why_unloaded(workload: Workload, inventory: Inventory) -> str:
         return _NOT_UNDER_TEST[workload.purpose]
     if workload.purpose == "pooler":
         return "is a pooler: the load connects to the store's own pods"
-    if workload.replicas > MOST_MEMBERS:
+    if workload.replicas > MAX_MEMBERS:
         return _TOO_MANY
     ports = [port for port in inventory.entrances if port.workload is workload and port.protocol != "metrics"]
     if not ports:
@@ -214,7 +214,7 @@ def _why_unloaded(workload: Workload, inventory: Inventory) -> str:
 def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
     """Adds the experiments for the service behind the port to the plan."""
     front = entrance.workload
-    if front.replicas > MOST_MEMBERS:
+    if front.replicas > MAX_MEMBERS:
         plan.remarks.append(f"{front.title} {_TOO_MANY}")
         return
     members = _selectable(plan, inventory, _choose_members(plan, inventory, front))
@@ -233,10 +233,12 @@ def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
     plan.remarks += experiments.remarks
     spared = [member for member in members if member not in experiments.hit]
     if served := [member.name for member in spared if member.store or inventory.is_served(member)]:
-        plan.remarks.append(f"{names(served)}, to keep the list short: copy a scenario and change its target")
+        plan.remarks.append(
+            f"{join_names(served)}, to keep the list short: copy a scenario and change its target"
+        )
     if workers := [member.name for member in spared if not member.store and not inventory.is_served(member)]:
         plan.remarks.append(
-            f"{names(workers)}: behind no Service, so a fault there would not show in requests"
+            f"{join_names(workers)}: behind no Service, so a fault there would not show in requests"
         )
     if entrance.protocol == "unknown":
         plan.needs.append(f"If port {entrance.port} is not HTTP, write `speaks: tcp`.")
@@ -256,7 +258,7 @@ def _choose_members(plan: Plan, inventory: Inventory, front: Workload) -> list[W
             continue
         if reason := _why_no_member(workload, front, inventory):
             plan.remarks.append(f"{workload.title} {reason}")
-        elif sum(member.replicas for member in (*members, workload)) > MOST_MEMBERS:
+        elif sum(member.replicas for member in (*members, workload)) > MAX_MEMBERS:
             plan.remarks.append(f"{workload.title} {_TOO_MANY}")
         else:
             members.append(workload)

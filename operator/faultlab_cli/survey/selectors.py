@@ -21,7 +21,7 @@ _NEVER_MEMBERS: Final = (SYSTEM_KIND, "job-name")
 """Labels of pods that may appear at any time: the lab's load, and those of Jobs."""
 
 
-def store_selector(group: Sequence[Workload], inventory: Inventory) -> Document | None:
+def build_store_selector(group: Sequence[Workload], inventory: Inventory) -> Document | None:
     """Returns a selector for the pods of these workloads and no others; None if their labels allow none."""
     shared = _shared_keys(group)
     # A selector's labels come first: the others may change with an upgrade.

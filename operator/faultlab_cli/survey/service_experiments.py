@@ -16,9 +16,9 @@ from faultlab_cli.survey.replicas import name_of, stores_in
 from faultlab_cli.survey.selectors import target_of
 from faultlab_cli.survey.workloads import Workload
 from faultlab_operator.common.containers import MESH_SIDECARS
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.faults.roles import MAX_TARGETS
-from faultlab_operator.systems.existing.resource import MOST_MEMBERS
+from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 
 _NO_ERRORS: Final = {"check": "errorRate", "atMost": "0", "during": "fault"}
 _FEW_ERRORS: Final = {"check": "errorRate", "atMost": "0.05", "during": "fault"}
@@ -216,7 +216,7 @@ class Experiments:
 
     def _called(self, part: Part) -> str:
         callers = [caller.name for caller in self._callers(part)]
-        subject = names(callers) if 0 < len(callers) <= 3 else f"{len(callers)} workloads"
+        subject = join_names(callers) if 0 < len(callers) <= 3 else f"{len(callers)} workloads"
         return f"It is called by {subject}. " if callers else ""
 
     def _slow(self, part: Part) -> Proposal:
@@ -334,7 +334,7 @@ class Experiments:
             return
         unprobed = " It has no readiness probe." if front.ready_after_s is None else ""
         why = f"New pods must get requests only once they are ready, and old ones finish theirs.{unprobed}"
-        has_room = self._pods + math.ceil(front.replicas / 4) <= MOST_MEMBERS  # for the pods of the surge
+        has_room = self._pods + math.ceil(front.replicas / 4) <= MAX_MEMBERS  # for the pods of the surge
         if front.rolls and has_room:
             # A Deployment replaces a quarter of its pods at a time, and the others one.
             steps = min(front.replicas, 8) if front.kind == "Deployment" else front.replicas

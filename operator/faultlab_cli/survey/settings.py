@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from faultlab_operator.common.containers import containers_of
+from faultlab_operator.common.containers import list_containers
 
 Object = Mapping[str, Any]
 ConfigMaps = Mapping[str, Mapping[str, str]]
@@ -85,7 +85,7 @@ def mounted_text(pod: Object, config_maps: ConfigMaps) -> str:
 def hosts_named(pod: Object, files: str) -> frozenset[str]:
     """Returns what looks like a host name in the pod's command lines, its variables and the text `files`."""
     texts, hosts = [files], set[str]()
-    for container in containers_of(pod):
+    for container in list_containers(pod):
         texts.append(command_line(container))
         for name, value in variables(container).items():
             if _NOT_CALLED.search(name.upper()):

@@ -7,10 +7,10 @@ from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
 from faultlab_cli.survey.documents import Document, Proposal, container_field, fault, scenario
 from faultlab_cli.survey.inventory import Inventory
 from faultlab_cli.survey.replicas import name_of, primary_elsewhere
-from faultlab_cli.survey.selectors import store_selector
+from faultlab_cli.survey.selectors import build_store_selector
 from faultlab_cli.survey.workloads import Workload
-from faultlab_operator.common.formatting import names
-from faultlab_operator.systems.existing.resource import MOST_MEMBERS
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 
 _APPENDS: Final = {"mix": {"read": 20, "write": 0, "append": 80}, "keys": {"count": 20}}
 _NEW_KEYS: Final = {
@@ -30,12 +30,12 @@ def why_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapp
     store = first.server.store
     if store.speaks is None:
         return f"is {store.title}, which the lab can test only through a service that uses it"
-    if store_selector(group, inventory) is None:
+    if build_store_selector(group, inventory) is None:
         return "has no label that selects its pods and no others: give them one"
     if len({member.server.port for member in group if member.server}) > 1:
         return "listens on different ports, and a system has one"
-    if sum(member.replicas for member in group) > MOST_MEMBERS:
-        return f"does not fit: a system has at most {MOST_MEMBERS} pods"
+    if sum(member.replicas for member in group) > MAX_MEMBERS:
+        return f"does not fit: a system has at most {MAX_MEMBERS} pods"
     if not all(member.restarts_containers for member in group):
         return "would not start again after a kill, because of its restartPolicy"
     if host := primary_elsewhere(group, inventory):
@@ -68,7 +68,7 @@ def store_scenario(group: Sequence[Workload], inventory: Inventory, logins: Mapp
     assert server is not None
     store = server.store
     member_names = [member.name for member in group]
-    pods_note = f" Its pods are those of {names(member_names)}." if len(group) > 1 else ""
+    pods_note = f" Its pods are those of {join_names(member_names)}." if len(group) > 1 else ""
     volume_note = "" if group[0].has_volume else " It has no persistent volume, so it may come back empty."
     proposal = Proposal(
         f"kill-{name}",
@@ -79,7 +79,7 @@ def store_scenario(group: Sequence[Workload], inventory: Inventory, logins: Mapp
         extra_s=group[0].ready_after_s or 0,
         users=12,
     )
-    system: Document = {"selector": store_selector(group, inventory), "speaks": store.speaks}
+    system: Document = {"selector": build_store_selector(group, inventory), "speaks": store.speaks}
     if server.port != store.port:
         system["port"] = server.port
     if secret := logins.get(name, login.secret):

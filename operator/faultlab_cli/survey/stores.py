@@ -16,12 +16,12 @@ from faultlab_cli.survey.settings import (
     program_of,
     variables,
 )
-from faultlab_operator.common.commands import commands_of, is_sentinel, starts_a_server
+from faultlab_operator.common.commands import is_sentinel, parse_commands, starts_a_server
 from faultlab_operator.common.containers import (
-    container_spec,
-    containers_of,
-    serving_container,
-    serving_ports,
+    find_serving_container,
+    find_serving_ports,
+    get_container_spec,
+    list_containers,
 )
 
 Object = Mapping[str, Any]
@@ -118,9 +118,9 @@ def server_in(template: Object, services: Sequence[Object], files: str = "") -> 
 
     `files` is the text of the pod's mounted ConfigMaps.
     """
-    ports, serving = serving_ports(template, services), serving_container(template, services)
+    ports, serving = find_serving_ports(template, services), find_serving_container(template, services)
     servers = []
-    for container_in_pod in containers_of(template):
+    for container_in_pod in list_containers(template):
         container_ports = declared_ports(container_in_pod) or (
             ports if container_in_pod["name"] == serving else ()
         )
@@ -132,7 +132,7 @@ def server_in(template: Object, services: Sequence[Object], files: str = "") -> 
 
     def evidence(server: Server) -> tuple[bool, bool, bool]:
         """Scripts and health checks often run beside a store in its own image."""
-        container = container_spec(template, server.container)
+        container = get_container_spec(template, server.container)
         has_the_port = server.port in (ports or (server.store.port,))
         return starts_a_server(container), has_the_port, has_the_port and bool(container.get("ports"))
 
@@ -157,7 +157,7 @@ def _store(container: Object, ports: Sequence[int]) -> Store | None:
     """
     if _is_helper(container) or vocabulary.is_called(vocabulary.TOOL, container):
         return None
-    started = _known_by("program", [command.program for command in commands_of(container)])
+    started = _known_by("program", [command.program for command in parse_commands(container)])
     if started and WEB_PORTS.isdisjoint(ports):
         return started
     if vocabulary.is_pooler(container):
@@ -199,7 +199,7 @@ def _is_helper(container: Object) -> bool:
     """Returns whether the container runs a Sentinel or a client, or only idles, instead of a server."""
     if declared_ports(container) == [26379] or "--sentinel" in (container.get("args") or ()):
         return True
-    commands = commands_of(container)
+    commands = parse_commands(container)
     if not commands or starts_a_server(container):
         return False
     return any(map(is_sentinel, commands)) or all(

@@ -12,13 +12,13 @@ from faultlab_cli.survey.settings import ConfigMaps, hosts_named, labels_of, mou
 from faultlab_cli.survey.stores import Server, Store, attends_a_store, server_in
 from faultlab_embedded.schema import quantity
 from faultlab_operator.common.containers import (
-    container_names,
-    container_spec,
-    evident_container,
-    serving_container,
+    find_serving_container,
+    find_unambiguous_container,
+    get_container_spec,
+    list_container_names,
 )
 from faultlab_operator.systems.existing.resource import PodSelector
-from faultlab_operator.systems.existing.selection import is_serving, selects, workload_of
+from faultlab_operator.systems.existing.selection import find_workload, is_serving, matches_selector
 
 Object = Mapping[str, Any]
 Purpose = Literal["service", "store", "pooler", "tool", "load generator"]
@@ -118,7 +118,7 @@ def sources_of(makers: Sequence[Object], pods: Sequence[Object]) -> Iterator[Sou
     for pod in pods:
         has_ended = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
         if not has_ended and not pod["metadata"].get("deletionTimestamp"):
-            owner = workload_of(pod)
+            owner = find_workload(pod)
             owned.setdefault((owner.kind, owner.name), []).append(pod)
     for manifest in makers:
         kind, name, spec = manifest["kind"], manifest["metadata"]["name"], manifest["spec"]
@@ -152,8 +152,10 @@ def workload_from(source: Source, around: Surroundings) -> Workload:
     pod, services = with_config(source.template, around.config_maps), around.services
     files = mounted_text(pod, around.config_maps)
     server = server_in(pod, services, files)
-    container = container_spec(pod, server.container if server else serving_container(pod, services))
-    evident = server.container if server and not server.is_guess else evident_container(pod, services)
+    container = get_container_spec(pod, server.container if server else find_serving_container(pod, services))
+    evident = (
+        server.container if server and not server.is_guess else find_unambiguous_container(pod, services)
+    )
     pods = (pod, *source.pods)
     return Workload(
         kind=source.kind,
@@ -164,7 +166,7 @@ def workload_from(source: Source, around: Surroundings) -> Workload:
         selector=source.selector,
         primary=_primary_label(source),
         pods=pods,
-        containers=tuple(dict.fromkeys(chain.from_iterable(map(container_names, pods)))),
+        containers=tuple(dict.fromkeys(chain.from_iterable(map(list_container_names, pods)))),
         container=evident if evident == container["name"] else None,
         image=container.get("image", ""),
         purpose="store" if server else _purpose(source.name, container),
@@ -267,6 +269,6 @@ def covers(selector: Object | None, labels: Mapping[str, str]) -> bool:
     if selector is None:
         return False
     try:
-        return not any(selector.values()) or selects(PodSelector.model_validate(selector), labels)
+        return not any(selector.values()) or matches_selector(PodSelector.model_validate(selector), labels)
     except ValueError:
         return False  # It has more conditions than a system's selector may.

@@ -120,5 +120,5 @@ def _fields_set_by(settings: Sequence[str], scenario: Document) -> dict[FieldPat
         options.update(dict.fromkeys(changed_paths(before, after), option))
         before = copy.deepcopy(after)
 
-    overrides.vary(scenario, settings, record)
+    overrides.apply_overrides(scenario, settings, record)
     return options

@@ -56,16 +56,16 @@ def with_clocks(operator: OperatorPod, back_s: int, namespace: str | None) -> li
 def of_run(folder: Path, namespace: str | None) -> list[Mark]:
     """Returns a finished run's events in the order of time; raises CliError if the folder is not a run's."""
     # Imported late, because these modules import pydantic.
-    from faultlab_operator.replay.playback import Recorded, marks_of
+    from faultlab_operator.replay.playback import RecordedRun, iter_marks
     from faultlab_operator.runs.errors import RecordError
 
     try:
-        run = Recorded(folder)
+        run = RecordedRun(folder)
     except (RecordError, OSError) as error:
         raise CliError(f"--run {folder}: {error}") from error
     run_namespace = run.record.namespace
     marks = [
-        msgspec.structs.replace(mark, namespace=run_namespace) for mark in marks_of(run, everything=True)
+        msgspec.structs.replace(mark, namespace=run_namespace) for mark in iter_marks(run, everything=True)
     ]
     return sorted(marks, key=lambda mark: mark.at_ms) if namespace in (None, run_namespace) else []
 

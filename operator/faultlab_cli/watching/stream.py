@@ -96,7 +96,7 @@ class Feed:
     """Follows the stream in a thread, for callers that must not block. The thread ends with the process."""
 
     def __init__(self, events: Iterator[News]) -> None:
-        self._waiting: queue.Queue[News | BaseException] = queue.Queue(MOST_WAITING)
+        self._queue: queue.Queue[News | BaseException] = queue.Queue(MOST_WAITING)
         threading.Thread(target=self._run, args=(events,), name="lab's stream", daemon=True).start()
 
     def take(self, wait_s: float) -> list[News]:
@@ -106,23 +106,23 @@ class Feed:
         """
         received: list[News] = []
         try:
-            event = self._waiting.get(timeout=wait_s)
+            event = self._queue.get(timeout=wait_s)
             while True:
                 if isinstance(event, BaseException):
                     raise event
                 received.append(event)
                 if len(received) >= MOST_WAITING:
                     return received
-                event = self._waiting.get_nowait()
+                event = self._queue.get_nowait()
         except queue.Empty:
             return received
 
     def _run(self, events: Iterator[News]) -> None:
         try:
             for event in events:
-                self._waiting.put(event)
+                self._queue.put(event)
         except BaseException as error:
-            self._waiting.put(error)
+            self._queue.put(error)
 
 
 def until_now(feed: Feed, back_s: int) -> Iterator[Change]:

@@ -25,8 +25,8 @@ from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodLocation, get_addresses, locate_container, locate_network
 from faultlab_operator.kube.agent_key import SECRET
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
-from faultlab_operator.kube.shared_key import text_in
-from faultlab_operator.resources.quantity import quantity
+from faultlab_operator.kube.shared_key import extract_key_text
+from faultlab_operator.resources.quantity import parse_quantity
 
 T = TypeVar("T")
 _TIMEOUT_S: Final = 15.0
@@ -120,7 +120,7 @@ class Cluster(ExitStack):
         """Returns the node's memory capacity, or None if it cannot be read."""
         try:
             node = self._kube.find(self._kube.resource("nodes").path(None, name)) or {}
-            return quantity(str(node["status"]["capacity"]["memory"]))
+            return parse_quantity(str(node["status"]["capacity"]["memory"]))
         except (ApiError, KeyError, ValueError):
             return None
 
@@ -158,7 +158,7 @@ class Cluster(ExitStack):
         secret = self._kube.find(self._kube.resource("secrets").path(self._lab_namespace, SECRET))
         if secret is None:
             raise CliError(f"the lab's agents do not run in namespace {self._lab_namespace}. {INSTALL}")
-        headers = {"Authorization": f"Bearer {text_in(secret)}"}
+        headers = {"Authorization": f"Bearer {extract_key_text(secret)}"}
         return self.enter_context(httpx.Client(headers=headers, trust_env=False))
 
     @cached_property

@@ -14,11 +14,11 @@ from faultlab_cli.witness.cluster import Cluster, locate
 from faultlab_cli.witness.findings import Result, Z, all_of, confirmed_if, judge_share
 from faultlab_cli.witness.kills import Start, container_killed
 from faultlab_cli.witness.manifests import Experiment, Spec, Stressor
-from faultlab_operator.common.containers import container_spec, container_status
+from faultlab_operator.common.containers import get_container_spec, get_container_status
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network.figures import TOLERANCE, TOLERANCE_MS
 from faultlab_operator.faults.pods import PodLocation
-from faultlab_operator.resources.quantity import quantity
+from faultlab_operator.resources.quantity import parse_quantity
 
 _WINDOW_MS: Final = 3000
 _CLOCKS: Final = {"CLOCK_REALTIME": "wall", "CLOCK_MONOTONIC": "monotonic"}
@@ -59,9 +59,11 @@ class Target:
 
     def limit(self, resource: str) -> float:
         """Returns the container's limit for `cpu` or `memory`, or infinity if it has none."""
-        limit = container_spec(self.pod, self.container).get("resources", {}).get("limits", {}).get(resource)
+        limit = (
+            get_container_spec(self.pod, self.container).get("resources", {}).get("limits", {}).get(resource)
+        )
         try:
-            return math.inf if limit is None else quantity(str(limit))
+            return math.inf if limit is None else parse_quantity(str(limit))
         except (KeyError, ValueError) as error:
             raise AgentError(f"its {resource} limit of {limit} has an unknown unit") from error
 
@@ -72,7 +74,7 @@ def _combined(results: Sequence[Result], figures: dict[str, float] | None = None
 
 
 async def _pod(experiment: Experiment, target: Target) -> Result:
-    status = container_status(target.pod, target.container)
+    status = get_container_status(target.pod, target.container)
     if not status:
         return Result("inconclusive", f"the pod has no started container {target.container}")
     if experiment.kills:

@@ -20,7 +20,7 @@ from faultlab_cli.witness.http import witness_http
 from faultlab_cli.witness.kills import LOOK_BACK, Start, pod_killed, without_replaced
 from faultlab_cli.witness.links import witness_link
 from faultlab_cli.witness.manifests import Experiment, Selection, Selector
-from faultlab_operator.common.containers import container_names
+from faultlab_operator.common.containers import list_container_names
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodLocation, explain_protection, locate_network
@@ -140,7 +140,7 @@ class Witness:
         )
 
     async def _containers_of(self, pod: Document, start: Start) -> Verdict:
-        metadata, present = pod["metadata"], container_names(pod)
+        metadata, present = pod["metadata"], list_container_names(pod)
         named = self._experiment.chosen_containers(metadata["namespace"], metadata["name"])
         named = () if self._spec.hits_all_containers else named or self._spec.containers
         # Chaos Mesh skips the names that a pod does not have.
@@ -153,7 +153,7 @@ class Witness:
 
     async def _container(self, pod: Document, container: str, start: Start) -> Verdict:
         subject = pod["metadata"]["name"]
-        if self._spec.containers or len(container_names(pod)) > 1:
+        if self._spec.containers or len(list_container_names(pod)) > 1:
             subject += f"/{container}"
         target = Target(self._cluster, pod, container, start, self._lookups)
         return await self._measured(subject, KINDS[self._experiment.kind].measure(self._experiment, target))

@@ -53,7 +53,7 @@ __all__ = [
     "Status",
 ]
 
-_HOMES = {
+_NAMES_BY_MODULE = {
     "resources.base": ("API_VERSION", "GROUP", "VERSION", "Condition", "Metadata", "Resource", "Status"),
     "resources.duration": ("Duration",),
     "kinds": ("KINDS",),
@@ -65,7 +65,7 @@ _HOMES = {
 
 
 def __getattr__(name: str) -> Any:
-    for module, names in _HOMES.items():
+    for module, names in _NAMES_BY_MODULE.items():
         if name in names:
             value = getattr(import_module(f"faultlab_operator.{module}"), name)
             globals()[name] = value

@@ -16,21 +16,21 @@ from faultlab_kube.crds import crd_folder
 from faultlab_kube.crds import load_crds as load_crds
 from faultlab_operator.kinds import KINDS
 from faultlab_operator.resources.base import CATEGORY, GROUP, VERSION, Column, Model, Resource
-from faultlab_operator.resources.structural import structural, validations
+from faultlab_operator.resources.structural import build_structural_schema, to_validations
 
 HEADER: Final = "# Generated from faultlab_operator.api by `make generate`; change the models instead.\n"
 
 
-def crd(kind: type[Resource]) -> dict[str, Any]:
+def build_crd(kind: type[Resource]) -> dict[str, Any]:
     """Returns the CustomResourceDefinition of one kind."""
     singular = kind.kind_name.lower()
     version: dict[str, Any] = {
         "name": VERSION,
         "served": True,
         "storage": True,
-        "schema": {"openAPIV3Schema": _root_schema(kind)},
+        "schema": {"openAPIV3Schema": _build_root_schema(kind)},
         "subresources": {"status": {}},
-        "additionalPrinterColumns": [_column(column) for column in kind.columns],
+        "additionalPrinterColumns": [_build_printer_column(column) for column in kind.columns],
     }
     if kind.scale is not None:
         version["subresources"]["scale"] = dict(kind.scale)
@@ -60,12 +60,13 @@ def crd(kind: type[Resource]) -> dict[str, Any]:
 def render() -> dict[str, str]:
     """Returns the YAML text of every kind's CRD, by file name."""
     return {
-        f"{kind.plural}.yaml": HEADER + yaml.dump(crd(kind), Dumper=_Plain, sort_keys=False, width=100)
+        f"{kind.plural}.yaml": HEADER
+        + yaml.dump(build_crd(kind), Dumper=_NoAliasDumper, sort_keys=False, width=100)
         for kind in KINDS.values()
     }
 
 
-class _Plain(yaml.SafeDumper):
+class _NoAliasDumper(yaml.SafeDumper):
     """Writes repeated values in full, because YAML anchors are hard to read and some tools lack them."""
 
     def ignore_aliases(self, _data: Any) -> bool:
@@ -73,13 +74,13 @@ class _Plain(yaml.SafeDumper):
 
 
 # Helm and kubectl read a bare `y` or `N` as a boolean. PyYAML quotes only what it would read as one itself.
-_Plain.add_implicit_resolver("tag:yaml.org,2002:bool", re.compile(r"^[yYnN]$"), list("yYnN"))
+_NoAliasDumper.add_implicit_resolver("tag:yaml.org,2002:bool", re.compile(r"^[yYnN]$"), list("yYnN"))
 
 
-def _root_schema(kind: type[Resource]) -> dict[str, Any]:
+def _build_root_schema(kind: type[Resource]) -> dict[str, Any]:
     spec_field = kind.model_fields["spec"]
-    spec_model = _model(spec_field.annotation)
-    spec = structural(spec_model)
+    spec_model = _require_model(spec_field.annotation)
+    spec = build_structural_schema(spec_model)
     required = ["spec"] if spec_field.is_required() else []
     if not spec_field.is_required():
         spec["default"] = spec_model().wire()
@@ -91,24 +92,24 @@ def _root_schema(kind: type[Resource]) -> dict[str, Any]:
             "kind": {"type": "string"},
             "metadata": {"type": "object"},
             "spec": spec,
-            "status": structural(_model(kind.model_fields["status"].annotation)),
+            "status": build_structural_schema(_require_model(kind.model_fields["status"].annotation)),
         },
     }
     if required:
         schema["required"] = required
     if kind.root_rules:
-        schema["x-kubernetes-validations"] = validations(kind.root_rules)
+        schema["x-kubernetes-validations"] = to_validations(kind.root_rules)
     return schema
 
 
-def _model(annotation: Any) -> type[Model]:
+def _require_model(annotation: Any) -> type[Model]:
     """Returns the annotation if it is a subclass of `Model`, and raises TypeError otherwise."""
     if not (isinstance(annotation, type) and issubclass(annotation, Model)):
         raise TypeError(f"{annotation} is not a model of the API")
     return annotation
 
 
-def _column(column: Column) -> dict[str, Any]:
+def _build_printer_column(column: Column) -> dict[str, Any]:
     entry: dict[str, Any] = {"name": column.name, "type": column.type, "jsonPath": column.path}
     if column.description:
         entry["description"] = column.description
@@ -134,29 +135,29 @@ def main(argv: list[str] | None = None) -> int:
     if options.check:
         stale: list[Path] = []
         for folder in folders:
-            stale += _stale(folder, files)
+            stale += _find_stale_files(folder, files)
         for path in stale:
             print(f"{path} does not match the models: run `make generate`", file=sys.stderr)
         return 1 if stale else 0
     for folder in folders:
-        _write(folder, files)
+        _write_files(folder, files)
     return 0
 
 
-def _stale(folder: Path, wanted: dict[str, str]) -> list[Path]:
+def _find_stale_files(folder: Path, files: dict[str, str]) -> list[Path]:
     """Returns the YAML files in the folder that are missing, superfluous or different from `files`."""
     present = {path.name: path.read_text(encoding="utf-8") for path in folder.glob("*.yaml")}
-    names = wanted.keys() | present.keys()
-    return [folder / name for name in sorted(names) if wanted.get(name) != present.get(name)]
+    names = files.keys() | present.keys()
+    return [folder / name for name in sorted(names) if files.get(name) != present.get(name)]
 
 
-def _write(folder: Path, wanted: dict[str, str]) -> None:
+def _write_files(folder: Path, files: dict[str, str]) -> None:
     """Writes the files into the folder, and deletes all other YAML files there."""
     folder.mkdir(parents=True, exist_ok=True)
     for path in folder.glob("*.yaml"):
-        if path.name not in wanted:
+        if path.name not in files:
             path.unlink()
-    for name, text in wanted.items():
+    for name, text in files.items():
         (folder / name).write_text(text, encoding="utf-8")
 
 

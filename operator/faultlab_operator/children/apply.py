@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from faultlab.contract.member import MemberStatus
-from faultlab_operator.children.common import digest
+from faultlab_operator.children.common import compute_digest
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.core import Key
 from faultlab_operator.services import Services
@@ -13,22 +13,22 @@ REAPPLY_S: Final = 60.0
 """Children are applied again after this long even without a change, since not all of them are watched."""
 
 
-class _Applied(NamedTuple):
+class _AppliedChildren(NamedTuple):
     """A record of the children that were last applied."""
 
-    wanted: str
+    children_digest: str
     """A digest of the children."""
     generations: Mapping[str, int | None]
     """The StatefulSets' generations after the apply; a different one means that somebody changed a spec."""
-    at: float
+    applied_at: float
 
 
-class ChildrenKeeper:
+class ChildrenApplier:
     """Applies the child objects of custom resources, and skips the requests while nothing has changed."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._applied: dict[Key, _Applied] = {}
+        self._applied: dict[Key, _AppliedChildren] = {}
 
     def forget(self, key: Key) -> None:
         """Forgets what was applied for a resource that has been deleted."""
@@ -37,9 +37,9 @@ class ChildrenKeeper:
     def are_applied(self, key: Key, uid: str, children: Sequence[Mapping[str, Any]]) -> bool:
         """Returns whether these children were applied recently, and no StatefulSet has changed since."""
         applied = self._applied.get(key)
-        if applied is None or applied.wanted != digest(uid, children):
+        if applied is None or applied.children_digest != compute_digest(uid, children):
             return False
-        if self._services.clock.monotonic() - applied.at >= REAPPLY_S:
+        if self._services.clock.monotonic() - applied.applied_at >= REAPPLY_S:
             return False
         stateful_sets = {
             name: self._services.cache.get("StatefulSet", key.namespace, name) for name in applied.generations
@@ -59,7 +59,7 @@ class ChildrenKeeper:
             applied = await self._services.kube.apply(child)
             if child["kind"] == "StatefulSet":
                 generations[child["metadata"]["name"]] = applied["metadata"].get("generation")
-        self._applied[key] = _Applied(digest(uid, children), generations, now)
+        self._applied[key] = _AppliedChildren(compute_digest(uid, children), generations, now)
 
 
 def follow_pods(

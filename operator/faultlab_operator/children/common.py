@@ -27,12 +27,12 @@ def build_owner_reference(kind: str, owner: Metadata) -> Object:
     }
 
 
-def child_labels(
+def build_child_labels(
     app: str, component: str, instance: str, system_kind: str, system_name: str
 ) -> dict[str, str]:
     """Returns the labels that every child object carries."""
     return {
-        **selector_labels(app, component, instance),
+        **build_selector_labels(app, component, instance),
         "app.kubernetes.io/managed-by": "faultlab",
         "app.kubernetes.io/part-of": "faultlab",
         SYSTEM_KIND: system_kind,
@@ -40,7 +40,7 @@ def child_labels(
     }
 
 
-def selector_labels(app: str, component: str, instance: str) -> dict[str, str]:
+def build_selector_labels(app: str, component: str, instance: str) -> dict[str, str]:
     """Returns the labels that select pods; they are immutable."""
     return {
         "app.kubernetes.io/name": app,
@@ -49,7 +49,7 @@ def selector_labels(app: str, component: str, instance: str) -> dict[str, str]:
     }
 
 
-def child_metadata(name: str, owner_kind: str, owner: Metadata, labels: dict[str, str]) -> Object:
+def build_child_metadata(name: str, owner_kind: str, owner: Metadata, labels: dict[str, str]) -> Object:
     return {
         "name": name,
         "namespace": owner.namespace,
@@ -58,24 +58,26 @@ def child_metadata(name: str, owner_kind: str, owner: Metadata, labels: dict[str
     }
 
 
-def config_map(name: str, owner_kind: str, owner: Metadata, labels: dict[str, str], config: Any) -> Object:
+def build_config_map(
+    name: str, owner_kind: str, owner: Metadata, labels: dict[str, str], config: Any
+) -> Object:
     """Returns a ConfigMap that holds `config` as indented JSON in `config.json`."""
     text = msgspec.json.format(msgspec.json.encode(config), indent=2).decode() + "\n"
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",
-        "metadata": child_metadata(name, owner_kind, owner, labels),
+        "metadata": build_child_metadata(name, owner_kind, owner, labels),
         "data": {"config.json": text},
     }
 
 
-def digest(*documents: Any) -> str:
+def compute_digest(*documents: Any) -> str:
     """Returns a short hash of JSON-like documents, which is equal for equal content."""
     packed = b"\0".join(msgspec.json.encode(document, order="sorted") for document in documents)
     return hashlib.sha256(packed).hexdigest()[:16]
 
 
-def http_probe(
+def build_http_probe(
     path: str, port: str, *, period_s: int, failures: int, timeout_s: int = 1, delay_s: int = 0
 ) -> Object:
     return {
@@ -88,9 +90,9 @@ def http_probe(
     }
 
 
-def resources(wanted: Resources) -> Object:
+def build_container_resources(spec: Resources) -> Object:
     """Returns a container's `resources` field, leaving out empty requests or limits."""
-    return {kind: amounts for kind, amounts in wanted.wire().items() if amounts}
+    return {kind: amounts for kind, amounts in spec.wire().items() if amounts}
 
 
 POD_SECURITY: Final[Object] = {

@@ -14,24 +14,24 @@ from faultlab.contract.ports import CLIENT_PORT
 from faultlab_operator.children.common import (
     CONFIG_HASH,
     Object,
-    child_labels,
-    child_metadata,
-    config_map,
-    digest,
-    selector_labels,
+    build_child_labels,
+    build_child_metadata,
+    build_config_map,
+    build_selector_labels,
+    compute_digest,
 )
 from faultlab_operator.children.members import (
     PEER_KEY_FILE,
-    data_claim,
-    headless_service,
-    member_files,
-    member_pod,
+    build_data_claim,
+    build_headless_service,
+    build_member_pod,
+    list_member_mounts,
 )
 from faultlab_operator.children.servers import Server, with_server
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.resources.group import Group
 
-_STOPS_WITHIN_S: Final = 3
+_GRACE_PERIOD_S: Final = 3
 
 
 @dataclass(frozen=True)
@@ -75,7 +75,7 @@ class Plan(NamedTuple):
         return Role(role, self.program) if isinstance(role, int) else role
 
 
-def roles_by_member(name: str, roles: Mapping[str, int | Role]) -> dict[str, str]:
+def map_members_to_roles(name: str, roles: Mapping[str, int | Role]) -> dict[str, str]:
     """Returns each member's role. A member is named like its pod."""
     member_roles: dict[str, str] = {}
     for role, pods in roles.items():
@@ -87,7 +87,7 @@ def roles_by_member(name: str, roles: Mapping[str, int | Role]) -> dict[str, str
 
 def group_members(name: str, roles: Mapping[str, int | Role]) -> tuple[str, ...]:
     """Returns the members' names."""
-    return tuple(roles_by_member(name, roles))
+    return tuple(map_members_to_roles(name, roles))
 
 
 def group_addresses(group: Group, plan: Plan) -> tuple[GroupMember, ...]:
@@ -95,35 +95,38 @@ def group_addresses(group: Group, plan: Plan) -> tuple[GroupMember, ...]:
     name, namespace = group.metadata.name, group.metadata.namespace
     return tuple(
         GroupMember(
-            member, f"{member}.{name}.{namespace}.svc", client_port=_client_port(plan.role(role)), role=role
+            member,
+            f"{member}.{name}.{namespace}.svc",
+            client_port=_get_client_port(plan.role(role)),
+            role=role,
         )
-        for member, role in roles_by_member(name, plan.roles).items()
+        for member, role in map_members_to_roles(name, plan.roles).items()
     )
 
 
-def _client_port(role: Role) -> int:
+def _get_client_port(role: Role) -> int:
     return role.server.port if role.server and not role.program else CLIENT_PORT
 
 
-def group_selector(group: Group, plan: Plan) -> dict[str, str]:
+def build_group_selector(group: Group, plan: Plan) -> dict[str, str]:
     """Returns the labels that select all pods of the group, whatever their role."""
-    labels = selector_labels(plan.program, "", group.metadata.name)
+    labels = build_selector_labels(plan.program, "", group.metadata.name)
     del labels["app.kubernetes.io/component"]
     return labels
 
 
-def group_labels(group: Group, plan: Plan, component: str = "group") -> dict[str, str]:
+def build_group_labels(group: Group, plan: Plan, component: str = "group") -> dict[str, str]:
     """Returns a child's labels; a member's component is its role."""
     name = group.metadata.name
-    return child_labels(plan.program, component, name, group.kind_name, name)
+    return build_child_labels(plan.program, component, name, group.kind_name, name)
 
 
-def group_children(
+def build_group_children(
     group: Group, plan: Plan, default_image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
     """Returns all of a group's objects except the Secret with the members' key."""
     kind, metadata = group.kind_name, group.metadata
-    labels, selector = group_labels(group, plan), group_selector(group, plan)
+    labels, selector = build_group_labels(group, plan), build_group_selector(group, plan)
     rules = {f"{metadata.name}-{member}": rule for member, rule in plan.member_rules.items()}
     config = GroupConfig(
         cluster=metadata.name,
@@ -137,56 +140,58 @@ def group_children(
     max_unavailable, budget_selector = 1, selector
     if plan.needs is not None:
         max_unavailable = max(0, (plan.role(plan.needs).count - 1) // 2)
-        budget_selector = selector_labels(plan.program, plan.needs, metadata.name)
-    files = config_map(f"{metadata.name}-config", kind, metadata, labels, config)
+        budget_selector = build_selector_labels(plan.program, plan.needs, metadata.name)
+    files = build_config_map(f"{metadata.name}-config", kind, metadata, labels, config)
     for role in plan.roles:
         if server := plan.role(role).server:
             files["data"].update(server.files)
     return [
         files,
-        headless_service(child_metadata(metadata.name, kind, metadata, labels), selector),
+        build_headless_service(build_child_metadata(metadata.name, kind, metadata, labels), selector),
         *(
-            _stateful_set(group, plan, role, default_image, pulls, _digest(config, plan, role))
+            _build_stateful_set(
+                group, plan, role, default_image, pulls, _hash_role_config(config, plan, role)
+            )
             for role in plan.roles
         ),
         {
             "apiVersion": "policy/v1",
             "kind": "PodDisruptionBudget",
-            "metadata": child_metadata(metadata.name, kind, metadata, labels),
+            "metadata": build_child_metadata(metadata.name, kind, metadata, labels),
             "spec": {"maxUnavailable": max_unavailable, "selector": {"matchLabels": budget_selector}},
         },
     ]
 
 
-def _digest(config: GroupConfig, plan: Plan, role: str) -> str:
+def _hash_role_config(config: GroupConfig, plan: Plan, role: str) -> str:
     """Returns a hash of the configuration without the settings that are private to other roles."""
     role_settings = {
         name: value for name, value in plan.settings.items() if plan.private_settings.get(name, role) == role
     }
-    return digest(msgspec.structs.replace(config, settings=role_settings or msgspec.UNSET))
+    return compute_digest(msgspec.structs.replace(config, settings=role_settings or msgspec.UNSET))
 
 
-def _stateful_set(
+def _build_stateful_set(
     group: Group, plan: Plan, role: str, default_image: str, pulls: PullPolicies, config_hash: str
 ) -> Object:
     """Returns a role's StatefulSet.
 
     Its pods start in parallel, because they need each other to become ready.
     """
-    name, labels = group.metadata.name, group_labels(group, plan, role)
-    selector = selector_labels(plan.program, role, name)
+    name, labels = group.metadata.name, build_group_labels(group, plan, role)
+    selector = build_selector_labels(plan.program, role, name)
     image = group.spec.image or default_image
     pods = plan.role(role)
     program = pods.program or plan.program
-    pod = member_pod(
-        program, image, pulls, member_files(name), selector, group.spec.resources, _STOPS_WITHIN_S
+    pod = build_member_pod(
+        program, image, pulls, list_member_mounts(name), selector, group.spec.resources, _GRACE_PERIOD_S
     )
     if pods.server is not None:
         pod = with_server(pod, pods.server, keep_member=pods.program is not None)
     return {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
-        "metadata": child_metadata(f"{name}-{role}", group.kind_name, group.metadata, labels),
+        "metadata": build_child_metadata(f"{name}-{role}", group.kind_name, group.metadata, labels),
         "spec": {
             "serviceName": name,
             "replicas": pods.count,
@@ -198,6 +203,6 @@ def _stateful_set(
                 "metadata": {"labels": labels, "annotations": {CONFIG_HASH: config_hash}},
                 "spec": pod,
             },
-            "volumeClaimTemplates": [data_claim(selector, pods.volume or plan.volume, None)],
+            "volumeClaimTemplates": [build_data_claim(selector, pods.volume or plan.volume, None)],
         },
     }

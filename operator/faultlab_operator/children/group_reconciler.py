@@ -8,30 +8,30 @@ from pydantic import ValidationError
 
 from faultlab.contract.group import GroupStatus as ReportedStatus
 from faultlab.contract.run import MemberView, find_leader
-from faultlab_operator.children.apply import REAPPLY_S, ChildrenKeeper, follow_pods
+from faultlab_operator.children.apply import REAPPLY_S, ChildrenApplier, follow_pods
 from faultlab_operator.children.group import (
     Plan,
-    group_children,
-    group_labels,
-    group_selector,
-    roles_by_member,
+    build_group_children,
+    build_group_labels,
+    build_group_selector,
+    map_members_to_roles,
 )
 from faultlab_operator.children.ownership import (
-    controller_uid,
+    get_controller_uid,
+    has_leftover_volumes,
+    is_pod_ready,
     is_terminating,
-    pod_is_ready,
-    volumes_are_terminating,
 )
 from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.status_types import ConditionValue
-from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, Refused, SecretUnusable
-from faultlab_operator.kube.conditions import condition_is, set_condition
+from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.group import Group, GroupStatus, Member
 from faultlab_operator.services import Services
 
-UNSETTLED_S: Final = 1.0
+NOT_READY_REQUEUE_S: Final = 1.0
 """The interval between passes while a group is not ready; changes trigger one sooner."""
 
 
@@ -47,7 +47,7 @@ class GroupReconciler:
         self._kind = kind
         self._plan = plan
         self._keys = PeerKeys(services.kube, services.clock)
-        self._children = ChildrenKeeper(services)
+        self._children = ChildrenApplier(services)
 
     async def run(self) -> None:
         """Does nothing: this reconciler has no background work."""
@@ -62,22 +62,24 @@ class GroupReconciler:
         try:
             group = self._kind.parse(obj)
         except ValidationError as error:
-            raise BadSpec(f"{key}: {model_problem(error)}") from error
+            raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
         plan = self._plan(group)
-        blocker = await self._converge(key, group, plan)
-        roles = roles_by_member(key.name, plan.roles)
+        blocker = await self._apply_children(key, group, plan)
+        roles = map_members_to_roles(key.name, plan.roles)
         if blocker is None:
             self._follow(key, group, plan, tuple(name for name in roles if plan.role(roles[name]).program))
-        views = self._services.members.statuses(key)
-        members = [self._member(key, plan, name, role, views.get(name)) for name, role in roles.items()]
-        ready = blocker or self._readiness(members)
-        status = _observed(group, members, views, ready, self._services.clock.now())
+        views = self._services.members.get_views(key)
+        members = [
+            self._build_member_entry(key, plan, name, role, views.get(name)) for name, role in roles.items()
+        ]
+        ready = blocker or self._compute_ready_condition(members)
+        status = _build_group_status(group, members, views, ready, self._services.clock.now())
         if blocker is None:
-            await self._act(key, group, views, status)
+            await self._on_status(key, group, views, status)
         await self._services.kube.patch_status(*key, status.wire(), uid=group.metadata.uid)
-        return REAPPLY_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
+        return REAPPLY_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
 
-    async def _act(
+    async def _on_status(
         self, key: Key, group: Group, views: Mapping[str, MemberView], status: GroupStatus
     ) -> None:
         """Lets a subclass react to what the members report, before `status` replaces the group's."""
@@ -87,24 +89,24 @@ class GroupReconciler:
         self._keys.forget(key)
         self._services.members.forget(key)
 
-    async def _converge(self, key: Key, group: Group, plan: Plan) -> ConditionValue | None:
+    async def _apply_children(self, key: Key, group: Group, plan: Plan) -> ConditionValue | None:
         """Applies the children if needed; returns the Ready condition if something blocks that."""
         services, uid = self._services, group.metadata.uid
         names = [f"{key.name}-{role}" for role in plan.roles]
         stateful_sets = {name: services.cache.get("StatefulSet", key.namespace, name) for name in names}
         for name, stateful_set in stateful_sets.items():
-            if stateful_set is not None and controller_uid(stateful_set) != uid:
+            if stateful_set is not None and get_controller_uid(stateful_set) != uid:
                 return False, "WaitingForPredecessor", f"another StatefulSet {name} has to go first"
-        children = group_children(group, plan, services.settings.image, services.settings.pulls)
+        children = build_group_children(group, plan, services.settings.image, services.settings.pull_policies)
         if self._children.are_applied(key, str(uid), children):
             return None
-        selector = group_selector(group, plan)
-        if not any(stateful_sets.values()) and await volumes_are_terminating(
+        selector = build_group_selector(group, plan)
+        if not any(stateful_sets.values()) and await has_leftover_volumes(
             services.kube, key.namespace, selector
         ):
             return False, "WaitingForPredecessor", f"volumes of an earlier {key.name} have to go first"
         try:
-            await self._keys.establish(key, group.metadata, group_labels(group, plan))
+            await self._keys.establish(key, group.metadata, build_group_labels(group, plan))
             await self._children.apply(key, str(uid), children)
         except SecretUnusable as error:
             return False, "KeyUnusable", str(error)
@@ -113,30 +115,32 @@ class GroupReconciler:
         return None
 
     def _follow(self, key: Key, group: Group, plan: Plan, names: tuple[str, ...]) -> None:
-        pods = self._services.cache.list("Pod", key.namespace, group_selector(group, plan))
+        pods = self._services.cache.list("Pod", key.namespace, build_group_selector(group, plan))
         follow_pods(self._services, key, names, pods, self.status_type)
 
-    def _member(self, key: Key, plan: Plan, name: str, role: str, view: MemberView | None) -> Member:
+    def _build_member_entry(
+        self, key: Key, plan: Plan, name: str, role: str, view: MemberView | None
+    ) -> Member:
         """Returns a member's entry in the status.
 
         A server has no admin port, so its pod's readiness counts.
         """
-        pods, member = plan.role(role), _status(view, name)
+        pods, member = plan.role(role), _member_from_view(view, name)
         if pods.server is None:
             return member
-        pod_ready = pod_is_ready(self._services.cache.get("Pod", key.namespace, name) or {})
+        pod_ready = is_pod_ready(self._services.cache.get("Pod", key.namespace, name) or {})
         if pods.program is None:
             return Member(name=name, role=role, reachable=pod_ready, ready=pod_ready)
         return member.model_copy(update={"ready": member.ready and pod_ready})
 
-    def _readiness(self, members: list[Member]) -> ConditionValue:
+    def _compute_ready_condition(self, members: list[Member]) -> ConditionValue:
         not_ready = [member.name for member in members if not member.ready]
         if not_ready:
             return False, "MembersNotReady", f"not ready: {', '.join(not_ready)}"
         return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready"
 
 
-def _observed(
+def _build_group_status(
     group: Group, members: list[Member], views: Mapping[str, MemberView], ready: ConditionValue, now: Any
 ) -> GroupStatus:
     leader = find_leader(views)
@@ -152,7 +156,7 @@ def _observed(
     )
 
 
-def _status(view: MemberView | None, name: str) -> Member:
+def _member_from_view(view: MemberView | None, name: str) -> Member:
     """Builds a member's entry. The last status of an unreachable member is ignored."""
     status = None if view is None or not view.reachable else view.status
     if status is None:

@@ -8,9 +8,9 @@ from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
     POD_SECURITY,
     Object,
-    child_metadata,
-    http_probe,
-    resources,
+    build_child_metadata,
+    build_container_resources,
+    build_http_probe,
 )
 from faultlab_operator.core.images import PullPolicies
 from faultlab_operator.resources.base import Metadata
@@ -20,7 +20,7 @@ _PEERS_FOLDER: Final = "/etc/faultlab/peers"
 PEER_KEY_FILE: Final = f"{_PEERS_FOLDER}/key"
 """The key's path, for the members' configuration."""
 
-_SILENCE_ALLOWED_S: Final = 3900
+_MAX_UNRESPONSIVE_S: Final = 3900
 """How long the liveness probe may fail.
 
 This is longer than the longest fault (1 h), because a kubelet cannot tell a paused member from a hung one.
@@ -29,7 +29,7 @@ This is longer than the longest fault (1 h), because a kubelet cannot tell a pau
 _PORTS: Final = {"client": CLIENT_PORT, "peer": PEER_PORT, "admin": ADMIN_PORT}
 
 
-def member_files(name: str) -> list[tuple[str, str, Object]]:
+def list_member_mounts(name: str) -> list[tuple[str, str, Object]]:
     """Returns a member's read-only mounts as (volume, path, source). `name` is the system's."""
     return [
         ("config", "/config", {"configMap": {"name": f"{name}-config"}}),
@@ -37,14 +37,14 @@ def member_files(name: str) -> list[tuple[str, str, Object]]:
     ]
 
 
-def member_pod(
+def build_member_pod(
     program: str,
     image: str,
     pulls: PullPolicies,
     files: Sequence[tuple[str, str, Object]],
     selector: dict[str, str],
-    wanted: Resources,
-    stops_within_s: int,
+    container_resources: Resources,
+    grace_period_s: int,
 ) -> Object:
     """Returns the spec of a pod that runs `faultlab-node PROGRAM`.
 
@@ -52,27 +52,32 @@ def member_pod(
     share a node.
     """
     return {
-        "terminationGracePeriodSeconds": stops_within_s,
+        "terminationGracePeriodSeconds": grace_period_s,
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
         "securityContext": POD_SECURITY,
-        "affinity": _spread(selector),
+        "affinity": _build_anti_affinity(selector),
         "containers": [
             {
                 "name": "member",
                 "image": image,
-                "imagePullPolicy": pulls.of(image),
+                "imagePullPolicy": pulls.for_image(image),
                 "command": ["faultlab-node", program, "--config", "/config/config.json"],
                 "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
                 "ports": [
                     {"name": name, "containerPort": port, "protocol": "TCP"} for name, port in _PORTS.items()
                 ],
-                "resources": resources(wanted),
+                "resources": build_container_resources(container_resources),
                 "securityContext": CONTAINER_SECURITY,
-                "livenessProbe": http_probe(
-                    "/healthz", "admin", period_s=5, failures=_SILENCE_ALLOWED_S // 5, timeout_s=3, delay_s=10
+                "livenessProbe": build_http_probe(
+                    "/healthz",
+                    "admin",
+                    period_s=5,
+                    failures=_MAX_UNRESPONSIVE_S // 5,
+                    timeout_s=3,
+                    delay_s=10,
                 ),
-                "readinessProbe": http_probe("/readyz", "admin", period_s=1, failures=2),
+                "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
                 # Puts the reason why a member refused to start into its pod's status.
                 "terminationMessagePolicy": "FallbackToLogsOnError",
                 "volumeMounts": [
@@ -89,7 +94,7 @@ def member_pod(
     }
 
 
-def headless_service(metadata: Object, selector: dict[str, str]) -> Object:
+def build_headless_service(metadata: Object, selector: dict[str, str]) -> Object:
     """Returns a headless Service that also resolves unready members, which must connect to become ready."""
     return {
         "apiVersion": "v1",
@@ -107,7 +112,7 @@ def headless_service(metadata: Object, selector: dict[str, str]) -> Object:
     }
 
 
-def data_claim(labels: dict[str, str], size: str, storage_class_name: str | None) -> Object:
+def build_data_claim(labels: dict[str, str], size: str, storage_class_name: str | None) -> Object:
     """Returns the claim template of the volume at /data."""
     spec: dict[str, Any] = {
         "accessModes": ["ReadWriteOnce"],
@@ -123,19 +128,19 @@ def data_claim(labels: dict[str, str], size: str, storage_class_name: str | None
     }
 
 
-def peer_secret(kind: str, owner: Metadata, labels: dict[str, str]) -> Object:
+def build_peer_secret_metadata(kind: str, owner: Metadata, labels: dict[str, str]) -> Object:
     """Returns the metadata of the Secret whose key authenticates the members to each other.
 
     The Secret is created once and never written again, so it is not among the children that are applied.
     """
-    return child_metadata(_peer_secret_name(owner.name), kind, owner, labels)
+    return build_child_metadata(_peer_secret_name(owner.name), kind, owner, labels)
 
 
 def _peer_secret_name(name: str) -> str:
     return f"{name}-peers"
 
 
-def _spread(selector: dict[str, str]) -> Object:
+def _build_anti_affinity(selector: dict[str, str]) -> Object:
     """Returns an affinity that prefers to put the selected pods on different nodes."""
     return {
         "podAntiAffinity": {

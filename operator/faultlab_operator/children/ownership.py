@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from faultlab_operator.kube.client import KubeClient
 
 
-def controller_uid(obj: Mapping[str, Any]) -> str | None:
+def get_controller_uid(obj: Mapping[str, Any]) -> str | None:
     """Returns the uid of the owner that controls the object, or None if it has no controller."""
     for owner in obj["metadata"].get("ownerReferences") or ():
         if owner.get("controller"):
@@ -21,7 +21,7 @@ def is_terminating(obj: Mapping[str, Any]) -> bool:
     return bool(obj["metadata"].get("deletionTimestamp"))
 
 
-async def volumes_are_terminating(kube: "KubeClient", namespace: str, selector: dict[str, str]) -> bool:
+async def has_leftover_volumes(kube: "KubeClient", namespace: str, selector: dict[str, str]) -> bool:
     """Returns whether volumes of an earlier StatefulSet are still waiting to be deleted.
 
     A pod that started before their deletion would get the old data. A volume without an owner does not count:
@@ -31,7 +31,7 @@ async def volumes_are_terminating(kube: "KubeClient", namespace: str, selector: 
     return any(is_terminating(claim) or claim["metadata"].get("ownerReferences") for claim in claims)
 
 
-def pod_is_ready(pod: Mapping[str, Any]) -> bool:
+def is_pod_ready(pod: Mapping[str, Any]) -> bool:
     """Returns whether the pod's Ready condition is True."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
     return any(

@@ -8,12 +8,12 @@ import hmac
 import logging
 from typing import Any, Final, NamedTuple
 
-from faultlab_operator.children.members import peer_secret
+from faultlab_operator.children.members import build_peer_secret_metadata
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.core.keys import Key
 from faultlab_operator.errors import Conflict, NotFound, SecretUnusable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.shared_key import bytes_in, new_secret, secret_problem
+from faultlab_operator.kube.shared_key import describe_secret_problem, extract_key_bytes, new_secret
 from faultlab_operator.resources.base import Metadata
 
 log = logging.getLogger(__name__)
@@ -23,7 +23,7 @@ REREAD_S: Final = 60.0
 """The Secret is not watched, so it is checked for changes at this interval."""
 
 
-class _Known(NamedTuple):
+class _CachedKey(NamedTuple):
     uid: str
     """The uid of the system that owns the key."""
     value: bytes
@@ -36,7 +36,7 @@ class PeerKeys:
     def __init__(self, kube: KubeClient, clock: Clock) -> None:
         self._kube = kube
         self._clock = clock
-        self._known: dict[Key, _Known] = {}
+        self._known: dict[Key, _CachedKey] = {}
 
     async def establish(self, key: Key, owner: Metadata, labels: dict[str, str]) -> None:
         """Reads the system's Secret, or creates it with these labels. Does nothing if it was read recently.
@@ -46,28 +46,28 @@ class PeerKeys:
         known, now = self._known.get(key), self._clock.monotonic()
         if known is not None and known.uid == owner.uid and now - known.read_at < REREAD_S:
             return
-        metadata = peer_secret(key.kind, owner, labels)
+        metadata = build_peer_secret_metadata(key.kind, owner, labels)
         namespace, name = metadata["namespace"], metadata["name"]
         try:
             secret = await self._kube.get("Secret", namespace, name)
         except NotFound:
-            secret = await self._make(metadata)
+            secret = await self._create_secret(metadata)
         owners = {reference.get("uid") for reference in secret["metadata"].get("ownerReferences") or ()}
         if owners and owner.uid not in owners:
             raise SecretUnusable(
                 f"an earlier Secret {name} is still being deleted: its members' key is not this system's"
             )
-        key_bytes = bytes_in(secret)
+        key_bytes = extract_key_bytes(secret)
         if key_bytes is None:
-            problem = secret_problem(secret, "bytes")
+            problem = describe_secret_problem(secret, "bytes")
             raise SecretUnusable(
                 f"Secret {namespace}/{name} {problem}, and the operator does not overwrite it: "
                 f"delete it (`kubectl -n {namespace} delete secret {name}`) and the members' pods, and the "
                 "operator makes a new one"
             )
-        self._known[key] = _Known(owner.uid, key_bytes, now)
+        self._known[key] = _CachedKey(owner.uid, key_bytes, now)
 
-    def proof(self, key: Key) -> str:
+    def compute_admin_token(self, key: Key) -> str:
         """Returns the KEY_HEADER value for POSTs to the members; call `establish` first."""
         return hmac.new(self._known[key].value, f"admin {key.name}".encode(), "sha256").hexdigest()
 
@@ -83,7 +83,7 @@ class PeerKeys:
         """Forgets the key of a system that has been deleted."""
         self._known.pop(key, None)
 
-    async def _make(self, metadata: dict[str, Any]) -> dict[str, Any]:
+    async def _create_secret(self, metadata: dict[str, Any]) -> dict[str, Any]:
         """Creates and returns the Secret. If another process was faster, returns that process's Secret."""
         try:
             secret = await self._kube.create(new_secret(metadata))

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from faultlab.contract.ports import CLIENT_PORT
-from faultlab_operator.children.common import CONTAINER_SECURITY, Object, resources
+from faultlab_operator.children.common import CONTAINER_SECURITY, Object, build_container_resources
 from faultlab_operator.resources.containers import Resources
 
 _VOLUMES: Final = ("data", "tmp")
@@ -64,9 +64,9 @@ def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
         "volumeMounts": [mount for mount in member["volumeMounts"] if mount["name"] in volumes],
     }
     if server.resources is not None:
-        container["resources"] = resources(server.resources)
+        container["resources"] = build_container_resources(server.resources)
     if keep_member and server.in_front:
-        return _in_front(pod, container, user)
+        return _put_server_in_front(pod, container, user)
     if keep_member:
         return pod | {"containers": [member, container]}
     return pod | {
@@ -75,7 +75,7 @@ def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
     }
 
 
-def _in_front(pod: Object, server: Object, user: Object) -> Object:
+def _put_server_in_front(pod: Object, server: Object, user: Object) -> Object:
     """Returns the pod with the server as its first container, on the client port.
 
     The server gets no readiness probe, because the member's readiness covers it.

@@ -6,7 +6,7 @@ ConditionValue = tuple[bool, str, str]
 """A condition's status, reason and message."""
 
 
-class Announcement(NamedTuple):
+class StatusEvent(NamedTuple):
     """A Kubernetes Event to post because a status changed. `kind` is Normal or Warning."""
 
     kind: str

@@ -3,7 +3,7 @@
 from pydantic import ValidationError
 
 
-def model_problem(error: ValidationError) -> str:
+def describe_validation_error(error: ValidationError) -> str:
     """Describes the validation error of an object that an older CRD accepted."""
     first = error.errors(include_url=False)[0]
     field_path = ".".join(str(part) for part in first["loc"])

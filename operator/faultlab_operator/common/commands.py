@@ -30,13 +30,13 @@ def _runs_its_image(container: Mapping[str, Any]) -> bool:
     return not container.get("command") and (first.startswith("-") or first.endswith(".conf"))
 
 
-def commands_of(container: Mapping[str, Any]) -> list[Command]:
+def parse_commands(container: Mapping[str, Any]) -> list[Command]:
     """Returns the commands in the container's command and args; empty if it runs its image's program."""
     if _runs_its_image(container):
         return []
     text = " ".join(map(str, [*(container.get("command") or ()), *(container.get("args") or ())]))
     parts = _SEPARATOR.split(text.replace("\\\n", " "))
-    return [command for part in parts if (command := _command(part))]
+    return [command for part in parts if (command := _parse_command(part))]
 
 
 def starts_a_server(container: Mapping[str, Any]) -> bool:
@@ -45,7 +45,8 @@ def starts_a_server(container: Mapping[str, Any]) -> bool:
     Returns False for a script file, even though the script may start a server.
     """
     return _runs_its_image(container) or any(
-        _SERVERS.fullmatch(command.program) and not is_sentinel(command) for command in commands_of(container)
+        _SERVERS.fullmatch(command.program) and not is_sentinel(command)
+        for command in parse_commands(container)
     )
 
 
@@ -53,7 +54,7 @@ def is_sentinel(command: Command) -> bool:
     return command.program in ("redis-sentinel", "valkey-sentinel") or "--sentinel" in command.arguments
 
 
-def _command(text: str) -> Command | None:
+def _parse_command(text: str) -> Command | None:
     """Parses a simple command, skipping keywords, variables and wrappers. Returns None if nothing is left."""
     words = (word.strip("\"'(){}") for word in text.split())
     for word in words:

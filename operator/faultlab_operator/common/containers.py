@@ -23,7 +23,7 @@ class ClientPort(NamedTuple):
     """The Service whose port it is; None for a port of the pods themselves."""
 
 
-def containers_of(pod: Object) -> list[Object]:
+def list_containers(pod: Object) -> list[Object]:
     """Returns the containers that run as long as the pod does: the regular ones, then the native sidecars."""
     spec = pod.get("spec") or {}
     sidecars = [
@@ -34,64 +34,69 @@ def containers_of(pod: Object) -> list[Object]:
     return [*(spec.get("containers") or ()), *sidecars]
 
 
-def container_names(pod: Object) -> tuple[str, ...]:
-    return tuple(container["name"] for container in containers_of(pod))
+def list_container_names(pod: Object) -> tuple[str, ...]:
+    return tuple(container["name"] for container in list_containers(pod))
 
 
-def container_spec(pod: Object, name: str) -> Object:
+def get_container_spec(pod: Object, name: str) -> Object:
     """Returns the spec of the named container; empty if the pod has no such container."""
-    return next((container for container in containers_of(pod) if container["name"] == name), {})
+    return next((container for container in list_containers(pod) if container["name"] == name), {})
 
 
-def container_statuses(pod: Object) -> list[Object]:
+def list_container_statuses(pod: Object) -> list[Object]:
     """Returns the statuses of all containers, including init containers, among which native sidecars are."""
     status = pod.get("status") or {}
     return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
 
 
-def container_status(pod: Object, name: str) -> Object:
+def get_container_status(pod: Object, name: str) -> Object:
     """Returns the status of the named container; empty until the kubelet has reported it."""
-    return next((status for status in container_statuses(pod) if status.get("name", "") == name), {})
+    return next((status for status in list_container_statuses(pod) if status.get("name", "") == name), {})
 
 
-def default_container(pod: Object) -> str:
+def get_default_container(pod: Object) -> str:
     """Returns the name of the container that kubectl would choose: the annotated one, or else the first."""
-    names, annotated = container_names(pod), _metadata(pod, "annotations").get(DEFAULT_CONTAINER, "")
+    names, annotated = (
+        list_container_names(pod),
+        _get_metadata_field(pod, "annotations").get(DEFAULT_CONTAINER, ""),
+    )
     return annotated if annotated in names else next(iter(names), "")
 
 
-def serving_container(pod: Object, services: Iterable[Object] = (), client: ClientPort | None = None) -> str:
+def find_serving_container(
+    pod: Object, services: Iterable[Object] = (), client: ClientPort | None = None
+) -> str:
     """Returns the name of the container that listens on a serving port, or else of the default container.
 
     `services` are the Services of the pod's namespace. Among several containers that serve, the default
     container is preferred, then the first of the spec.
     """
-    default = default_container(pod)
+    default = get_default_container(pod)
     serving: set[str] = set()
-    for port in serving_ports(pod, services, client):
-        owners = _owners(pod, port)
-        if not owners and not container_spec(pod, default).get("ports"):
+    for port in find_serving_ports(pod, services, client):
+        owners = _find_port_owners(pod, port)
+        if not owners and not get_container_spec(pod, default).get("ports"):
             owners = [default]  # It does not declare its ports, so this may well be one of them.
         serving.update(owners)
-    return next((name for name in (default, *container_names(pod)) if name in serving), default)
+    return next((name for name in (default, *list_container_names(pod)) if name in serving), default)
 
 
-def evident_container(pod: Object, services: Iterable[Object] = ()) -> str | None:
+def find_unambiguous_container(pod: Object, services: Iterable[Object] = ()) -> str | None:
     """Returns the name of the pod's only container, or of the one container that has all serving ports.
 
     Returns None where `find_serving_container` has to guess.
     """
-    names = container_names(pod)
+    names = list_container_names(pod)
     if len(names) == 1:
         return names[0]
-    owners_by_port = [_owners(pod, port) for port in serving_ports(pod, services)]
+    owners_by_port = [_find_port_owners(pod, port) for port in find_serving_ports(pod, services)]
     for name in names:
         if owners_by_port and all(owners == [name] for owners in owners_by_port):
             return name
     return None
 
 
-def serving_ports(
+def find_serving_ports(
     pod: Object, services: Iterable[Object] = (), client: ClientPort | None = None
 ) -> tuple[int, ...]:
     """Returns the pod's TCP ports to which clients connect.
@@ -105,13 +110,13 @@ def serving_ports(
     for service in services:
         spec = service.get("spec") or {}
         selector = spec.get("selector")
-        if not selector or not selector.items() <= _metadata(pod, "labels").items():
+        if not selector or not selector.items() <= _get_metadata_field(pod, "labels").items():
             continue
         is_client_service = client is not None and client.service == service["metadata"]["name"]
         if client is not None and is_client_service and spec.get("clusterIP") == "None":
             return (client.port,)  # Its name resolves to the pods, and nothing translates the port.
         for service_port in spec.get("ports") or ():
-            port = resolve_port(containers_of(pod), service_port.get("targetPort") or service_port["port"])
+            port = resolve_port(list_containers(pod), service_port.get("targetPort") or service_port["port"])
             if port is None or service_port.get("protocol", "TCP") != "TCP":
                 continue
             if is_client_service and client is not None and service_port["port"] == client.port:
@@ -121,14 +126,16 @@ def serving_ports(
     return tuple(dict.fromkeys(ports))
 
 
-def _owners(pod: Object, port: int) -> list[str]:
+def _find_port_owners(pod: Object, port: int) -> list[str]:
     """Returns the names of the containers that declare the port, or else of those whose probes use it."""
-    containers = containers_of(pod)
-    declaring = [container["name"] for container in containers if _declarations(container, port)]
-    return declaring or [container["name"] for container in containers if port in _probed_ports(container)]
+    containers = list_containers(pod)
+    declaring = [container["name"] for container in containers if _find_port_declarations(container, port)]
+    return declaring or [
+        container["name"] for container in containers if port in _find_probed_ports(container)
+    ]
 
 
-def _declarations(container: Object, port: int) -> list[Object]:
+def _find_port_declarations(container: Object, port: int) -> list[Object]:
     declared = container.get("ports") or ()
     return [
         declaration
@@ -137,7 +144,7 @@ def _declarations(container: Object, port: int) -> list[Object]:
     ]
 
 
-def _probed_ports(container: Object) -> set[int | None]:
+def _find_probed_ports(container: Object) -> set[int | None]:
     ports: set[int | None] = set()
     for probe_kind in ("readinessProbe", "livenessProbe", "startupProbe"):
         probe = container.get(probe_kind) or {}
@@ -159,20 +166,20 @@ def resolve_port(containers: Iterable[Object], port: int | str) -> int | None:
     return None
 
 
-def _is_for_monitoring(pod: Object, service: Object, entry: Object, port: int) -> bool:
+def _is_for_monitoring(pod: Object, service: Object, service_port: Object, port: int) -> bool:
     """Guesses whether a port is for monitoring, from the names of the port, Service, container and image."""
-    component = _metadata(service, "labels").get("app.kubernetes.io/component", "")
-    names = [entry.get("name") or "", service["metadata"]["name"].rpartition("-")[2], component]
-    for owner in _owners(pod, port):
-        container = container_spec(pod, owner)
+    component = _get_metadata_field(service, "labels").get("app.kubernetes.io/component", "")
+    names = [service_port.get("name") or "", service["metadata"]["name"].rpartition("-")[2], component]
+    for owner in _find_port_owners(pod, port):
+        container = get_container_spec(pod, owner)
         program = re.split("[:@]", container.get("image", "").rpartition("/")[2])[0]
         names += [
             owner,
             program,
-            *(declaration.get("name") or "" for declaration in _declarations(container, port)),
+            *(declaration.get("name") or "" for declaration in _find_port_declarations(container, port)),
         ]
     return any(_MONITORING.search(name) for name in names)
 
 
-def _metadata(obj: Object, field: str) -> Mapping[str, str]:
+def _get_metadata_field(obj: Object, field: str) -> Mapping[str, str]:
     return (obj.get("metadata") or {}).get(field) or {}

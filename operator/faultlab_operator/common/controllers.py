@@ -16,16 +16,16 @@ class Workload(NamedTuple):
     name: str
 
 
-def controller_of(pod: Pod) -> Mapping[str, Any]:
+def get_controller(pod: Pod) -> Mapping[str, Any]:
     """Returns the owner reference of the pod's controller; empty for a pod without a controller."""
     return next(
         (owner for owner in pod["metadata"].get("ownerReferences") or () if owner.get("controller")), {}
     )
 
 
-def workload_of(pod: Pod) -> Workload:
+def find_workload(pod: Pod) -> Workload:
     """Returns the pod's controller, or that of its ReplicaSet; the pod itself if it has none."""
-    owner, labels = controller_of(pod), pod["metadata"].get("labels") or {}
+    owner, labels = get_controller(pod), pod["metadata"].get("labels") or {}
     if not owner:
         return Workload("Pod", pod["metadata"]["name"])
     if owner["kind"] == "ReplicaSet":
@@ -37,11 +37,13 @@ def workload_of(pod: Pod) -> Workload:
     return Workload(owner["kind"], owner["name"])
 
 
-def superseded(pods: Sequence[Pod]) -> set[str]:
+def find_superseded_pods(pods: Sequence[Pod]) -> set[str]:
     """Returns the names of the pods that a rollout is replacing: their workload has a younger pod of another
     ReplicaSet."""
     by_age = sorted(pods, key=lambda pod: pod["metadata"].get("creationTimestamp") or "")
-    latest = {workload_of(pod): controller_of(pod).get("name") for pod in by_age}
+    latest = {find_workload(pod): get_controller(pod).get("name") for pod in by_age}
     return {
-        pod["metadata"]["name"] for pod in pods if controller_of(pod).get("name") != latest[workload_of(pod)]
+        pod["metadata"]["name"]
+        for pod in pods
+        if get_controller(pod).get("name") != latest[find_workload(pod)]
     }

@@ -17,43 +17,43 @@ MAX_FULLY_PROBED: Final = 32
 """A partition is probed on every edge if the system has at most this many members."""
 _CACHED_FAULTS: Final = 16
 
-Sources: TypeAlias = Mapping[str, frozenset[str]]
+SourcesByTarget: TypeAlias = Mapping[str, frozenset[str]]
 """A set of directed edges, as the source pods of each target pod."""
 
 
-def sources_by_target(edges: Iterable[CutEdge]) -> Sources:
+def group_sources_by_target(edges: Iterable[CutEdge]) -> SourcesByTarget:
     grouped: dict[str, set[str]] = {}
     for edge in edges:
         grouped.setdefault(edge.target, set()).add(edge.source)
     return {target: frozenset(sources) for target, sources in grouped.items()}
 
 
-def count_edges(edges: Sources) -> int:
+def count_edges(edges: SourcesByTarget) -> int:
     return sum(map(len, edges.values()))
 
 
-def ends(edges: Sources) -> frozenset[str]:
+def collect_endpoints(edges: SourcesByTarget) -> frozenset[str]:
     """Returns the pods that are the source or the target of any edge."""
     return frozenset(target for target, sources in edges.items() if sources).union(*set(edges.values()))
 
 
-def among(edges: Sources, pods: Iterable[str]) -> Sources:
+def restrict_edges(edges: SourcesByTarget, pods: Iterable[str]) -> SourcesByTarget:
     """Returns the edges that have both ends among these pods."""
     kept = frozenset(pods)
     return {target: sources & kept for target, sources in edges.items() if target in kept}
 
 
-def pairs(edges: Sources) -> list[tuple[str, str]]:
+def to_pairs(edges: SourcesByTarget) -> list[tuple[str, str]]:
     """Returns the edges as sorted (source, target) pairs."""
     return sorted((source, target) for target, sources in edges.items() for source in sources)
 
 
-def to_matrix(edges: Sources) -> tuple[list[str], list[str]]:
+def to_matrix(edges: SourcesByTarget) -> tuple[list[str], list[str]]:
     """Encodes the edges as (pods, rows).
 
     Each pod's row is a hexadecimal number whose bit N is set if pod N is among its sources.
     """
-    pods = sorted(ends(edges))
+    pods = sorted(collect_endpoints(edges))
     bits = {pod: 1 << index for index, pod in enumerate(pods)}
     rows: list[str] = []
     for pod in pods:
@@ -63,7 +63,7 @@ def to_matrix(edges: Sources) -> tuple[list[str], list[str]]:
 
 
 @lru_cache(maxsize=_CACHED_FAULTS)
-def from_matrix(pods: tuple[str, ...], rows: tuple[str, ...]) -> Sources:
+def from_matrix(pods: tuple[str, ...], rows: tuple[str, ...]) -> SourcesByTarget:
     """Decodes the result of `to_matrix`. It is cached, because a status is parsed several times a second."""
     decoded = {}
     for row in set(rows):
@@ -73,12 +73,12 @@ def from_matrix(pods: tuple[str, ...], rows: tuple[str, ...]) -> Sources:
 
 
 @lru_cache(maxsize=_CACHED_FAULTS)
-def listed(pods: tuple[str, ...], rows: tuple[str, ...]) -> tuple[CutEdge, ...]:
+def list_matrix_edges(pods: tuple[str, ...], rows: tuple[str, ...]) -> tuple[CutEdge, ...]:
     """Returns the sorted edges of a matrix from `to_matrix`."""
-    return tuple(CutEdge(source, target) for source, target in pairs(from_matrix(pods, rows)))
+    return tuple(CutEdge(source, target) for source, target in to_pairs(from_matrix(pods, rows)))
 
 
-def covering(edges: Sources) -> list[tuple[str, str]]:
+def choose_covering_sample(edges: SourcesByTarget) -> list[tuple[str, str]]:
     """Returns a sample of sorted (source, target) pairs, with an edge to every target and from every source.
 
     The sample is always the same for the same edges. It takes both directions between two pods where it can,
@@ -99,7 +99,7 @@ def covering(edges: Sources) -> list[tuple[str, str]]:
     for target in targets:
         if target not in reached:
             unused = edges[target].difference(uses_as_source)
-            choose(min(unused) if unused else _least_used(edges[target], uses_as_source), target)
+            choose(min(unused) if unused else _pick_least_used(edges[target], uses_as_source), target)
     all_sources = frozenset[str]().union(*set(edges.values()))
     for number, source in enumerate(sorted(all_sources.difference(uses_as_source))):
         possible = [target for target in targets if source in edges[target]]
@@ -107,5 +107,5 @@ def covering(edges: Sources) -> list[tuple[str, str]]:
     return sorted(chosen)
 
 
-def _least_used(sources: Iterable[str], sent: Mapping[str, int]) -> str:
-    return min(sorted(sources), key=sent.__getitem__)
+def _pick_least_used(sources: Iterable[str], uses_as_source: Mapping[str, int]) -> str:
+    return min(sorted(sources), key=uses_as_source.__getitem__)

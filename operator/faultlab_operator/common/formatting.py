@@ -7,17 +7,17 @@ from faultlab.contract.lesson import Unit
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 
 
-def names(some: Sequence[str]) -> str:
+def join_names(words: Sequence[str]) -> str:
     """Joins one or more names: `demo-0, demo-1 and demo-2`."""
-    return some[0] if len(some) == 1 else f"{', '.join(some[:-1])} and {some[-1]}"
+    return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} and {words[-1]}"
 
 
-def was(some: Sequence[str]) -> str:
+def join_names_with_was(subjects: Sequence[str]) -> str:
     """Joins the names and adds the matching verb: `demo-0 was`, `demo-0 and demo-1 were`."""
-    return f"{names(some)} {'was' if len(some) == 1 else 'were'}"
+    return f"{join_names(subjects)} {'was' if len(subjects) == 1 else 'were'}"
 
 
-def with_containers(pods: Iterable[str], containers: Mapping[str, str]) -> list[str]:
+def label_with_containers(pods: Iterable[str], containers: Mapping[str, str]) -> list[str]:
     """Returns `cache-0 (container redis)` for each pod in `containers`, and the plain name for the others."""
     return [f"{pod} (container {containers[pod]})" if pod in containers else pod for pod in pods]
 
@@ -27,7 +27,7 @@ def format_times(count: int) -> str:
     return "once" if count == 1 else f"{count:,} times"
 
 
-def at_moment(name: str, nth: int = 1) -> str:
+def describe_failpoint(name: str, nth: int = 1) -> str:
     """Describes a fault's trigger: `at the 20th "prepared" step`."""
     if (name, nth) == ("beforeWrite", 1):
         return "just before a write"
@@ -35,7 +35,7 @@ def at_moment(name: str, nth: int = 1) -> str:
     return f'at the {nth}{suffix} "{name}" step' if nth > 1 else f'at the "{name}" step'
 
 
-def seconds(time_ns: int) -> str:
+def format_history_time(time_ns: int) -> str:
     """Formats a time on the history's clock: `12.3 s`."""
     return f"{time_ns / NS_PER_S:.1f} s"
 
@@ -45,7 +45,7 @@ def format_duration(length_ns: int) -> str:
     return f"{length_ns / NS_PER_MS:.0f} ms" if length_ns < NS_PER_S else f"{length_ns / NS_PER_S:.1f} s"
 
 
-def milliseconds(length_ms: float) -> str:
+def format_milliseconds(length_ms: float) -> str:
     """Formats a duration always in milliseconds, for values in a column: `0.4 ms`, `96 ms`, `1,070 ms`."""
     return f"{length_ms:.1f} ms" if 0 < length_ms < 9.95 else f"{length_ms:,.0f} ms"
 
@@ -60,25 +60,25 @@ def format_progress(elapsed_ms: int, expected_ms: int | None) -> str:
     return f"{elapsed} of about {expected_ms / 1000:.0f} s"
 
 
-def number(value: float) -> str:
+def format_number(value: float) -> str:
     """Formats a number without decimals and with thousands separators: `1,200`."""
     return f"{value:,.0f}"
 
 
-def dollars(amount: float) -> str:
+def format_dollars(amount: float) -> str:
     """Formats an amount of money: `$1,808`, `$12.50`, `-$30`."""
     digits = f"{abs(amount):,.2f}".removesuffix(".00")
     return f"-${digits}" if amount < 0 else f"${digits}"
 
 
-def percent(share: float) -> str:
+def format_percent(share: float) -> str:
     """Formats 0.125 as `12.5%`. A share between 0 and 1 is never rounded to `0%` or `100%`."""
     if 0 < share < 1:
         share = min(max(share, 0.001), 0.999)
     return f"{share:.1%}".replace(".0%", "%")
 
 
-def byte_size(count: float) -> str:
+def format_bytes(count: float) -> str:
     """Formats a number of bytes: `512 B`, `1.5 KiB`, `120 MiB`."""
     unit = "B"
     for larger in ("KiB", "MiB", "GiB", "TiB"):
@@ -88,21 +88,21 @@ def byte_size(count: float) -> str:
     return f"{count:.1f} {unit}" if unit != "B" and count < 9.95 else f"{count:,.0f} {unit}"
 
 
-def quantity(value: float, unit: Unit) -> str:
+def format_quantity(value: float, unit: Unit) -> str:
     """Formats the value of a `Figure` or a `Damage` in its unit: `68`, `6.1 s`, `$608`, `34%`, `7.6/s`."""
     match unit:
         case "count":
             return f"{value:,.1f}".removesuffix(".0")  # A mean of counts may be a fraction.
         case "ms":
-            return milliseconds(value) if round(value) < 1000 else f"{value / 1000:,.1f} s"
+            return format_milliseconds(value) if round(value) < 1000 else f"{value / 1000:,.1f} s"
         case "dollars":
-            return dollars(value)
+            return format_dollars(value)
         case "share":
-            return percent(value)
+            return format_percent(value)
         case "perSecond":
             return f"{value:.1f}/s" if 0 < value < 99.95 else f"{value:,.0f}/s"
         case "bytes":
-            return byte_size(value)
+            return format_bytes(value)
         case _:
             assert_never(unit)
 
@@ -115,6 +115,6 @@ def format_count(count: int, singular: str, plural: str = "") -> str:
     return f"{count:,} {singular if count == 1 else plural or f'{singular}s'}"
 
 
-def in_term(term: int | None, before: str = " in ") -> str:
+def format_term_suffix(term: int | None, prefix: str = " in ") -> str:
     """Returns ` in term 4`, or an empty string if the system has no terms."""
-    return "" if term is None else f"{before}term {term}"
+    return "" if term is None else f"{prefix}term {term}"

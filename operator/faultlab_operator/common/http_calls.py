@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.http_calls import HttpCounts
 from faultlab_chaos.contract.http import SKIPPED
-from faultlab_operator.common.formatting import format_count, names
+from faultlab_operator.common.formatting import format_count, join_names
 
 _PATH_SYNTAXES: Final = {
     "a regular expression": re.compile(r"/\(?\.[*+]|\\[dw]|\][*+{]|\$$"),
@@ -16,12 +16,12 @@ _PATH_SYNTAXES: Final = {
 """Routing syntaxes that `match.path` lacks. Messages name the syntax, since the path may hold a secret."""
 
 
-def why_none_affected(counts: HttpCounts, path: str | None = None) -> str:
+def explain_none_affected(counts: HttpCounts, path: str | None = None) -> str:
     """Returns a clause that says why an HTTP fault probably affected no request, and what to change.
 
     `path` is the fault's `match.path`.
     """
-    port = f"port {names([str(number) for number in counts.ports])}"
+    port = f"port {join_names([str(number) for number in counts.ports])}"
     if counts.skipped:
         reason = max(counts.skipped, key=counts.skipped.__getitem__)
         return f"the effect did not apply, because {SKIPPED.get(reason, reason)}; choose another effect"
@@ -38,10 +38,10 @@ def why_none_affected(counts: HttpCounts, path: str | None = None) -> str:
             if pattern.search(path or ""):
                 return f"{reason}; `match.path` takes {syntax} literally, so write * for the part that varies"
         return reason
-    return _why_none_seen(counts, port)
+    return _explain_none_seen(counts, port)
 
 
-def _why_none_seen(counts: HttpCounts, port: str) -> str:
+def _explain_none_seen(counts: HttpCounts, port: str) -> str:
     if counts.tls_connections:
         return f"the connections to {port} use TLS, which the fault cannot read; use a port without TLS"
     if counts.other_connections:

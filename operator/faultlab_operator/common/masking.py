@@ -23,11 +23,11 @@ from faultlab.contract.locustfile.masking import (
 from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
 from faultlab.masking import PLACEHOLDER, Masker, PlaceholderNumbering, SecretFinder, can_be_secret
 
-_WORDS: Final = frozenset({"title", "description", "unpreventable", "preventedBy", "endpoint"})
-_HARMLESS: Final = _WORDS | {"invocation", "alternatives", "annotations"}
+_PROSE_FIELDS: Final = frozenset({"title", "description", "unpreventable", "preventedBy", "endpoint"})
+_HARMLESS_FIELDS: Final = _PROSE_FIELDS | {"invocation", "alternatives", "annotations"}
 """Fields that need no real value: they describe a run, or name a request as it is recorded."""
-_TEXT: Final = _WORDS | {"set", "path", "body", "patch", "indexUrl", "requirements"}
-_BY_NAME: Final = frozenset({"env", "settings", "headers", "annotations"})
+_TEXT_FIELDS: Final = _PROSE_FIELDS | {"set", "path", "body", "patch", "indexUrl", "requirements"}
+_NAMED_VALUE_FIELDS: Final = frozenset({"env", "settings", "headers", "annotations"})
 """Mappings from a name that the user chose to its value."""
 _HARMLESS_HEADERS: Final = frozenset({
     "accept", "accept-encoding", "accept-language", "allow", "cache-control", "content-encoding",
@@ -43,14 +43,14 @@ _HEADER_OPTION: Final = re.compile(
 )
 """A header among a program's arguments. Some programs take `-H host:port` instead."""
 _LIKE_A_TOKEN: Final = re.compile(r"(?=.*\d)(?=.*[A-Za-z])\S{12,}")
-_OWN_CODE: Final = ("locustfile", "client")
+_USER_CODE_FIELDS: Final = ("locustfile", "client")
 """A client has the same fields for its files and variables as a Locust file."""
-_FILES: Final = ("data", "files")
-_PUBLIC: Final = frozenset({"name", "kind", "image", "speaks"})
+_FILE_FIELDS: Final = ("data", "files")
+_PUBLIC_FIELDS: Final = frozenset({"name", "kind", "image", "speaks"})
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 
 
-class Secrets:
+class ManifestSecrets:
     """Finds the secrets in a manifest, or in a fragment of one, and masks them.
 
     `declared` names the settings that the running load has declared secret; None if it has not reported yet.
@@ -59,69 +59,71 @@ class Secrets:
 
     def __init__(self, document: Any, declared: Collection[str] | None = None) -> None:
         names: set[str] = set()
-        for locustfile in _locustfiles(document):
-            names |= _secret_settings(locustfile, declared)
+        for locustfile in _find_locustfiles(document):
+            names |= _find_secret_settings(locustfile, declared)
         finder = SecretFinder(names)
-        has_no_secrets = _masked(finder, document) == document
+        has_no_secrets = _mask_node(finder, document) == document
         self.values = [value for value in finder.values if value]
-        self._public = " ".join(_public_names(document))
+        self._public = " ".join(_find_public_names(document))
         self.masker = Masker(self.values, names, self._public)
         """Masks any text that may repeat one of the secrets."""
         self._locustfiles = [
-            (locustfile, locustfile if has_no_secrets else _masked_locustfile(self.masker, locustfile))
-            for locustfile in _locustfiles(document)
+            (locustfile, locustfile if has_no_secrets else _mask_locustfile(self.masker, locustfile))
+            for locustfile in _find_locustfiles(document)
         ]
 
     def extend_masker(self, values: Collection[str]) -> Masker:
         """Returns a masker that also knows these values."""
         return Masker([*values, *self.values], self.masker.names, self._public)
 
-    def masked(self, document: Any) -> Any:
+    def mask(self, document: Any) -> Any:
         """Returns a copy of the document without secrets. It is fast if the load is that of the original."""
-        return _masked(self.masker, document, known=self._locustfiles)
+        return _mask_node(self.masker, document, known=self._locustfiles)
 
 
-def masked(document: Any, declared: Collection[str] | None = None) -> Any:
+def mask_manifest(document: Any, declared: Collection[str] | None = None) -> Any:
     """Returns a copy of the manifest, or of a fragment of one, without its secrets."""
-    return Secrets(document, declared).masked(document)
+    return ManifestSecrets(document, declared).mask(document)
 
 
-def placeholder_problem(spec: Any, *, from_secrets: Collection[str] | None = None) -> str:
+def describe_placeholder_problem(spec: Any, *, from_secrets: Collection[str] | None = None) -> str:
     """Returns why masked values keep a scenario with this spec from running, or "" if they do not.
 
     `from_secrets` names the variables that the load's Secrets supply. If it is None, a spec passes if its
     Secrets could supply everything that it lacks.
     """
-    fields = list(dict.fromkeys(_placeholders(spec, "")))
+    fields = list(dict.fromkeys(_find_placeholders(spec, "")))
     if from_secrets is not None:
         fields = [field for field in fields if variable_for(field) not in from_secrets]
-    elif any(locustfile.get("secrets") for locustfile in _locustfiles(spec)) and all(
+    elif any(locustfile.get("secrets") for locustfile in _find_locustfiles(spec)) and all(
         map(variable_for, fields)
     ):
         return ""
     return describe_placeholders(fields)
 
 
-def _placeholders(node: Any, path: str) -> Iterator[str]:
+def _find_placeholders(node: Any, path: str) -> Iterator[str]:
     """Yields the paths of the fields that contain a placeholder, as `--set` names them."""
     parent, _, last = path.rpartition(".")
     if isinstance(node, str) and PLACEHOLDER in node:
         yield path
     elif isinstance(node, list):
         for index, child in enumerate(node):
-            yield from _placeholders(child, f"{path}.{index}")
+            yield from _find_placeholders(child, f"{path}.{index}")
     elif isinstance(node, Mapping) and parent.endswith(".env") and "name" in node:
-        yield from _placeholders(node.get("value"), f"env.{node['name']}")
+        yield from _find_placeholders(node.get("value"), f"env.{node['name']}")
     elif isinstance(node, Mapping) and last == "packedFiles":
-        contents = _unpacked({last: node})
+        contents = _unpack_files({last: node})
         yield from (f"{path}.{name}" for name in contents if PLACEHOLDER.encode() in contents[name])
     elif isinstance(node, Mapping):
         for field, value in node.items():
-            if last in (*_BY_NAME, *_FILES) or field not in _HARMLESS:
-                yield from _placeholders(value, f"{path}.{field}" if path else str(field))
+            if last in (*_NAMED_VALUE_FIELDS, *_FILE_FIELDS) or field not in _HARMLESS_FIELDS:
+                yield from _find_placeholders(value, f"{path}.{field}" if path else str(field))
 
 
-def _masked(masker: Masker, node: Any, is_text: bool = False, known: Collection[tuple[Any, Any]] = ()) -> Any:
+def _mask_node(
+    masker: Masker, node: Any, is_text: bool = False, known: Collection[tuple[Any, Any]] = ()
+) -> Any:
     """Returns a copy of a JSON value with its secrets masked.
 
     `is_text` says that the value is inside a field of free text. `known` pairs locustfiles with their masked
@@ -129,41 +131,41 @@ def _masked(masker: Masker, node: Any, is_text: bool = False, known: Collection[
     """
     if isinstance(node, str):
         if is_text and (override := _HEADER_OVERRIDE.fullmatch(node)):
-            return override[1] + _masked_header(masker, override[2], override[3])
+            return override[1] + _mask_header(masker, override[2], override[3])
         return masker.mask(node) if is_text or "://" in node else node
     if isinstance(node, list | tuple):
-        return [_masked(masker, child, is_text, known) for child in node]
+        return [_mask_node(masker, child, is_text, known) for child in node]
     if not isinstance(node, Mapping):
         return node
     result = {}
     for field, value in node.items():
-        if field in _OWN_CODE and isinstance(value, Mapping):
+        if field in _USER_CODE_FIELDS and isinstance(value, Mapping):
             masked_before = next((after for before, after in known if before == value), None)
-            result[field] = _masked_locustfile(masker, value) if masked_before is None else masked_before
+            result[field] = _mask_locustfile(masker, value) if masked_before is None else masked_before
         elif field == "value" and isinstance(value, str) and isinstance(node.get("name"), str):
             result[field] = masker.mask_value(node["name"], value)  # A container's variable, or a header.
         elif field == "expect" and isinstance(value, list):
-            result[field] = _masked_expectations(masker, value)
+            result[field] = _mask_expectations(masker, value)
         elif field == "endpointTimeouts" and isinstance(value, list):
             # The load numbers these endpoints after those of the expectations.
             earlier = node["expect"] if isinstance(node.get("expect"), list) else []
-            result[field] = _masked_expectations(masker, [*earlier, *value])[len(earlier) :]
+            result[field] = _mask_expectations(masker, [*earlier, *value])[len(earlier) :]
         elif field in ("command", "args") and isinstance(value, list):
             result[field] = _mask_arguments(masker, value, _get_entrypoint(node) if field == "args" else [])
         elif field == "headers" and isinstance(value, Mapping):
-            result[field] = {name: _masked_header(masker, str(name), text) for name, text in value.items()}
-        elif field in _BY_NAME and isinstance(value, Mapping):
-            result[field] = {name: _masked_entry(masker, str(name), text) for name, text in value.items()}
-        elif field in _FILES and isinstance(value, Mapping):
-            result[field] = {name: _masked_data(masker, str(name), text) for name, text in value.items()}
+            result[field] = {name: _mask_header(masker, str(name), text) for name, text in value.items()}
+        elif field in _NAMED_VALUE_FIELDS and isinstance(value, Mapping):
+            result[field] = {name: _mask_named_value(masker, str(name), text) for name, text in value.items()}
+        elif field in _FILE_FIELDS and isinstance(value, Mapping):
+            result[field] = {name: _mask_data_entry(masker, str(name), text) for name, text in value.items()}
         else:
-            result[field] = _masked(masker, value, is_text or field in _TEXT, known)
+            result[field] = _mask_node(masker, value, is_text or field in _TEXT_FIELDS, known)
     return result
 
 
-def _masked_expectations(masker: Masker, expectations: list[Any]) -> list[Any]:
+def _mask_expectations(masker: Masker, expectations: list[Any]) -> list[Any]:
     """Masks the expectations, and numbers the secrets in their endpoints as the load does in the history."""
-    result: list[Any] = _masked(masker, expectations)
+    result: list[Any] = _mask_node(masker, expectations)
     numbering = PlaceholderNumbering()
     for before, after in zip(expectations, result, strict=True):
         if isinstance(before, Mapping) and isinstance(before.get("endpoint"), str):
@@ -208,7 +210,7 @@ def _is_option(word: str) -> bool:
     return word.startswith("-") and "=" not in word and len(word.split()) == 1
 
 
-def _masked_header(masker: Masker, name: str, value: Any) -> Any:
+def _mask_header(masker: Masker, name: str, value: Any) -> Any:
     """Masks an HTTP header's value, unless the header is known to be harmless.
 
     An ordinary word, such as a tenant's name, is masked only in the header: elsewhere it may name an
@@ -224,17 +226,17 @@ def _masked_header(masker: Masker, name: str, value: Any) -> Any:
     return PLACEHOLDER if can_be_secret(value) else value
 
 
-def _masked_entry(masker: Masker, name: str, value: Any) -> Any:
+def _mask_named_value(masker: Masker, name: str, value: Any) -> Any:
     """Masks the value of a variable, a setting or an annotation."""
     if not isinstance(value, str):
         return value
     if name == _LAST_APPLIED:
         with suppress(ValueError, RecursionError):
-            return json.dumps(_masked(masker, json.loads(value)))
+            return json.dumps(_mask_node(masker, json.loads(value)))
     return masker.mask_value(name, value)
 
 
-def _masked_data(masker: Masker, name: str, text: Any) -> Any:
+def _mask_data_entry(masker: Masker, name: str, text: Any) -> Any:
     """Masks an entry of a ConfigMap or of a load's files, which is a whole file or a single value."""
     if not isinstance(text, str):
         return text
@@ -243,14 +245,14 @@ def _masked_data(masker: Masker, name: str, text: Any) -> Any:
     return mask_file(masker, name, text.encode(errors="replace")).decode(errors="replace")
 
 
-def _masked_locustfile(masker: Masker, own: Mapping[str, Any]) -> dict[str, Any]:
+def _mask_locustfile(masker: Masker, locustfile: Mapping[str, Any]) -> dict[str, Any]:
     # Variables and settings come first, since a masker knows only so many values.
-    plain = sorted(own.keys() - {"inline", "packedFiles"}, key=lambda field: field == "files")
-    result = {**own, **_masked(masker, {field: own[field] for field in plain})}
-    if isinstance(own.get("inline"), str):
-        result["inline"] = mask_source(masker, own["inline"])
-    if packed := _texts(own.get("packedFiles")):
-        contents = _unpacked({"packedFiles": packed})
+    plain = sorted(locustfile.keys() - {"inline", "packedFiles"}, key=lambda field: field == "files")
+    result = {**locustfile, **_mask_node(masker, {field: locustfile[field] for field in plain})}
+    if isinstance(locustfile.get("inline"), str):
+        result["inline"] = mask_source(masker, locustfile["inline"])
+    if packed := _keep_string_entries(locustfile.get("packedFiles")):
+        contents = _unpack_files({"packedFiles": packed})
         result["packedFiles"] = {}
         for path, text in packed.items():
             # What cannot be unpacked cannot be searched.
@@ -259,18 +261,18 @@ def _masked_locustfile(masker: Masker, own: Mapping[str, Any]) -> dict[str, Any]
     return result
 
 
-def _secret_settings(own: Mapping[str, Any], declared: Collection[str] | None) -> set[str]:
+def _find_secret_settings(locustfile: Mapping[str, Any], declared: Collection[str] | None) -> set[str]:
     """Returns the names of the settings that the Locust file declares with `is_secret=True`.
 
     If those cannot be determined, returns all settings that are not Locust's own.
     """
-    files = _unpacked(own)
+    files = _unpack_files(locustfile)
     sources = [content.decode(errors="replace") for path, content in files.items() if path.endswith(".py")]
-    in_the_code = find_secret_options([str(own.get("inline") or ""), *sources])
-    if declared is not None or (in_the_code is not None and not own.get("configMap")):
+    in_the_code = find_secret_options([str(locustfile.get("inline") or ""), *sources])
+    if declared is not None or (in_the_code is not None and not locustfile.get("configMap")):
         return {*(in_the_code or ()), *(declared or ())}
-    names = {*_texts(own.get("settings"))}
-    names |= {name for name in _texts(own.get("env")) if name.startswith("LOCUST_")}
+    names = {*_keep_string_entries(locustfile.get("settings"))}
+    names |= {name for name in _keep_string_entries(locustfile.get("env")) if name.startswith("LOCUST_")}
     for path, content in files.items():
         if path.endswith(CONFIG_FILES):
             with suppress(BadSettings):
@@ -279,15 +281,20 @@ def _secret_settings(own: Mapping[str, Any], declared: Collection[str] | None) -
     return {name for name in names if not locust_settings_matcher.is_secret(name)} | (in_the_code or set())
 
 
-def _unpacked(own: Mapping[str, Any]) -> dict[str, bytes]:
+def _unpack_files(locustfile: Mapping[str, Any]) -> dict[str, bytes]:
     """Returns the contents of a locustfile's files by path, up to the first file that is broken."""
     contents: dict[str, bytes] = {}
     with suppress(BadFiles, UnicodeError):
-        contents.update(Files(_texts(own.get("files")), _texts(own.get("packedFiles"))).unpacked())
+        contents.update(
+            Files(
+                _keep_string_entries(locustfile.get("files")),
+                _keep_string_entries(locustfile.get("packedFiles")),
+            ).unpacked()
+        )
     return contents
 
 
-def _texts(mapping: Any) -> dict[str, str]:
+def _keep_string_entries(mapping: Any) -> dict[str, str]:
     """Returns the entries whose name and value are strings.
 
     The command line also masks unvalidated manifests.
@@ -296,18 +303,24 @@ def _texts(mapping: Any) -> dict[str, str]:
     return {name: value for name, value in items if isinstance(name, str) and isinstance(value, str)}
 
 
-def _fields(node: Any) -> Iterator[tuple[str, Any]]:
+def _walk_fields(node: Any) -> Iterator[tuple[str, Any]]:
     """Yields (name, value) for the fields at all depths."""
     if isinstance(node, Mapping):
         yield from node.items()
         node = list(node.values())
     for child in node if isinstance(node, list | tuple) else ():
-        yield from _fields(child)
+        yield from _walk_fields(child)
 
 
-def _locustfiles(document: Any) -> list[Mapping[str, Any]]:
-    return [value for field, value in _fields(document) if field in _OWN_CODE and isinstance(value, Mapping)]
+def _find_locustfiles(document: Any) -> list[Mapping[str, Any]]:
+    return [
+        value
+        for field, value in _walk_fields(document)
+        if field in _USER_CODE_FIELDS and isinstance(value, Mapping)
+    ]
 
 
-def _public_names(document: Any) -> Iterator[str]:
-    return (value for field, value in _fields(document) if field in _PUBLIC and isinstance(value, str))
+def _find_public_names(document: Any) -> Iterator[str]:
+    return (
+        value for field, value in _walk_fields(document) if field in _PUBLIC_FIELDS and isinstance(value, str)
+    )

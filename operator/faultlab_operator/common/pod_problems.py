@@ -8,14 +8,14 @@ from collections.abc import Mapping, Sequence, Set
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, Literal, NamedTuple
 
-from faultlab_operator.common.containers import container_status, container_statuses, containers_of
-from faultlab_operator.common.controllers import Pod, superseded
-from faultlab_operator.common.masking import Secrets
+from faultlab_operator.common.containers import get_container_status, list_container_statuses, list_containers
+from faultlab_operator.common.controllers import Pod, find_superseded_pods
+from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.times import parse_time
 
-LONGEST_DETAIL: Final = 600
+MAX_DETAIL_LENGTH: Final = 600
 """How many characters of a node's or a container's own message are kept."""
-CRASHES: Final = 5
+MIN_CRASHES: Final = 5
 """The number of crashes that count as a crash loop.
 
 Kubelet's back-off spreads them over more than a minute.
@@ -45,7 +45,7 @@ _TIMEOUT_S: Final = {
 
 Unschedulable is not listed, because an autoscaler may fix it at any age.
 """
-_KILLED: Final = (137, 143)
+_KILLED_EXIT_CODES: Final = (137, 143)
 _LONG_AGO: Final = datetime.min.replace(tzinfo=UTC)
 
 
@@ -56,7 +56,7 @@ class PodProblem(NamedTuple):
     reason: str
     """The reason as `kubectl get pods` shows it, such as ImagePullBackOff."""
     detail: str
-    lasts_from: datetime | None = None
+    permanent_from: datetime | None = None
     """The time from which only a user's change can fix the problem; None if it may go away by itself."""
     crashed_at: datetime | None = None
     """When the container last started, if it has crashed `MIN_CRASHES` times."""
@@ -89,7 +89,7 @@ another pod, as when only the primary's probe succeeds.
 """
 
 
-class Unready(NamedTuple):
+class UnreadyContainer(NamedTuple):
     """A container that is not ready, in a pod that was Ready until a fault."""
 
     pod: str
@@ -99,34 +99,36 @@ class Unready(NamedTuple):
     """The exit code, if the container has crashed."""
 
 
-def problem_of(pod: Pod) -> PodProblem | None:
+def find_pod_problem(pod: Pod) -> PodProblem | None:
     """Returns what keeps the pod from running, or None if it runs or is starting normally."""
-    for container in container_statuses(pod):
-        if problem := _of_container(pod, container):
+    for container in list_container_statuses(pod):
+        if problem := _find_container_problem(pod, container):
             return problem
     scheduled = _get_condition(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         reason, detail = scheduled.get("reason") or "Unschedulable", scheduled.get("message") or ""
-        return PodProblem(pod["metadata"]["name"], reason, detail[:LONGEST_DETAIL])
+        return PodProblem(pod["metadata"]["name"], reason, detail[:MAX_DETAIL_LENGTH])
     return None
 
 
-def first_problem(pods: Sequence[Pod]) -> PodProblem | None:
+def find_first_problem(pods: Sequence[Pod]) -> PodProblem | None:
     """Returns the first problem among the pods, ignoring those that have finished or are being replaced."""
-    return next(filter(None, map(problem_of, _staying(pods))), None)
+    return next(filter(None, map(find_pod_problem, _filter_remaining(pods))), None)
 
 
-def hopeless(pods: Sequence[Pod], waiting_since: datetime, now: datetime) -> list[PodProblem]:
+def find_permanent_problems(pods: Sequence[Pod], waiting_since: datetime, now: datetime) -> list[PodProblem]:
     """Returns the problems that waiting cannot fix. `pods` are all pods that may depend on each other."""
-    pods = _staying(pods)
-    problems = [problem_of(pod) for pod in pods if not _is_ready(pod)]
+    pods = _filter_remaining(pods)
+    problems = [find_pod_problem(pod) for pod in pods if not _is_ready(pod)]
     lasting = [
-        problem for problem in problems if problem and problem.lasts_from and problem.lasts_from <= now
+        problem
+        for problem in problems
+        if problem and problem.permanent_from and problem.permanent_from <= now
     ]
     if lasting or not problems:
         return lasting
     # A crash proves nothing while another pod may still come up, or if it was before the wait.
-    settled = max(map(_settled_at, pods))
+    settled = max(map(_get_settled_time, pods))
     counts_from = max(waiting_since, settled + DEPENDENCY_TIMEOUT)
     crashing = [
         problem
@@ -136,19 +138,19 @@ def hopeless(pods: Sequence[Pod], waiting_since: datetime, now: datetime) -> lis
     return crashing if len(crashing) == len(problems) else []
 
 
-def crashes(pods: Sequence[Pod]) -> tuple[Crash, ...]:
+def find_crashes(pods: Sequence[Pod]) -> tuple[Crash, ...]:
     """Returns the containers that are not ready, and that last ended by themselves or ran out of memory.
 
     A container in a crash loop is not always in back-off: it may just have been started again.
     """
     found = []
-    for pod in _staying(pods):
-        for container in container_statuses(pod):
+    for pod in _filter_remaining(pods):
+        for container in list_container_statuses(pod):
             ended = (container.get("state") or {}).get("terminated")
             ended = ended or (container.get("lastState") or {}).get("terminated")
             if container.get("ready") or not ended or ended.get("exitCode") is None:
                 continue
-            if ended["exitCode"] not in _KILLED or ended.get("reason") == "OOMKilled":
+            if ended["exitCode"] not in _KILLED_EXIT_CODES or ended.get("reason") == "OOMKilled":
                 found.append(Crash(pod["metadata"]["name"], container.get("name", ""), ended["exitCode"]))
     return tuple(found)
 
@@ -158,8 +160,8 @@ def describe_instability(pod: Pod, healed: datetime, now: datetime) -> str:
 
     Such a container can be ready between two crashes, so it has to outlive its previous instance.
     """
-    for spec in containers_of(pod):
-        status = container_status(pod, spec["name"])
+    for spec in list_containers(pod):
+        status = get_container_status(pod, spec["name"])
         state = status.get("state") or {}
         ended = state.get("terminated") or (status.get("lastState") or {}).get("terminated")
         if not ended:
@@ -180,29 +182,29 @@ def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta
         lifetime = parse_time(finished) - parse_time(ended.get("startedAt") or finished)
         return MIN_UPTIME + min(lifetime, MAX_CRASH_INTERVAL)
     # Before the heal, a signal or a clean exit was the fault's doing.
-    return timedelta() if ended.get("exitCode") in (0, *_KILLED) else MIN_UPTIME
+    return timedelta() if ended.get("exitCode") in (0, *_KILLED_EXIT_CODES) else MIN_UPTIME
 
 
-def ready_pods(pods: Sequence[Pod]) -> set[str]:
+def find_ready_pods(pods: Sequence[Pod]) -> set[str]:
     return {pod["metadata"]["name"] for pod in pods if _is_ready(pod)}
 
 
-def unready_since(
+def find_newly_unready(
     pods: Sequence[Pod], onset: datetime, healed: datetime, now: datetime, standbys: Set[str] = frozenset()
-) -> tuple[Unready, ...]:
+) -> tuple[UnreadyContainer, ...]:
     """Returns the unready containers of the pods that have stopped being Ready since `onset`.
 
     `standbys` names the pods that were not Ready before `onset`.
     """
-    handed_over = bool(standbys & ready_pods(pods))
+    handed_over = bool(standbys & find_ready_pods(pods))
     unready = []
-    for pod in _staying(pods):
-        lost_at = _readiness_lost_at(pod)
+    for pod in _filter_remaining(pods):
+        lost_at = _find_readiness_loss_time(pod)
         if lost_at is None or lost_at < onset - _ROUNDING:
             continue
-        exit_codes = {crash.container: crash.exit_code for crash in crashes([pod])}
-        for spec in containers_of(pod):
-            name, status = spec["name"], container_status(pod, spec["name"])
+        exit_codes = {crash.container: crash.exit_code for crash in find_crashes([pod])}
+        for spec in list_containers(pod):
+            name, status = spec["name"], get_container_status(pod, spec["name"])
             if status.get("ready"):
                 continue
             started = ((status.get("state") or {}).get("running") or {}).get("startedAt")
@@ -215,12 +217,14 @@ def unready_since(
                 state = "standby"
             else:
                 waited = now - max(healed, lost_at, parse_time(started))
-                state = "stuck" if waited >= READY_TIMEOUT + _probe_delay(spec, status) else "starting"
-            unready.append(Unready(pod["metadata"]["name"], name, state, exit_codes.get(name)))
+                state = (
+                    "stuck" if waited >= READY_TIMEOUT + _compute_probe_delay(spec, status) else "starting"
+                )
+            unready.append(UnreadyContainer(pod["metadata"]["name"], name, state, exit_codes.get(name)))
     return tuple(unready)
 
 
-def _readiness_lost_at(pod: Pod) -> datetime | None:
+def _find_readiness_loss_time(pod: Pod) -> datetime | None:
     """Returns when the pod stopped being Ready, or None if it is Ready or never was.
 
     A pod that never was Ready has a condition that is as old as its start.
@@ -229,11 +233,11 @@ def _readiness_lost_at(pod: Pod) -> datetime | None:
     if not since or _is_ready(pod):
         return None
     started = pod["status"].get("startTime")
-    started_at = parse_time(started) if started else _created_at(pod)
+    started_at = parse_time(started) if started else _get_creation_time(pod)
     return parse_time(since) if parse_time(since) > started_at + _ROUNDING else None
 
 
-def _probe_delay(spec: Mapping[str, Any], status: Mapping[str, Any]) -> timedelta:
+def _compute_probe_delay(spec: Mapping[str, Any], status: Mapping[str, Any]) -> timedelta:
     """Returns the time that a container's probes allow it for starting, or need to find it ready."""
     rounds = {"readinessProbe": ("successThreshold", 1)}
     if not status.get("started"):
@@ -247,39 +251,43 @@ def _probe_delay(spec: Mapping[str, Any], status: Mapping[str, Any]) -> timedelt
     )
 
 
-def _of_container(pod: Pod, container: Mapping[str, Any]) -> PodProblem | None:
+def _find_container_problem(pod: Pod, container: Mapping[str, Any]) -> PodProblem | None:
     state = container.get("state") or {}
     waiting, ended = state.get("waiting") or {}, state.get("terminated") or {}
     reason, detail = waiting.get("reason"), waiting.get("message") or ""
     if reason == "CrashLoopBackOff":
-        return _crash(pod, container, (container.get("lastState") or {}).get("terminated") or {})
+        return _describe_crash(pod, container, (container.get("lastState") or {}).get("terminated") or {})
     if ended.get("exitCode") and container.get("restartCount"):
-        return _crash(pod, container, ended)  # Kubelet reports the back-off late, or not at all.
+        return _describe_crash(pod, container, ended)  # Kubelet reports the back-off late, or not at all.
     if reason is None or reason in _STARTING:
         return None
     timeout_s = _TIMEOUT_S.get(reason)
     if reason in _PULL_FAILED and any(text in detail for text in _NO_SUCH_IMAGE):
         timeout_s = 0
-    lasts_from = None if timeout_s is None else _created_at(pod) + timedelta(seconds=timeout_s)
-    return PodProblem(pod["metadata"]["name"], reason, _masked(pod, detail)[:LONGEST_DETAIL], lasts_from)
+    lasts_from = None if timeout_s is None else _get_creation_time(pod) + timedelta(seconds=timeout_s)
+    return PodProblem(
+        pod["metadata"]["name"], reason, _mask_message(pod, detail)[:MAX_DETAIL_LENGTH], lasts_from
+    )
 
 
-def _masked(pod: Pod, message: str) -> str:
+def _mask_message(pod: Pod, message: str) -> str:
     """Masks a container's message, which may repeat a secret from its variables or arguments."""
-    return Secrets(pod.get("spec")).masker.mask(message) if message else ""
+    return ManifestSecrets(pod.get("spec")).masker.mask(message) if message else ""
 
 
-def _crash(pod: Pod, container: Mapping[str, Any], ended: Mapping[str, Any]) -> PodProblem:
+def _describe_crash(pod: Pod, container: Mapping[str, Any], ended: Mapping[str, Any]) -> PodProblem:
     metadata, name = pod["metadata"], container.get("name", "")
     code, out_of_memory = ended.get("exitCode"), ended.get("reason") == "OOMKilled"
     ending = "ended" if code is None else f"exited with code {code}"
-    last_line = _masked(pod, (ended.get("message") or "").strip()).rpartition("\n")[2][:LONGEST_DETAIL]
+    last_line = _mask_message(pod, (ended.get("message") or "").strip()).rpartition("\n")[2][
+        :MAX_DETAIL_LENGTH
+    ]
     if cause := "out of memory" if out_of_memory else last_line:
         ending += f" ({cause})"
     logs = f"kubectl -n {metadata.get('namespace')} logs {metadata['name']} -c {name} --previous"
     # A fault or a probe may have killed it.
-    by_itself = out_of_memory or code not in _KILLED
-    in_crash_loop = container.get("restartCount", 0) + 1 >= CRASHES
+    by_itself = out_of_memory or code not in _KILLED_EXIT_CODES
+    in_crash_loop = container.get("restartCount", 0) + 1 >= MIN_CRASHES
     # A container that could not be started has no start time, or that of 1970.
     attempt = ended.get("finishedAt" if ended.get("reason") == "StartError" else "startedAt")
     crashed_at = parse_time(attempt) if attempt and by_itself and in_crash_loop else None
@@ -287,7 +295,7 @@ def _crash(pod: Pod, container: Mapping[str, Any], ended: Mapping[str, Any]) -> 
     return PodProblem(metadata["name"], "CrashLoopBackOff", detail, crashed_at=crashed_at)
 
 
-def _staying(pods: Sequence[Pod]) -> list[Pod]:
+def _filter_remaining(pods: Sequence[Pod]) -> list[Pod]:
     """Returns the pods that are not finished, terminating, or being replaced by a rollout, which may fix
     them.
     """
@@ -297,7 +305,7 @@ def _staying(pods: Sequence[Pod]) -> list[Pod]:
         if not pod["metadata"].get("deletionTimestamp")
         and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
     ]
-    old = superseded(live)
+    old = find_superseded_pods(live)
     return [pod for pod in live if pod["metadata"]["name"] not in old]
 
 
@@ -310,12 +318,12 @@ def _is_ready(pod: Pod) -> bool:
     return _get_condition(pod, "Ready").get("status") == "True"
 
 
-def _created_at(pod: Pod) -> datetime:
+def _get_creation_time(pod: Pod) -> datetime:
     created = pod["metadata"].get("creationTimestamp")
     return parse_time(created) if created else _LONG_AGO
 
 
-def _settled_at(pod: Pod) -> datetime:
+def _get_settled_time(pod: Pod) -> datetime:
     """Returns when the pod became Ready, or when it was created if it is not Ready."""
     since = _get_condition(pod, "Ready").get("lastTransitionTime")
-    return parse_time(since) if since and _is_ready(pod) else _created_at(pod)
+    return parse_time(since) if since and _is_ready(pod) else _get_creation_time(pod)

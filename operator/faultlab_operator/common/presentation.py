@@ -4,9 +4,14 @@ from typing import Final, Literal
 
 from faultlab.contract.lesson import Figure, Summary
 from faultlab.contract.run import CheckRecord, ServiceRecord, VerdictDocument
-from faultlab_operator.common.formatting import milliseconds, number, percent, quantity
+from faultlab_operator.common.formatting import (
+    format_milliseconds,
+    format_number,
+    format_percent,
+    format_quantity,
+)
 
-TILES: Final = 6
+MAX_TILES: Final = 6
 """How many of a summary's figures are shown at the top."""
 REMEDIES_HEADING: Final = "What prevents it"
 
@@ -14,47 +19,49 @@ CheckState = Literal["pass", "shown", "prevented", "fail", "unknown"]
 Harm = Literal["", "shown", "broken"]
 
 
-def check_state(check: CheckRecord) -> CheckState:
+def get_check_state(check: CheckRecord) -> CheckState:
     """Returns a check's result. A passed check of an expected anomaly is `shown` or `prevented` instead."""
     if check.result != "pass" or check.anomaly is None:
         return check.result
     return "prevented" if check.prevented_by else "shown"
 
 
-def harm_of(figure: Figure, lesson: Summary) -> Harm:
+def classify_harm(figure: Figure, summary: Summary) -> Harm:
     """Returns how to colour a figure: `broken` (red) for damage in a Fail, `shown` (amber) for other damage.
 
     Returns "" for a figure that shows no damage.
     """
     if not (figure.harm and figure.value > 0):
         return ""
-    return "broken" if lesson.tone == "broken" else "shown"
+    return "broken" if summary.tone == "broken" else "shown"
 
 
-def recovery(service: ServiceRecord) -> str:
+def format_recovery(service: ServiceRecord) -> str:
     """Formats how long a service took to return to normal. Call it only if the run measured that."""
     if service.recovery_ms is None:
         return "not recovered"
-    return quantity(service.recovery_ms, "ms") if service.recovery_ms else "at once"
+    return format_quantity(service.recovery_ms, "ms") if service.recovery_ms else "at once"
 
 
-def statistics(verdict: VerdictDocument, lesson: Summary) -> list[tuple[str, str]]:
+def list_statistics(verdict: VerdictDocument, summary: Summary) -> list[tuple[str, str]]:
     """Returns the run's general numbers as (label, text), without unknown ones and those in the summary."""
     if verdict.service is not None:
-        return [] if verdict.service.recovered is None else [("recovery", recovery(verdict.service))]
+        return [] if verdict.service.recovered is None else [("recovery", format_recovery(verdict.service))]
     counts = verdict.operations
     rows = [("operations", f"{counts.ok:,} ok, {counts.fail:,} failed, {counts.info:,} unknown")]
     if verdict.served is not None:
-        rows.append(("load served", f"{percent(verdict.served)}; the rest was refused for lack of capacity"))
+        rows.append(
+            ("load served", f"{format_percent(verdict.served)}; the rest was refused for lack of capacity")
+        )
     if verdict.leader_before or verdict.leader_after:
         rows.append((verdict.leader_title, f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"))
     if verdict.terms:
         rows.append(("terms", ", ".join(map(str, verdict.terms))))
-    summary_figures = {figure.name for figure in lesson.figures}
+    summary_figures = {figure.name for figure in summary.figures}
     if verdict.failover_ms is not None and "failover" not in summary_figures:
-        rows.append(("failover", milliseconds(verdict.failover_ms)))
+        rows.append(("failover", format_milliseconds(verdict.failover_ms)))
     if verdict.unavailability_ms is not None and "longestOutage" not in summary_figures:
-        rows.append(("unavailability", milliseconds(verdict.unavailability_ms)))
+        rows.append(("unavailability", format_milliseconds(verdict.unavailability_ms)))
     if verdict.lost_writes and "writesLost" not in summary_figures:
-        rows.append(("lost writes", number(verdict.lost_writes)))
+        rows.append(("lost writes", format_number(verdict.lost_writes)))
     return rows

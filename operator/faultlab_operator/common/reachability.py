@@ -21,7 +21,7 @@ class Reachability:
         that the system needs no majority.
         """
         self.members = tuple(members)
-        self.by_majority = voters is None or bool(voters)
+        self.needs_majority = voters is None or bool(voters)
         self.voters = tuple(voters or members)
         self.quorum = len(self.voters) // 2 + 1
         known = frozenset(self.members)
@@ -35,7 +35,7 @@ class Reachability:
             self._apart[edge.source].add(edge.target)
 
     @property
-    def whole(self) -> bool:
+    def is_fully_connected(self) -> bool:
         """Whether nothing is cut between the members."""
         return not self.edges
 
@@ -44,24 +44,24 @@ class Reachability:
         unheard = self._unheard.get(member, ())
         return tuple(other for other in self.members if other in unheard)
 
-    def reached_by(self, member: str) -> tuple[str, ...]:
+    def list_connected(self, member: str) -> tuple[str, ...]:
         """Returns the member itself and all members that have two-way connectivity with it."""
         apart = self._apart.get(member, ())
         return tuple(other for other in self.members if other not in apart)
 
-    def votes(self, member: str) -> int:
+    def count_votes(self, member: str) -> int:
         """Returns the number of voters that the member can reach, itself included."""
-        return len(set(self.reached_by(member)) & set(self.voters))
+        return len(set(self.list_connected(member)) & set(self.voters))
 
     def can_lead(self, member: str) -> bool:
-        return self.votes(member) >= self.quorum
+        return self.count_votes(member) >= self.quorum
 
-    def groups(self) -> tuple[tuple[str, ...], ...] | None:
+    def find_groups(self) -> tuple[tuple[str, ...], ...] | None:
         """Returns the members in groups that are fully connected inside, and fully cut off from each other.
 
         Returns None if the partition has no such groups, as with a bridge, a ring or a one-way cut.
         """
-        candidates = dict.fromkeys(self.reached_by(member) for member in self.members)
+        candidates = dict.fromkeys(self.list_connected(member) for member in self.members)
         if sum(len(group) for group in candidates) != len(self.members):
             return None
         for group in candidates:

@@ -13,9 +13,9 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MICROSECOND = timedelta(microseconds=1)
 
 
-def format_time(moment: datetime) -> str:
+def format_time(timestamp: datetime) -> str:
     """Formats a time for the wire: `2026-01-31T12:00:00.000001Z`. The microseconds are always written."""
-    return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return timestamp.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def parse_time(text: str) -> datetime:
@@ -26,16 +26,16 @@ def parse_time(text: str) -> datetime:
     return timestamp.astimezone(UTC)
 
 
-def wall_ns(text: str) -> int:
+def parse_wall_ns(text: str) -> int:
     """Parses an RFC 3339 time into nanoseconds since the epoch, exact to the microsecond."""
     return (parse_time(text) - _EPOCH) // _MICROSECOND * 1000
 
 
-def from_wall_ns(nanoseconds: int) -> str:
+def format_wall_ns(nanoseconds: int) -> str:
     """Formats nanoseconds since the epoch as an RFC 3339 time with microseconds."""
     return format_time(_EPOCH + timedelta(microseconds=nanoseconds // 1000))
 
 
-def load_start_wall_ns(load: LoadStatus) -> int:
+def compute_load_start_ns(load: LoadStatus) -> int:
     """Returns when the history's `time` was 0, in nanoseconds since the epoch on the load's wall clock."""
-    return wall_ns(load.wall_time) - (load.monotonic_ns - load.started_at_monotonic_ns)
+    return parse_wall_ns(load.wall_time) - (load.monotonic_ns - load.started_at_monotonic_ns)

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 
 MAX_NAMED: Final = 12
 """More pods than this are counted instead of named."""
@@ -12,7 +12,7 @@ _EXAMPLES: Final = 3
 _MAX_WORKLOADS: Final = 6
 
 
-def by_workload(pods: Iterable[str], workloads: Mapping[str, str]) -> dict[str, list[str]]:
+def group_by_workload(pods: Iterable[str], workloads: Mapping[str, str]) -> dict[str, list[str]]:
     """Groups the pods by workload, in the order of the workloads' names.
 
     `workloads` maps each pod to its own.
@@ -23,22 +23,22 @@ def by_workload(pods: Iterable[str], workloads: Mapping[str, str]) -> dict[str, 
     return {name: groups[name] for name in sorted(groups, key=lambda name: (name == NO_WORKLOAD, name))}
 
 
-def few(pods: Sequence[str]) -> list[str]:
+def abbreviate_names(pods: Sequence[str]) -> list[str]:
     """Returns the pods' names or, if there are many, the first few and an entry such as `97 more`."""
     if len(pods) <= MAX_NAMED:
         return list(pods)
     return [*pods[:_EXAMPLES], f"{len(pods) - _EXAMPLES} more"]
 
 
-def pods_in_words(pods: Sequence[str], workloads: Mapping[str, str]) -> str:
+def summarize_pods(pods: Sequence[str], workloads: Mapping[str, str]) -> str:
     """Names pods briefly: `web-0 and web-1`, `40 pods of web` or `100 pods (34 of api and 66 of web)`."""
-    groups = by_workload(pods, workloads)
+    groups = group_by_workload(pods, workloads)
     groups.pop(NO_WORKLOAD, None)
     if len(pods) <= MAX_NAMED or not groups:
-        return names(few(pods))
+        return join_names(abbreviate_names(pods))
     counts = {name: len(group) for name, group in list(groups.items())[:_MAX_WORKLOADS]}
     others = len(pods) - sum(counts.values())
     if len(counts) == 1 and not others:
         return f"{len(pods)} pods of {next(iter(counts))}"
     parts = [f"{count} of {name}" for name, count in counts.items()]
-    return f"{len(pods)} pods ({names([*parts, f'{others} more'] if others else parts)})"
+    return f"{len(pods)} pods ({join_names([*parts, f'{others} more'] if others else parts)})"

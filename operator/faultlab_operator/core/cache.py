@@ -56,7 +56,7 @@ class Cache:
         key = key_of(obj)
         known = self._objects.setdefault(key.kind, {})
         before = known.get((key.namespace, key.name))
-        if before is not None and _older(obj, before):
+        if before is not None and _is_older(obj, before):
             return
         known[key.namespace, key.name] = obj
         if before is None or before["metadata"].get("resourceVersion") != obj["metadata"].get(
@@ -86,7 +86,7 @@ class Cache:
             listener(key, before, now)
 
 
-def _older(candidate: Object, known: Object) -> bool:
+def _is_older(candidate: Object, known: Object) -> bool:
     """Returns whether `candidate` is an earlier version of the same object as `known`."""
     new, old = candidate["metadata"], known["metadata"]
     if new.get("uid") != old.get("uid"):

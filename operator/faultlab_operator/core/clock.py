@@ -25,9 +25,9 @@ class SystemClock:
         return time.monotonic()
 
 
-def rfc3339(moment: datetime) -> str:
+def format_rfc3339(timestamp: datetime) -> str:
     """Formats a time in UTC with microseconds, the form that all of the lab's documents use."""
-    return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return timestamp.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def parse_rfc3339(text: str) -> datetime:

@@ -12,7 +12,7 @@ _AGE: Final = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,3})?)(s|m|h|d)")
 _UNIT_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
 
 
-def whole_number(environ: Mapping[str, str], name: str, default: int, minimum: int, maximum: int) -> int:
+def read_int(environ: Mapping[str, str], name: str, default: int, minimum: int, maximum: int) -> int:
     """Reads an integer variable; returns `default` if it is not set.
 
     Raises BadSetting if it is out of range.
@@ -27,7 +27,7 @@ def whole_number(environ: Mapping[str, str], name: str, default: int, minimum: i
     )
 
 
-def one_of(environ: Mapping[str, str], name: str, choices: Sequence[str]) -> str:
+def read_choice(environ: Mapping[str, str], name: str, choices: Sequence[str]) -> str:
     """Reads a variable that must be one of `choices`; returns "" if it is not set. Raises BadSetting."""
     text = environ.get(name) or ""
     if text and text not in choices:
@@ -35,12 +35,12 @@ def one_of(environ: Mapping[str, str], name: str, choices: Sequence[str]) -> str
     return text
 
 
-def port(environ: Mapping[str, str], name: str, default: int) -> int:
+def read_port(environ: Mapping[str, str], name: str, default: int) -> int:
     """Reads a variable that holds a TCP port. Raises BadSetting."""
-    return whole_number(environ, name, default, 1, 65535)
+    return read_int(environ, name, default, 1, 65535)
 
 
-def size_bytes(environ: Mapping[str, str], name: str, default: str, minimum: str) -> int:
+def read_size_bytes(environ: Mapping[str, str], name: str, default: str, minimum: str) -> int:
     """Reads a size written as a number or as a Kubernetes quantity (`500M`, `2Gi`). Raises BadSetting."""
     # The import takes half a second. Simulations have no such settings, and need not wait for it.
     from kubernetes.utils.quantity import parse_quantity
@@ -56,17 +56,17 @@ def size_bytes(environ: Mapping[str, str], name: str, default: str, minimum: str
     return int(size)
 
 
-def age_s(environ: Mapping[str, str], name: str, default: str, minimum: str) -> float:
+def read_age_s(environ: Mapping[str, str], name: str, default: str, minimum: str) -> float:
     """Reads a duration with a unit (`90m`, `720h`, `30d`), and returns it in seconds. Raises BadSetting."""
     text = environ.get(name) or default
-    seconds = _seconds(text)
-    min_seconds = _seconds(minimum)
+    seconds = _parse_age_s(text)
+    min_seconds = _parse_age_s(minimum)
     if seconds is None or min_seconds is None or seconds < min_seconds:
         raise BadSetting(f"{name} is {text!r}: write a time of at least {minimum}, such as {default} or 720h")
     return seconds
 
 
-def base_url(environ: Mapping[str, str], name: str) -> str:
+def read_base_url(environ: Mapping[str, str], name: str) -> str:
     """Reads a URL for browsers, without a trailing slash; empty if it is not set. Raises BadSetting."""
     text = (environ.get(name) or "").rstrip("/")
     if not text:
@@ -81,7 +81,7 @@ def base_url(environ: Mapping[str, str], name: str) -> str:
     return text
 
 
-def _seconds(text: str) -> float | None:
+def _parse_age_s(text: str) -> float | None:
     """Returns the seconds in a text such as `1h30m`, or None if the text has another form."""
     parts = list(_AGE.finditer(text))
     if not parts or "".join(part[0] for part in parts) != text:

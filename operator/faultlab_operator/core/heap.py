@@ -6,7 +6,7 @@ from typing import Final
 
 FIRST_TRIM_S: Final = 5.0
 """The delay of the first trim, by which the first lists and kopf's API discovery have left their garbage."""
-TRIM_S: Final = 60.0
+TRIM_INTERVAL_S: Final = 60.0
 
 
 def trim() -> None:
@@ -24,4 +24,4 @@ async def keep_trimmed() -> None:
     await asyncio.sleep(FIRST_TRIM_S)
     while True:
         trim()
-        await asyncio.sleep(TRIM_S)
+        await asyncio.sleep(TRIM_INTERVAL_S)

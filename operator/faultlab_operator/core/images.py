@@ -29,7 +29,7 @@ class PullPolicies:
     configured: str = ""
     """The administrator's choice for `lab_image`; empty if there is none."""
 
-    def of(self, image: str) -> str:
+    def for_image(self, image: str) -> str:
         """Returns the image's pull policy.
 
         The configured policy applies to `lab_image`. If that is in the default repository, the policy applies

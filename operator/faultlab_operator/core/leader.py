@@ -16,7 +16,7 @@ DURATION_S: Final = 5
 """Another process may take the lock after this long without a renewal."""
 MARGIN_S: Final = 1.0
 """The holder stops this much earlier, so that its requests in flight have time to arrive."""
-LONGEST_S: Final = 60
+MAX_DURATION_S: Final = 60
 """The longest lease duration that is accepted from another process's record."""
 RENEW_S: Final = 1.0
 """The renewal interval."""
@@ -25,7 +25,7 @@ POLL_S: Final = 0.5
 
 
 @dataclass(frozen=True, slots=True)
-class Record:
+class LeaseRecord:
     """The contents of a Lease's spec; `version` is its resourceVersion."""
 
     holder: str
@@ -47,62 +47,62 @@ class Election:
         self.identity = identity
         self._duration_s = duration_s
         self._margin_s = margin_s
-        self._seen: Record | None = None
-        self._seen_at = 0.0
+        self._last_record: LeaseRecord | None = None
+        self._record_changed_at = 0.0
         self._held_until = float("-inf")
 
     @property
-    def seen(self) -> Record | None:
+    def last_record(self) -> LeaseRecord | None:
         """The record that this process last read or wrote; None if it knows of no Lease."""
-        return self._seen
+        return self._last_record
 
-    def held(self, now: float) -> bool:
+    def is_held(self, now: float) -> bool:
         """Returns whether this process holds the lock."""
         return now < self._held_until
 
-    def lost(self) -> bool:
+    def is_lost(self) -> bool:
         """Returns whether the last known record does not name this process as the holder."""
-        return self._seen is not None and self._seen.holder != self.identity
+        return self._last_record is not None and self._last_record.holder != self.identity
 
-    def see(self, record: Record | None, now: float) -> None:
+    def on_read(self, record: LeaseRecord | None, now: float) -> None:
         """Notes the record that was just read from the API server. None means that there is no Lease."""
-        if record != self._seen:
-            self._seen, self._seen_at = record, now
-        if self.lost():
+        if record != self._last_record:
+            self._last_record, self._record_changed_at = record, now
+        if self.is_lost():
             self._held_until = float("-inf")
 
-    def wrote(self, record: Record, sent_at: float, now: float) -> None:
+    def on_written(self, record: LeaseRecord, sent_at: float, now: float) -> None:
         """Notes that the API server accepted `record`, which this process had sent at `sent_at`."""
-        self.see(record, now)
+        self.on_read(record, now)
         if record.holder == self.identity:
             self._held_until = sent_at + self._duration_s - self._margin_s
         else:
             self._held_until = float("-inf")
 
-    def pause(self, now: float) -> float:
+    def compute_wait_s(self, now: float) -> float:
         """Returns the seconds until this process may take or renew the lock, or 0 if it may do so now."""
-        if self._seen is None or self._seen.holder in ("", self.identity):
+        if self._last_record is None or self._last_record.holder in ("", self.identity):
             return 0.0
-        timeout_s = max(self._duration_s, min(self._seen.duration_s, LONGEST_S))
-        return max(0.0, self._seen_at + timeout_s - now)
+        timeout_s = max(self._duration_s, min(self._last_record.duration_s, MAX_DURATION_S))
+        return max(0.0, self._record_changed_at + timeout_s - now)
 
-    def claim(self, wall: str) -> Record:
+    def build_claim(self, wall_time: str) -> LeaseRecord:
         """Returns the record that takes or renews the lock. Write it only when `compute_wait_s` returns 0."""
-        if self._seen is not None and self._seen.holder == self.identity:
-            return replace(self._seen, renewed_at=wall, duration_s=self._duration_s)
-        return Record(
+        if self._last_record is not None and self._last_record.holder == self.identity:
+            return replace(self._last_record, renewed_at=wall_time, duration_s=self._duration_s)
+        return LeaseRecord(
             holder=self.identity,
             duration_s=self._duration_s,
-            acquired_at=wall,
-            renewed_at=wall,
-            transitions=0 if self._seen is None else self._seen.transitions + 1,
-            version="" if self._seen is None else self._seen.version,
+            acquired_at=wall_time,
+            renewed_at=wall_time,
+            transitions=0 if self._last_record is None else self._last_record.transitions + 1,
+            version="" if self._last_record is None else self._last_record.version,
         )
 
-    def resignation(self, wall: str) -> Record | None:
+    def build_release(self, wall_time: str) -> LeaseRecord | None:
         """Returns the record that releases the lock for a successor, or None if this process is not the
         holder.
         """
-        if self._seen is None or self._seen.holder != self.identity:
+        if self._last_record is None or self._last_record.holder != self.identity:
             return None
-        return replace(self._seen, holder="", renewed_at=wall)
+        return replace(self._last_record, holder="", renewed_at=wall_time)

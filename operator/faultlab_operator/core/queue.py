@@ -27,7 +27,7 @@ MIN_INTERVAL_S: Final = 0.05
 BACKOFF_S: Final = (0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
 """The retry delays after consecutive failures of one key; the last one repeats."""
 
-PARALLEL: Final = 16
+MAX_CONCURRENT_RECONCILES: Final = 16
 """How many keys are reconciled at once. Further keys wait for a free slot."""
 
 
@@ -74,18 +74,18 @@ class WorkQueue:
         self._heap: list[tuple[float, int, Key]] = []
         self._order = itertools.count()
         self._running: dict[Key, asyncio.Task[None]] = {}
-        self._started: dict[Key, float] = {}
+        self._last_started_at: dict[Key, float] = {}
         self._failures: dict[Key, int] = {}
-        self.ended: Counter[tuple[str, str]] = Counter()
+        self.outcome_counts: Counter[tuple[str, str]] = Counter()
         """The number of finished reconciles, by kind and outcome (`ok` or `error`)."""
-        self.took_s: defaultdict[str, float] = defaultdict(float)
+        self.total_duration_s: defaultdict[str, float] = defaultdict(float)
         """The total time spent in reconciles, by kind."""
         self._changed = asyncio.Event()
-        self._places = asyncio.Semaphore(PARALLEL)
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_RECONCILES)
 
     def wake(self, key: Key, after: float = 0.0) -> None:
         """Schedules `key` in `after` seconds, unless it is already due sooner."""
-        last_start = self._started.get(key)
+        last_start = self._last_started_at.get(key)
         due_at = self._clock.monotonic() + after
         if last_start is not None:
             due_at = max(due_at, last_start + MIN_INTERVAL_S)
@@ -118,8 +118,10 @@ class WorkQueue:
         Returns the seconds until the next key is due, or None if no key is waiting.
         """
         now = self._clock.monotonic()
-        if len(self._started) > 1024:
-            self._started = {key: at for key, at in self._started.items() if at > now - MIN_INTERVAL_S}
+        if len(self._last_started_at) > 1024:
+            self._last_started_at = {
+                key: at for key, at in self._last_started_at.items() if at > now - MIN_INTERVAL_S
+            }
         while self._heap:
             at, _, key = self._heap[0]
             if self._due.get(key) != at:
@@ -134,7 +136,7 @@ class WorkQueue:
             del self._due[key]
             reconciler = reconcilers.get(key.kind)
             if reconciler is not None:
-                self._started[key] = now
+                self._last_started_at[key] = now
                 self._running[key] = asyncio.create_task(self._reconcile(key, reconciler), name=str(key))
         return None
 
@@ -142,8 +144,8 @@ class WorkQueue:
         """Runs one reconcile, and schedules the next: as the reconciler requested, or with backoff."""
         requeue_after_s: float | None = None
         try:
-            async with self._places:
-                requeue_after_s = await self._timed(key, reconciler)
+            async with self._slots:
+                requeue_after_s = await self._reconcile_with_metrics(key, reconciler)
             self._failures.pop(key, None)
         except asyncio.CancelledError:
             raise
@@ -157,7 +159,7 @@ class WorkQueue:
                 type(error).__name__,
                 error,
                 requeue_after_s,
-                exc_info=log.isEnabledFor(logging.DEBUG) or not _expected(error),
+                exc_info=log.isEnabledFor(logging.DEBUG) or not _is_expected(error),
             )
         finally:
             self._running.pop(key, None)
@@ -168,17 +170,17 @@ class WorkQueue:
         if requeue_after_s is not None:
             self.wake(key, requeue_after_s)
 
-    async def _timed(self, key: Key, reconciler: Reconciler) -> float | None:
+    async def _reconcile_with_metrics(self, key: Key, reconciler: Reconciler) -> float | None:
         began_s, outcome = self._clock.monotonic(), "error"
         try:
             requeue_after_s = await reconciler.reconcile(key)
             outcome = "ok"
             return requeue_after_s
         finally:
-            self.ended[key.kind, outcome] += 1
-            self.took_s[key.kind] += self._clock.monotonic() - began_s
+            self.outcome_counts[key.kind, outcome] += 1
+            self.total_duration_s[key.kind] += self._clock.monotonic() - began_s
 
 
-def _expected(error: Exception) -> bool:
+def _is_expected(error: Exception) -> bool:
     """Returns whether the error's message says enough, so that it is logged without a traceback."""
     return isinstance(error, OperatorError | TimeoutError | OSError)

@@ -8,7 +8,14 @@ from pathlib import Path
 from typing import Self
 from uuid import uuid4
 
-from faultlab_operator.core.environment import age_s, base_url, one_of, port, size_bytes, whole_number
+from faultlab_operator.core.environment import (
+    read_age_s,
+    read_base_url,
+    read_choice,
+    read_int,
+    read_port,
+    read_size_bytes,
+)
 from faultlab_operator.core.images import DEFAULT_IMAGE, PULL_POLICIES, PullPolicies
 
 _SERVICE_ACCOUNT_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
@@ -20,7 +27,7 @@ class Settings:
 
     namespace: str = "faultlab-system"
     """The namespace of the operator and the agents."""
-    identity: str = field(default_factory=lambda: _identity({}))
+    identity: str = field(default_factory=lambda: _build_identity({}))
     """This process's identity in the leader lock. A restarted container keeps it, so it does not wait for its
     own lock."""
     watch_namespaces: tuple[str, ...] = ()
@@ -54,11 +61,11 @@ class Settings:
     """
 
     @property
-    def pulls(self) -> PullPolicies:
+    def pull_policies(self) -> PullPolicies:
         return PullPolicies(self.image, self.image_pull_policy)
 
     @property
-    def seen_namespaces(self) -> tuple[str, ...]:
+    def visible_namespaces(self) -> tuple[str, ...]:
         """The namespaces to watch and list: the served ones and that of the agents. Empty means all."""
         if not self.watch_namespaces:
             return ()
@@ -79,25 +86,25 @@ class Settings:
         watched = tuple(name for name in environ.get("FAULTLAB_NAMESPACES", "").split(",") if name)
         return cls(
             namespace=namespace or "faultlab-system",
-            identity=_identity(environ),
+            identity=_build_identity(environ),
             watch_namespaces=watched,
             image=environ.get("FAULTLAB_IMAGE") or DEFAULT_IMAGE,
-            image_pull_policy=one_of(environ, "FAULTLAB_IMAGE_PULL_POLICY", PULL_POLICIES),
+            image_pull_policy=read_choice(environ, "FAULTLAB_IMAGE_PULL_POLICY", PULL_POLICIES),
             world=environ.get("FAULTLAB_WORLD") or "kubernetes",
             data_dir=Path(environ.get("FAULTLAB_DATA_DIR") or "/data"),
-            pages_url=base_url(environ, "FAULTLAB_PAGES_URL"),
-            locust_url=base_url(environ, "FAULTLAB_LOCUST_URL"),
-            http_port=port(environ, "FAULTLAB_HTTP_PORT", 8080),
-            locust_port=port(environ, "FAULTLAB_LOCUST_PORT", 8089),
-            keep_runs=whole_number(environ, "FAULTLAB_KEEP_RUNS", 100, 1, 10_000),
-            keep_bytes=size_bytes(environ, "FAULTLAB_KEEP_BYTES", "2Gi", "1Mi"),
+            pages_url=read_base_url(environ, "FAULTLAB_PAGES_URL"),
+            locust_url=read_base_url(environ, "FAULTLAB_LOCUST_URL"),
+            http_port=read_port(environ, "FAULTLAB_HTTP_PORT", 8080),
+            locust_port=read_port(environ, "FAULTLAB_LOCUST_PORT", 8089),
+            keep_runs=read_int(environ, "FAULTLAB_KEEP_RUNS", 100, 1, 10_000),
+            keep_bytes=read_size_bytes(environ, "FAULTLAB_KEEP_BYTES", "2Gi", "1Mi"),
             scenarios_dir=Path(folder) if (folder := environ.get("FAULTLAB_SCENARIOS")) else None,
-            keep_age_s=age_s(environ, "FAULTLAB_KEEP_AGE", "30d", "1m"),
+            keep_age_s=read_age_s(environ, "FAULTLAB_KEEP_AGE", "30d", "1m"),
             single_user=environ.get("FAULTLAB_SINGLE_USER") == "true",
         )
 
 
-def _identity(environ: Mapping[str, str]) -> str:
+def _build_identity(environ: Mapping[str, str]) -> str:
     """Returns the identity for the leader lock: the pod's name and uid, or a new one outside a pod."""
     name = environ.get("POD_NAME") or socket.gethostname()
     return f"{name}_{environ.get('POD_UID') or uuid4()}"

@@ -5,13 +5,19 @@ from collections.abc import Iterator, Sequence
 from faultlab.course.mechanism import Cell, Lane, Panel, Table, Timeline, Tone, make_row
 from faultlab.history.operations import CAS_MISMATCH
 from faultlab_operator.common.formatting import format_count
-from faultlab_operator.course.followed_key import is_of_a_store
+from faultlab_operator.course.followed_key import has_store_history
 from faultlab_operator.judge.lost_writes import check_durability
-from faultlab_operator.systems.course import HEAL_NS, FinishedRun
-from faultlab_operator.systems.course_lanes import end_of, ended_ns, span, spans_of, timeline
+from faultlab_operator.systems.course import HEAL_LAG_NS, FinishedRun
+from faultlab_operator.systems.course_lanes import (
+    find_last_end_ns,
+    get_end_ns,
+    make_span,
+    merge_into_spans,
+    timeline,
+)
 
 
-class Answers:
+class ClientPanels:
     """Draws when lost writes were acknowledged, and what each server answered during a partition."""
 
     def __init__(self, run: FinishedRun, restarts: Sequence[tuple[str, int]]) -> None:
@@ -20,46 +26,51 @@ class Answers:
 
     def state(self, at_ns: int) -> Iterator[Panel]:
         """Yields the panels for this time of the run; none if the history is not that of a store."""
-        if not is_of_a_store(self._run):
+        if not has_store_history(self._run):
             return
         if self._restarts:
-            yield self._writes(at_ns)
+            yield self._draw_writes(at_ns)
         for fault in self._run.faults:
             if fault.record.cut_off and fault.start_ns <= at_ns:
-                until_ns = min(at_ns, fault.end_ns - HEAL_NS)
-                yield self._by_server(fault.record.cut_off, fault.start_ns, until_ns)
+                until_ns = min(at_ns, fault.end_ns - HEAL_LAG_NS)
+                yield self._draw_responses_by_server(fault.record.cut_off, fault.start_ns, until_ns)
                 break
 
-    def _writes(self, at_ns: int) -> Timeline:
+    def _draw_writes(self, at_ns: int) -> Timeline:
         run = self._run
         writes = [
             operation for operation in run.operations if operation.is_write and operation.outcome == "ok"
         ]
-        past = [write for write in writes if ended_ns(write) <= at_ns]
+        past = [write for write in writes if get_end_ns(write) <= at_ns]
         lanes = [
             Lane(
-                name="acknowledged", text=format_count(len(past), "write"), spans=spans_of(past), tone="main"
+                name="acknowledged",
+                text=format_count(len(past), "write"),
+                spans=merge_into_spans(past),
+                tone="main",
             )
         ]
         kills = [fault for fault in run.faults if fault.record.action == "kill" and fault.start_ns <= at_ns]
         for member, restart_ns in dict(self._restarts).items():
             starts = [kill.start_ns for kill in kills if member in (kill.record.pods or kill.record.onsets)]
             if starts:
-                down = span(starts[-1], min(restart_ns, at_ns))
+                down = make_span(starts[-1], min(restart_ns, at_ns))
                 lanes.append(Lane(name=f"{member} is down", spans=(down,), tone="warn"))
         # Only the final read shows which writes are lost, and the judge's figure decides how many.
-        if at_ns >= end_of(run) and (lost := run.figure("writesLost")) is not None:
+        if at_ns >= find_last_end_ns(run) and (lost := run.get_figure("writesLost")) is not None:
             gone = check_durability(run.operations).gone if lost else []
             text = format_count(round(lost), "write")
             tone: Tone = "bad" if lost else "good"
-            lanes.append(Lane(name="acknowledged, but lost", text=text, spans=spans_of(gone), tone=tone))
+            lanes.append(
+                Lane(name="acknowledged, but lost", text=text, spans=merge_into_spans(gone), tone=tone)
+            )
         return timeline("When the writes were acknowledged", run, at_ns, lanes)
 
-    def _by_server(self, cut_off: Sequence[str], from_ns: int, until_ns: int) -> Table:
+    def _draw_responses_by_server(self, cut_off: Sequence[str], from_ns: int, until_ns: int) -> Table:
         ended = [
             operation
             for operation in self._run.operations
-            if from_ns <= operation.start and ended_ns(operation) <= until_ns
+            if from_ns <= operation.start and get_end_ns(operation) <= until_ns
         ]
         rows = []
         for member in self._run.members:

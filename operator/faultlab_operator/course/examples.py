@@ -15,7 +15,7 @@ from faultlab_operator.judge.checks.isolation import ISOLATION, Group, groups_of
 from faultlab_operator.systems.course import FinishedRun
 
 
-class Example(NamedTuple):
+class TransactionExample(NamedTuple):
     """A few transactions on one group of lists, which illustrate an anomaly or its prevention."""
 
     transactions: list[Operation]
@@ -25,7 +25,7 @@ class Example(NamedTuple):
     anomaly: str = ""
 
 
-def example_of(run: FinishedRun, settings: TransactionSettings) -> Example | None:
+def pick_example(run: FinishedRun, settings: TransactionSettings) -> TransactionExample | None:
     """Returns the transactions to follow; None if the load provokes no particular anomaly, or none
     overlapped.
     """
@@ -35,14 +35,14 @@ def example_of(run: FinishedRun, settings: TransactionSettings) -> Example | Non
             edges = check.evidence["cycle"]
             cycle = [(by_index[edge["before"]], f"{edge['why']} ({edge['kind']})") for edge in edges]
             transactions = sorted((step[0] for step in cycle), key=lambda transaction: transaction.start)
-            return Example(transactions, cycle, check.evidence["anomaly"])
+            return TransactionExample(transactions, cycle, check.evidence["anomaly"])
     for group in groups_of(run.operations):
-        for near_miss in _near_misses(group, settings):
-            return Example(sorted(near_miss, key=lambda transaction: transaction.start), [])
+        for near_miss in _find_near_misses(group, settings):
+            return TransactionExample(sorted(near_miss, key=lambda transaction: transaction.start), [])
     return None
 
 
-def seen(transaction: Operation) -> set[str]:
+def get_read_entries(transaction: Operation) -> set[str]:
     """Returns the list entries that a committed transaction has read."""
     entries: set[str] = set()
     for f, _, value in transaction.result or ():
@@ -51,14 +51,14 @@ def seen(transaction: Operation) -> set[str]:
     return entries
 
 
-def appended(transaction: Operation) -> set[str]:
+def get_appended_entries(transaction: Operation) -> set[str]:
     """Returns the list entries that a committed transaction has written."""
     return {value for f, _, value in transaction.result or () if f == "append"}
 
 
-def _near_misses(group: Group, settings: TransactionSettings) -> Iterator[tuple[Operation, ...]]:
+def _find_near_misses(group: Group, settings: TransactionSettings) -> Iterator[tuple[Operation, ...]]:
     """Yields sets of transactions that overlapped in the way that the pattern's anomaly needs."""
-    writers = [transaction for transaction in group if appended(transaction)]
+    writers = [transaction for transaction in group if get_appended_entries(transaction)]
     readers = [
         transaction for transaction in group if not transaction.is_write and transaction.outcome == "ok"
     ]
@@ -75,15 +75,21 @@ def _near_misses(group: Group, settings: TransactionSettings) -> Iterator[tuple[
         for audit in readers:
             # The audit's second read comes after its pause.
             paused = range(audit.start, audit.start + pause_ns)
-            missed = (writer for writer in writers if not appended(writer) & seen(audit))
+            missed = (
+                writer for writer in writers if not get_appended_entries(writer) & get_read_entries(audit)
+            )
             yield from ((audit, transfer) for transfer in missed if (transfer.end or 0) in paused)
     elif settings.pattern == "independent":
-        for early, late in pairwise(sorted(readers, key=lambda reader: len(seen(reader)))):
+        for early, late in pairwise(sorted(readers, key=lambda reader: len(get_read_entries(reader)))):
             for first, second in combinations(writers, 2):
-                both = appended(first) | appended(second)
-                if _overlap(first, second) and len(both & seen(early)) == 1 and both <= seen(late):
+                both = get_appended_entries(first) | get_appended_entries(second)
+                if (
+                    _do_overlap(first, second)
+                    and len(both & get_read_entries(early)) == 1
+                    and both <= get_read_entries(late)
+                ):
                     yield first, second, early, late
 
 
-def _overlap(first: Operation, second: Operation) -> bool:
+def _do_overlap(first: Operation, second: Operation) -> bool:
     return first.start < (second.end or 0) and second.start < (first.end or 0)

@@ -9,134 +9,136 @@ from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.course.run import Message
 from faultlab.course.texts import format_duration
 from faultlab.history.operations import CAS_MISMATCH, Operation
-from faultlab_operator.common.formatting import format_count, names
+from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.course.pictures import Pictures
+from faultlab_operator.course.pictures import StepBuilder
 from faultlab_operator.judge.causality.account import worst
 from faultlab_operator.judge.causality.order import Order
 from faultlab_operator.judge.leadership import is_election
-from faultlab_operator.systems.course import CLIENTS, FinishedRun, Injected, Moment, Teaching
+from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun, InjectedFault, Teaching
 
 MIN_STEPS: Final = 8
 MAX_STEPS: Final = 29
 """The most steps that a run may have. A lesson may add one more."""
 _MAX_FAULTS: Final = 3
-_MAX_NEWS: Final = 8
-_MAX_NEWS_OF_A_TYPE: Final = 2
-_MAX_OF_THE_SYSTEM: Final = 12
+_MAX_EVENTS: Final = 8
+_MAX_EVENTS_PER_TYPE: Final = 2
+_MAX_SYSTEM_CUES: Final = 12
 LEAD_IN_NS: Final = 2 * NS_PER_S
 """How much of the healthy system a student sees."""
-_SHORTEST_TALLY_NS: Final = NS_PER_S
+_MIN_TALLY_NS: Final = NS_PER_S
 _JUST_BEFORE_NS: Final = 3 * NS_PER_MS
 """How long before the next cue a tally is placed, so that its step does not show that cue's change yet."""
 _WRITES: Final = frozenset({"write", "cas", "append", "delete", "incr", "put", "update"})
 
 
-def moments_of(
-    run: FinishedRun, teaching: Teaching, pictures: Pictures, of_load: Sequence[Moment]
-) -> list[Moment]:
+def pick_cues(
+    run: FinishedRun, teaching: Teaching, step_builder: StepBuilder, load_cues: Sequence[Cue]
+) -> list[Cue]:
     """Returns at most `MAX_STEPS` cues, in order of time. `load_cues` follow some of the load's requests."""
-    shown = pictures.shown
-    specific_cues = [*list(teaching.moments(run))[:_MAX_OF_THE_SYSTEM], *of_load]
-    start_ns, end_ns = _start_of(run, specific_cues), _end_of(run)
-    restarts = [Moment(at_ns, f"{member} runs again.") for member, at_ns in pictures.restarts()]
-    cues = [Moment(start_ns, "Everything is running, and the clients are at work.")]
+    shown = step_builder.shown_members
+    specific_cues = [*list(teaching.moments(run))[:_MAX_SYSTEM_CUES], *load_cues]
+    start_ns, end_ns = _choose_start_ns(run, specific_cues), _find_end_ns(run)
+    restarts = [Cue(at_ns, f"{member} runs again.") for member, at_ns in step_builder.list_restarts()]
+    cues = [Cue(start_ns, "Everything is running, and the clients are at work.")]
     for fault in run.faults[:_MAX_FAULTS]:
-        cues += _of_fault(fault, shown)
+        cues += _narrate_fault(fault, shown)
     cues += restarts[:_MAX_FAULTS]
-    cues += _news(_member_events(run, teaching, pictures), start_ns, end_ns)
+    cues += _narrate_events(_select_member_events(run, teaching, step_builder), start_ns, end_ns)
     cues += specific_cues
-    cues += _misleading_timestamp(run)
+    cues += _narrate_misleading_timestamp(run)
     cues = cues[: MAX_STEPS - 1]  # Leaves room for the ending.
-    cues += _ending(run, specific_cues, max(end_ns, *(cue.at_ns for cue in cues)))
+    cues += _narrate_ending(run, specific_cues, max(end_ns, *(cue.at_ns for cue in cues)))
     if CLIENTS in shown:
-        for from_ns, until_ns in _stretches(sorted(cue.at_ns for cue in cues)):
-            cues += _tally(run.operations, from_ns, until_ns)
+        for from_ns, until_ns in _pick_tally_intervals(sorted(cue.at_ns for cue in cues)):
+            cues += _narrate_tally(run.operations, from_ns, until_ns)
     return sorted(cues, key=lambda cue: cue.at_ns)
 
 
-def _start_of(run: FinishedRun, own: Sequence[Moment]) -> int:
+def _choose_start_ns(run: FinishedRun, specific_cues: Sequence[Cue]) -> int:
     """Returns the time of the first cue: shortly before the fault, and before all `specific_cues`."""
     began_ns = run.operations[0].start
     start_ns = began_ns if run.fault is None else max(began_ns, run.fault[0] - LEAD_IN_NS)
-    return min([start_ns, *(cue.at_ns - _JUST_BEFORE_NS for cue in own)])
+    return min([start_ns, *(cue.at_ns - _JUST_BEFORE_NS for cue in specific_cues)])
 
 
-def _end_of(run: FinishedRun) -> int:
+def _find_end_ns(run: FinishedRun) -> int:
     """Returns when the last client got its last reply, or when the last fault ended if that is later."""
     last_ns = max(operation.completed or operation.start for operation in run.operations)
     return max([last_ns, *(fault.end_ns for fault in run.faults)])
 
 
-def _member_events(run: FinishedRun, teaching: Teaching, pictures: Pictures) -> list[RunEvent]:
+def _select_member_events(run: FinishedRun, teaching: Teaching, step_builder: StepBuilder) -> list[RunEvent]:
     """Returns the events of members that are shown and up, except for events that other cues describe."""
-    described = ("Started", *teaching.retold)
+    described = ("Started", *teaching.covered_events)
     return [
         event
         for event in run.events
-        if event.subject in pictures.shown
+        if event.subject in step_builder.shown_members
         and event.type not in described
-        and pictures.is_up(event.subject or "", event.time_ns or 0)
+        and step_builder.is_up(event.subject or "", event.time_ns or 0)
     ]
 
 
-def _ending(run: FinishedRun, own: Sequence[Moment], end_ns: int) -> Iterator[Moment]:
+def _narrate_ending(run: FinishedRun, specific_cues: Sequence[Cue], end_ns: int) -> Iterator[Cue]:
     """Yields a cue with the final read's result, or else a plain end unless a specific cue ends the run."""
-    if (lost := run.figure("writesLost")) is not None:
+    if (lost := run.get_figure("writesLost")) is not None:
         missing = f"{format_count(round(lost), 'acknowledged write')} {'is' if lost == 1 else 'are'} missing"
         finding = missing if lost else "no acknowledged write is missing"
         is_of_a_queue = any(operation.f == "dequeue" for operation in run.operations)
         scope = "all remaining messages" if is_of_a_queue else "every key once more"
-        yield Moment(end_ns, f"In the end the clients read {scope}: {finding}.")
-    elif all(cue.at_ns < end_ns for cue in own):
-        yield Moment(end_ns, "The run ends.")
+        yield Cue(end_ns, f"In the end the clients read {scope}: {finding}.")
+    elif all(cue.at_ns < end_ns for cue in specific_cues):
+        yield Cue(end_ns, "The run ends.")
 
 
-def _of_fault(fault: Injected, shown: Collection[str]) -> Iterator[Moment]:
+def _narrate_fault(fault: InjectedFault, shown: Collection[str]) -> Iterator[Cue]:
     """Yields the cues for a fault's start and, unless it is a kill, for its end."""
     record = fault.record
     pods = list(record.pods or record.onsets)
-    victims, several = names(pods) if pods else "", len(pods) > 1
+    victims, several = join_names(pods) if pods else "", len(pods) > 1
     if record.cut_edges:
-        yield Moment(fault.start_ns, _cut(record, shown))
-        yield Moment(fault.end_ns, "The network is repaired.")
+        yield Cue(fault.start_ns, _describe_partition(record, shown))
+        yield Cue(fault.end_ns, "The network is repaired.")
     elif record.action == "kill" and victims:
-        yield Moment(fault.start_ns, f"{victims} {'are' if several else 'is'} killed.")
+        yield Cue(fault.start_ns, f"{victims} {'are' if several else 'is'} killed.")
     elif record.action == "pause" and victims:
-        yield Moment(fault.start_ns, f"{victims} {'are' if several else 'is'} paused.")
-        yield Moment(fault.end_ns, f"{victims} {'run' if several else 'runs'} again.")
+        yield Cue(fault.start_ns, f"{victims} {'are' if several else 'is'} paused.")
+        yield Cue(fault.end_ns, f"{victims} {'run' if several else 'runs'} again.")
     else:
-        yield Moment(fault.start_ns, f"The lab {record.does}.")
-        yield Moment(fault.end_ns, f"The lab no longer {record.does}.")
+        yield Cue(fault.start_ns, f"The lab {record.does}.")
+        yield Cue(fault.end_ns, f"The lab no longer {record.does}.")
 
 
-def _cut(record: FaultRecord, shown: Collection[str]) -> str:
+def _describe_partition(record: FaultRecord, shown: Collection[str]) -> str:
     """Returns a sentence that says how a partition divides the members that are shown."""
     links = {(edge.source, edge.target) for edge in record.cut_edges}
-    groups = _groups(links, shown)
+    groups = _find_groups(links, shown)
     if len(groups) > 2:
-        return f"The network splits the servers into {len(groups)} groups: {'; '.join(map(names, groups))}."
+        return (
+            f"The network splits the servers into {len(groups)} groups: {'; '.join(map(join_names, groups))}."
+        )
     cut_off = set(record.cut_off)
     others: set[str] = set()
     for link in links:
         if cut_off.intersection(link):
             others.update(link)
     others -= cut_off
-    near, far = _among(shown, cut_off), _among(shown, others)
+    near, far = _filter_shown(shown, cut_off), _filter_shown(shown, others)
     if not near or not far:
         return f"The lab {record.does}."
     if all((target, source) in links for source, target in links):
-        return f"The network cuts {names(near)} off from {names(far)}."
-    sources = _among(shown, {source for source, _ in links})
-    targets = _among(shown, {target for _, target in links})
+        return f"The network cuts {join_names(near)} off from {join_names(far)}."
+    sources = _filter_shown(shown, {source for source, _ in links})
+    targets = _filter_shown(shown, {target for _, target in links})
     if not sources or not targets:
         return f"The lab {record.does}."
-    return f"The network loses every message from {names(sources)} to {names(targets)}."
+    return f"The network loses every message from {join_names(sources)} to {join_names(targets)}."
 
 
-def _groups(links: Collection[tuple[str, str]], shown: Collection[str]) -> list[tuple[str, ...]]:
+def _find_groups(links: Collection[tuple[str, str]], shown: Collection[str]) -> list[tuple[str, ...]]:
     """Returns the groups into which the cut `links` divide the members; none if they overlap as in a ring."""
-    affected = _among(shown, set[str]().union(*links))
+    affected = _filter_shown(shown, set[str]().union(*links))
     groups: list[tuple[str, ...]] = []
     for name in affected:
         reached = tuple(other for other in affected if (name, other) not in links)
@@ -145,32 +147,32 @@ def _groups(links: Collection[tuple[str, str]], shown: Collection[str]) -> list[
     return groups if sum(map(len, groups)) == len(affected) else []
 
 
-def _among(shown: Collection[str], members: Collection[str]) -> list[str]:
+def _filter_shown(shown: Collection[str], members: Collection[str]) -> list[str]:
     """Returns the members that are shown, in the order of `shown`."""
     return [name for name in shown if name in members]
 
 
-def _news(events: Sequence[RunEvent], start_ns: int, end_ns: int) -> Iterator[Moment]:
+def _narrate_events(events: Sequence[RunEvent], start_ns: int, end_ns: int) -> Iterator[Cue]:
     """Yields cues for the first few notable events of each type, preferring elections and alarms."""
     count_by_type: Counter[str] = Counter()
     picked: list[RunEvent] = []
     for event in events:
         if event.weight in ("news", "alarm") and start_ns < (event.time_ns or 0) < end_ns:
             count_by_type[event.type] += 1
-            if count_by_type[event.type] <= _MAX_NEWS_OF_A_TYPE:
+            if count_by_type[event.type] <= _MAX_EVENTS_PER_TYPE:
                 picked.append(event)
     picked.sort(key=lambda event: not (is_election(event) or event.weight == "alarm"))
-    for event in picked[:_MAX_NEWS]:
-        yield Moment(event.time_ns or 0, f"{event.message.rstrip('.')}.")
+    for event in picked[:_MAX_EVENTS]:
+        yield Cue(event.time_ns or 0, f"{event.message.rstrip('.')}.")
 
 
-def _misleading_timestamp(run: FinishedRun) -> Iterator[Moment]:
+def _narrate_misleading_timestamp(run: FinishedRun) -> Iterator[Cue]:
     """Yields a cue for the event whose wall time is furthest before its cause's, if the run has logical
     clocks.
     """
     if inversion := worst(Order(run.events).by_wall_clock):
         cause, effect = inversion.cause, inversion.effect
-        yield Moment(
+        yield Cue(
             # The time of an event from a fast clock is that of its arrival, which can be after its effect.
             max(cause.event.time_ns or 0, effect.event.time_ns or 0),
             f"“{cause.event.message}” has led to “{effect.event.message}”. Their Lamport times are "
@@ -179,9 +181,9 @@ def _misleading_timestamp(run: FinishedRun) -> Iterator[Moment]:
         )
 
 
-def _stretches(times: Sequence[int]) -> list[tuple[int, int]]:
+def _pick_tally_intervals(times: Sequence[int]) -> list[tuple[int, int]]:
     """Returns the longest intervals between these times, halved while there would be too few steps."""
-    stretches = [pair for pair in pairwise(times) if pair[1] - pair[0] >= _SHORTEST_TALLY_NS]
+    stretches = [pair for pair in pairwise(times) if pair[1] - pair[0] >= _MIN_TALLY_NS]
     stretches.sort(key=lambda pair: pair[0] - pair[1])
     while stretches and len(times) + len(stretches) < MIN_STEPS:
         from_ns, until_ns = stretches.pop(0)
@@ -190,7 +192,7 @@ def _stretches(times: Sequence[int]) -> list[tuple[int, int]]:
     return stretches[: max(MAX_STEPS - len(times), 0)]
 
 
-def _tally(operations: Sequence[Operation], from_ns: int, until_ns: int) -> Iterator[Moment]:
+def _narrate_tally(operations: Sequence[Operation], from_ns: int, until_ns: int) -> Iterator[Cue]:
     """Yields a cue that counts the outcomes of the requests that began and ended within an interval."""
     at_ns = until_ns - _JUST_BEFORE_NS
     served: dict[str, Counter[str]] = {}
@@ -198,26 +200,28 @@ def _tally(operations: Sequence[Operation], from_ns: int, until_ns: int) -> Iter
     for operation in operations:
         if operation.start < from_ns or operation.completed is None or operation.completed > at_ns:
             continue
-        noun = _noun(operation)
+        noun = _name_operation(operation)
         if operation.outcome == "ok" or operation.error == CAS_MISMATCH:
             served.setdefault(operation.last_member or "the system", Counter())[noun] += 1
         else:
             failed[noun] += 1
     clauses, messages = [], []
     for member, counts in sorted(served.items()):
-        clauses.append(f"{member} says OK to {_counts(counts)}")
+        clauses.append(f"{member} says OK to {_format_counts(counts)}")
         most_telling = max(counts, key=lambda noun: (noun != "read", counts[noun]))
         label = f"OK: {format_count(counts[most_telling], most_telling)}"
         messages.append(Message(source=member, target=CLIENTS, label=label))
     if failed:
-        clauses.append(f"{_counts(failed)} {'gets' if failed.total() == 1 else 'get'} an error or no answer")
+        clauses.append(
+            f"{_format_counts(failed)} {'gets' if failed.total() == 1 else 'get'} an error or no answer"
+        )
     text = "; ".join(clauses) or "no request is answered"
-    yield Moment(
+    yield Cue(
         at_ns, f"In the last {format_duration((until_ns - from_ns) / NS_PER_MS)}, {text}.", tuple(messages)
     )
 
 
-def _noun(operation: Operation) -> str:
+def _name_operation(operation: Operation) -> str:
     if not operation.is_write:
         return "read"
     if operation.f == "txn":
@@ -225,5 +229,5 @@ def _noun(operation: Operation) -> str:
     return "write" if operation.f in _WRITES else f"{operation.f} request"
 
 
-def _counts(counts: Counter[str]) -> str:
-    return names([format_count(count, noun) for noun, count in counts.most_common()])
+def _format_counts(counts: Counter[str]) -> str:
+    return join_names([format_count(count, noun) for noun, count in counts.most_common()])

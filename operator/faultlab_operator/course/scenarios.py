@@ -13,20 +13,20 @@ from faultlab.course.lesson import Lesson, Live
 from faultlab.course.run import Run, Step, Value
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import parse_value
-from faultlab_operator.overrides import Document, effective, vary
+from faultlab_operator.overrides import Document, apply_overrides, fill_defaults
 from faultlab_operator.runs.record import RunRecord
 
-_EXPERIMENT: Final = ("systems", "load", "timeline", "nemesis", "changes")
+_EXPERIMENT_FIELDS: Final = ("systems", "load", "timeline", "nemesis", "changes")
 """The fields of a scenario's spec that decide what happens in its run."""
 _MANY_CLIENTS: Final = "Everything is running, with many clients in place of the people in the lesson."
 _MEASURED: Final = "The lab examines the whole run."
 
 
-def manifest_of(live: Live, library: Path) -> Document:
+def build_lesson_manifest(live: Live, library: Path) -> Document:
     """Returns the library's scenario with the lesson's settings applied. Raises CourseError."""
     file = library / f"{live.scenario}.yaml"
     try:
-        manifest = vary(parse_value(file.read_text("utf-8"), file.name), live.set)
+        manifest = apply_overrides(parse_value(file.read_text("utf-8"), file.name), live.set)
     except FileNotFoundError as error:
         raise CourseError(f"the lab's library has no scenario {live.scenario}") from error
     except InputError as error:
@@ -43,22 +43,22 @@ def is_run_of(record: RunRecord, manifest: Document) -> bool:
     """Returns whether a run had this scenario's name, systems, load and faults."""
     if record.scenario != manifest["metadata"]["name"]:
         return False
-    expected_spec, actual_spec = effective(manifest["spec"]), effective(record.spec)
-    return all(expected_spec.get(field) == actual_spec.get(field) for field in _EXPERIMENT)
+    expected_spec, actual_spec = fill_defaults(manifest["spec"]), fill_defaults(record.spec)
+    return all(expected_spec.get(field) == actual_spec.get(field) for field in _EXPERIMENT_FIELDS)
 
 
-def for_lesson(run: Run, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
+def adapt_to_lesson(run: Run, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
     """Returns the run with the lesson's settings, and with the command that runs its scenario alone."""
     live = lesson.build_live_run(settings)
     options: list[str] = []
     for setting in live.set:
         options += ["--set", setting]
     command = shlex.join(["faultlab", "run", live.scenario, *options])
-    steps = _framed(run, lesson) if lesson.simulated else run.steps
+    steps = _frame_steps(run, lesson) if lesson.simulated else run.steps
     return msgspec.structs.replace(run, settings=lesson.resolve(settings), command=command, steps=steps)
 
 
-def _framed(run: Run, lesson: Lesson) -> tuple[Step, ...]:
+def _frame_steps(run: Run, lesson: Lesson) -> tuple[Step, ...]:
     """Returns a real run's steps for a lesson that was written for the simulator, where named people act.
 
     No selection from thousands of real requests is sure to answer the lesson's question. So an added last

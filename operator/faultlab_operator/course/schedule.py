@@ -13,28 +13,33 @@ from faultlab.contract.load import ENTRY_DOLLARS, TransactionSettings
 from faultlab.course.mechanism import Cycle, Dependency, Panel, Schedule
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.course.examples import Example, appended, example_of, seen
-from faultlab_operator.course.statements import Sent, statements_of
-from faultlab_operator.systems.course import FinishedRun, Moment
+from faultlab_operator.course.examples import (
+    TransactionExample,
+    get_appended_entries,
+    get_read_entries,
+    pick_example,
+)
+from faultlab_operator.course.statements import SentStatement, iter_statements
+from faultlab_operator.systems.course import Cue, FinishedRun
 
-_ROWS: Final = {
+_PATTERN_NOTES: Final = {
     "deposits": f"The row is a list, with an entry for each deposit of ${ENTRY_DOLLARS}.",
     "transfers": f"Each row is a list, with an entry for each transfer of ${ENTRY_DOLLARS}.",
     "onCall": "A doctor without an entry is on call.",
     "independent": "A replica shows commits in the order of the log, and the leader shows each when it has "
     "finished waiting. Readers read eight lists, of which two are shown.",
 }
-_ORDER: Final = "Keys are shortened. The order between BEGIN and COMMIT is inferred from the results."
-_ABORTED: Final = "Of an aborted transaction, the run has only the planned statements and the error."
-_HASTY: Final = (
+_ORDER_NOTE: Final = "Keys are shortened. The order between BEGIN and COMMIT is inferred from the results."
+_ABORTED_NOTE: Final = "Of an aborted transaction, the run has only the planned statements and the error."
+_ASYNC_COMMIT_NOTE: Final = (
     "Every second writer also sends SET LOCAL synchronous_commit = off; the run does not say which."
 )
 
 
-class _Placed(NamedTuple):
+class _TimedStatement(NamedTuple):
     at_ns: int
     transaction: Operation
-    sent: Sent
+    sent: SentStatement
     takes_snapshot: bool
     """Whether the statement takes a snapshot: each does at read committed, otherwise only the first."""
 
@@ -44,44 +49,44 @@ class FollowedTransactions:
 
     def __init__(self, run: FinishedRun, settings: TransactionSettings) -> None:
         self._settings = settings
-        self._example = example_of(run, self._settings) or Example([], [])
+        self._example = pick_example(run, self._settings) or TransactionExample([], [])
         self._names = {
             transaction.index: f"T{number}"
             for number, transaction in enumerate(self._example.transactions, 1)
         }
-        self._placed = _interleaved(self._example, self._names, self._settings)
+        self._statements = _interleave_statements(self._example, self._names, self._settings)
 
-    def moments(self) -> Iterator[Moment]:
+    def iter_cues(self) -> Iterator[Cue]:
         """Yields a cue for each statement except BEGIN, and one for the cycle."""
         opening = f"Follow {'two' if len(self._names) == 2 else 'four'} transactions. "
-        for timed in self._placed:
+        for timed in self._statements:
             statement = timed.sent.statement
             if statement.text:
-                yield Moment(timed.at_ns, f"{opening}{statement.transaction} {statement.text}.")
+                yield Cue(timed.at_ns, f"{opening}{statement.transaction} {statement.text}.")
                 opening = ""
         if self._example.cycle:
-            yield Moment(
-                self._placed[-1].at_ns + 1, "The lab looks for a serial order with the same results."
+            yield Cue(
+                self._statements[-1].at_ns + 1, "The lab looks for a serial order with the same results."
             )
 
-    def state(self, at_ns: int) -> list[Panel]:
+    def draw_panels(self, at_ns: int) -> list[Panel]:
         """Returns a panel with the statements up to this time and, after the last one, a panel with the
         cycle.
         """
-        if not self._placed:
+        if not self._statements:
             return []
-        notes = [_ROWS[self._settings.pattern], _ORDER]
+        notes = [_PATTERN_NOTES[self._settings.pattern], _ORDER_NOTE]
         if self._settings.mixed_durability:
-            notes.append(_HASTY)
-        if any(timed.transaction.outcome != "ok" for timed in self._placed):
-            notes.append(_ABORTED)
+            notes.append(_ASYNC_COMMIT_NOTE)
+        if any(timed.transaction.outcome != "ok" for timed in self._statements):
+            notes.append(_ABORTED_NOTE)
         schedule = Schedule(
             title="Transactions, with time running downwards",
             note=" ".join(notes),
             transactions=tuple(self._names.values()),
-            statements=tuple(timed.sent.statement for timed in self._placed if timed.at_ns <= at_ns),
+            statements=tuple(timed.sent.statement for timed in self._statements if timed.at_ns <= at_ns),
         )
-        if not self._example.cycle or at_ns <= self._placed[-1].at_ns:
+        if not self._example.cycle or at_ns <= self._statements[-1].at_ns:
             return [schedule]
         cycle = Cycle(
             title=f"The cycle: {self._example.anomaly}",
@@ -95,21 +100,23 @@ class FollowedTransactions:
         return [schedule, cycle]
 
 
-def _interleaved(example: Example, names: Mapping[int, str], settings: TransactionSettings) -> list[_Placed]:
+def _interleave_statements(
+    example: TransactionExample, names: Mapping[int, str], settings: TransactionSettings
+) -> list[_TimedStatement]:
     """Returns all statements in one order, each a little later than the one before."""
     followed_keys: set[str] = set()
     for transaction in example.transactions:
-        followed_keys |= _lists_written(transaction)
+        followed_keys |= _get_written_keys(transaction)
     # One queue of statements for each transaction.
-    queues: list[list[_Placed]] = []
+    queues: list[list[_TimedStatement]] = []
     for transaction in example.transactions:
-        statements = list(statements_of(transaction, names[transaction.index], settings, followed_keys))
+        statements = list(iter_statements(transaction, names[transaction.index], settings, followed_keys))
         if not transaction.is_write:
-            statements = [_with_sight(sent, example, names) for sent in statements]
-        queues.append(_estimated(transaction, statements, settings))
-    order: list[_Placed] = []
+            statements = [_add_visibility(sent, example, names) for sent in statements]
+        queues.append(_estimate_times(transaction, statements, settings))
+    order: list[_TimedStatement] = []
     while queues := [queue for queue in queues if queue]:
-        ready: list[list[_Placed]] = []
+        ready: list[list[_TimedStatement]] = []
         for queue in queues:
             is_blocked = any(_must_wait(queue, other, example) for other in queues if other is not queue)
             if not is_blocked:
@@ -120,7 +127,9 @@ def _interleaved(example: Example, names: Mapping[int, str], settings: Transacti
     return order
 
 
-def _with_sight(sent: Sent, example: Example, names: Mapping[int, str]) -> Sent:
+def _add_visibility(
+    sent: SentStatement, example: TransactionExample, names: Mapping[int, str]
+) -> SentStatement:
     """Adds to a read's text which of the example's writers it sees and which it misses.
 
     The result alone would not show that, because it also has the writes of earlier transactions.
@@ -131,9 +140,9 @@ def _with_sight(sent: Sent, example: Example, names: Mapping[int, str]) -> Sent:
     for _, list_entries in sent.reads:
         entries.update(list_entries)
     writers = [
-        (names[transaction.index], bool(appended(transaction) & entries))
+        (names[transaction.index], bool(get_appended_entries(transaction) & entries))
         for transaction in example.transactions
-        if appended(transaction)
+        if get_appended_entries(transaction)
     ]
     visibility = " and ".join(f"{'sees' if is_seen else 'misses'} {name}" for name, is_seen in writers)
     return sent._replace(
@@ -141,9 +150,9 @@ def _with_sight(sent: Sent, example: Example, names: Mapping[int, str]) -> Sent:
     )
 
 
-def _estimated(
-    transaction: Operation, statements: list[Sent], settings: TransactionSettings
-) -> list[_Placed]:
+def _estimate_times(
+    transaction: Operation, statements: list[SentStatement], settings: TransactionSettings
+) -> list[_TimedStatement]:
     """Gives each statement a time: all are sent at the start, except for the last two.
 
     The load pauses before the statement that precedes COMMIT, and COMMIT is at the transaction's end.
@@ -153,26 +162,32 @@ def _estimated(
     if settings.pattern != "independent":
         times_ns[-2] = min(start_ns + settings.pause_ms * NS_PER_MS, end_ns)
     return [
-        _Placed(at_ns, transaction, sent, index == 1 or settings.isolation == "readCommitted")
+        _TimedStatement(at_ns, transaction, sent, index == 1 or settings.isolation == "readCommitted")
         for index, (at_ns, sent) in enumerate(zip(times_ns, statements, strict=True))
     ]
 
 
-def _must_wait(own: list[_Placed], others: list[_Placed], example: Example) -> bool:
+def _must_wait(
+    queue: list[_TimedStatement], other_queue: list[_TimedStatement], example: TransactionExample
+) -> bool:
     """Returns whether the first statement in `queue` came after one that is still in `other_queue`."""
-    _, transaction, sent, _ = own[0]
-    other = others[0].transaction
-    is_aborted, is_last = transaction.outcome != "ok", len(own) == 1
-    will_commit = any(timed.sent.statement.sql == "COMMIT" for timed in others)
+    _, transaction, sent, _ = queue[0]
+    other = other_queue[0].transaction
+    is_aborted, is_last = transaction.outcome != "ok", len(queue) == 1
+    will_commit = any(timed.sent.statement.sql == "COMMIT" for timed in other_queue)
     if len(sent.reads) > 1 and transaction.last_member == other.last_member and not other.is_write:
         # The snapshots of one server only grow.
-        return any(timed.sent.reads for timed in others) and seen(other) < seen(transaction)
+        return any(timed.sent.reads for timed in other_queue) and get_read_entries(other) < get_read_entries(
+            transaction
+        )
     if sent.reads:
         # The read has seen what the other transaction committed.
-        return will_commit and any(appended(other).intersection(entries) for _, entries in sent.reads)
+        return will_commit and any(
+            get_appended_entries(other).intersection(entries) for _, entries in sent.reads
+        )
     if sent.statement.sql == "COMMIT" and will_commit and _is_logged_before(other, transaction, example):
         return True
-    if sent.writes in _lists_written(other):
+    if sent.writes in _get_written_keys(other):
         # A write waits for the row's lock, which is held by the transaction that ends first.
         return is_aborted or (other.end or 0) < (transaction.end or 0)
     if is_last and is_aborted:
@@ -180,26 +195,29 @@ def _must_wait(own: list[_Placed], others: list[_Placed], example: Example) -> b
     if is_last and transaction.last_member == other.last_member:
         # A snapshot that lacks this commit was taken before it.
         reads: list[tuple[str, list[str]]] = []
-        for timed in others:
+        for timed in other_queue:
             if timed.takes_snapshot:
                 reads += timed.sent.reads
-        written, entries = _lists_written(transaction), appended(transaction)
+        written, entries = _get_written_keys(transaction), get_appended_entries(transaction)
         return any(key in written and entries.isdisjoint(read_entries) for key, read_entries in reads)
     return False
 
 
-def _is_logged_before(first: Operation, second: Operation, example: Example) -> bool:
+def _is_logged_before(first: Operation, second: Operation, example: TransactionExample) -> bool:
     """Returns whether a reader at a replica proves that `first` committed before `second`.
 
     A replica shows commits in the order of the log, so a reader that saw only `first` is such a proof.
     """
     replica_reads = (
-        seen(transaction)
+        get_read_entries(transaction)
         for transaction in example.transactions
         if transaction.last_member != first.last_member
     )
-    return any(appended(first) & entries and appended(second) - entries for entries in replica_reads)
+    return any(
+        get_appended_entries(first) & entries and get_appended_entries(second) - entries
+        for entries in replica_reads
+    )
 
 
-def _lists_written(transaction: Operation) -> set[str]:
+def _get_written_keys(transaction: Operation) -> set[str]:
     return {key for f, key, _ in transaction.result or () if f == "append"}

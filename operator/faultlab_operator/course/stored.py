@@ -15,29 +15,29 @@ from faultlab.contract.run import RunEvent, VerdictDocument
 from faultlab.course.errors import CourseError
 from faultlab.course.facts.clients import client_facts, consistency_facts, write_rate
 from faultlab.course.run import Run, Step, Value
-from faultlab_operator.course.answers import Answers
-from faultlab_operator.course.followed_key import FollowedKey, is_of_a_store
-from faultlab_operator.course.moments import LEAD_IN_NS, moments_of
-from faultlab_operator.course.pictures import Pictures
+from faultlab_operator.course.answers import ClientPanels
+from faultlab_operator.course.followed_key import FollowedKey, has_store_history
+from faultlab_operator.course.moments import LEAD_IN_NS, pick_cues
+from faultlab_operator.course.pictures import StepBuilder
 from faultlab_operator.course.schedule import FollowedTransactions
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.windows import history_ns
 from faultlab_operator.loads.transactions import Transactions
-from faultlab_operator.replay.playback import Recorded
+from faultlab_operator.replay.playback import RecordedRun
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.course import HEAL_NS, FinishedRun, Injected, Teaching, teaching_of
+from faultlab_operator.systems.course import HEAL_LAG_NS, FinishedRun, InjectedFault, Teaching, load_teaching
 
 
-def run_of(directory: Path) -> Run:
+def read_lesson_run(directory: Path) -> Run:
     """Converts the run in a directory to a lesson's `Run`, which `adapt_to_lesson` then completes.
 
     Raises CourseError if the run cannot be used for a lesson.
     """
     try:
-        stored = Recorded(directory)
-        verdict = _trustworthy(stored.verdict)
+        stored = RecordedRun(directory)
+        verdict = _require_conclusive(stored.verdict)
         loaded = load_run(directory)
     except RecordError as error:
         raise CourseError(f"the run cannot be read: {error}") from error
@@ -47,19 +47,19 @@ def run_of(directory: Path) -> Run:
     if kind is None or not operations:
         raise CourseError("the run has no history of a system's clients, so it cannot show this lesson")
     members = (*record.members[system], *record.passing.get(system, ()))
-    faults = sorted(_injected(record), key=lambda fault: fault.start_ns)
+    faults = sorted(_iter_injected_faults(record), key=lambda fault: fault.start_ns)
     run = FinishedRun(
         spec=record.settings_of(system),
         members=tuple(dict.fromkeys(members)),
         operations=operations,
-        events=[event for event in stored.events if event.subject in members and _is_reported(event)],
+        events=[event for event in stored.events if event.subject in members and _is_from_member(event)],
         fault=(faults[0].start_ns, max(fault.end_ns for fault in faults)) if faults else None,
         verdict=verdict,
         faults=faults,
     )
-    teaching = teaching_of(kind)
-    step_builder = Pictures(stored, system, run, teaching)
-    facts = _of_clients(run) if record.has_load else {}
+    teaching = load_teaching(kind)
+    step_builder = StepBuilder(stored, system, run, teaching)
+    facts = _compute_client_facts(run) if record.has_load else {}
     if loaded.rivals:
         # Which writes are lost is decided only when somebody picks one of the leaders.
         facts.pop("lost_writes", None)
@@ -78,24 +78,24 @@ def run_of(directory: Path) -> Run:
 
 
 def _build_steps(
-    run: FinishedRun, record: RunRecord, teaching: Teaching, pictures: Pictures
+    run: FinishedRun, record: RunRecord, teaching: Teaching, step_builder: StepBuilder
 ) -> Iterator[Step]:
-    followed_key, client_panels = FollowedKey(run), Answers(run, pictures.restarts())
+    followed_key, client_panels = FollowedKey(run), ClientPanels(run, step_builder.list_restarts())
     settings = Transactions.model_validate(
         (record.spec.get("load") or {}).get("transactions") or {}
-    ).settings()
+    ).to_settings()
     transactions = FollowedTransactions(run, settings)
-    for cue in moments_of(run, teaching, pictures, [*followed_key.moments(), *transactions.moments()]):
-        state = transactions.state(cue.at_ns) or list(teaching.state(run, cue.at_ns))
+    for cue in pick_cues(run, teaching, step_builder, [*followed_key.iter_cues(), *transactions.iter_cues()]):
+        state = transactions.draw_panels(cue.at_ns) or list(teaching.state(run, cue.at_ns))
         # For third-party servers, the lab knows only what clients saw. A short lag also shows best there.
         if not state:
-            state = [*followed_key.state(cue.at_ns), *client_panels.state(cue.at_ns)]
+            state = [*followed_key.draw_panels(cue.at_ns), *client_panels.state(cue.at_ns)]
         elif record.weak_reads:
-            state += followed_key.state(cue.at_ns)
-        yield pictures.step(cue, state)
+            state += followed_key.draw_panels(cue.at_ns)
+        yield step_builder.build_step(cue, state)
 
 
-def _trustworthy(verdict: VerdictDocument | None) -> VerdictDocument:
+def _require_conclusive(verdict: VerdictDocument | None) -> VerdictDocument:
     """Returns the verdict, or raises CourseError if it is missing, Inconclusive or of an aborted run.
 
     A Fail is accepted, because many of a lesson's settings are meant to break a guarantee.
@@ -108,12 +108,12 @@ def _trustworthy(verdict: VerdictDocument | None) -> VerdictDocument:
     return verdict
 
 
-def _is_reported(event: RunEvent) -> bool:
+def _is_from_member(event: RunEvent) -> bool:
     """Returns whether the event comes from a member, either by itself or as counters that the lab polled."""
     return event.source == "member" or event.type in StatusSample.EVENTS
 
 
-def _injected(record: RunRecord) -> Iterator[Injected]:
+def _iter_injected_faults(record: RunRecord) -> Iterator[InjectedFault]:
     for fault in record.faults:
         if fault.injected_at and fault.healed_at:
             # A fault that waits for a failpoint acts on a member only after it was injected.
@@ -121,34 +121,34 @@ def _injected(record: RunRecord) -> Iterator[Injected]:
             if fault.action == "kill" and not fault.when:
                 # Others notice a kill before the agent has confirmed it.
                 start_ns = history_ns(record, fault.onset or fault.injected_at)
-            yield Injected(fault, start_ns, history_ns(record, fault.healed_at))
+            yield InjectedFault(fault, start_ns, history_ns(record, fault.healed_at))
 
 
-def _of_clients(run: FinishedRun) -> dict[str, Value]:
+def _compute_client_facts(run: FinishedRun) -> dict[str, Value]:
     facts = client_facts(run.operations, run.fault, run.fault[0] - LEAD_IN_NS if run.fault else 0)
-    if is_of_a_store(run):
+    if has_store_history(run):
         facts |= consistency_facts(run.operations)
     elif not any(operation.f in ("write", "append") for operation in run.operations):
         # Nothing was counted, which is not the same as nothing found.
         del facts["stale_reads"], facts["lost_writes"]
     # The judge also knows which members may lag at the final read, and a lesson must agree with the report.
-    losses = [lost for name in ("writesLost", "incrementsLost") if (lost := run.figure(name)) is not None]
+    losses = [lost for name in ("writesLost", "incrementsLost") if (lost := run.get_figure(name)) is not None]
     if losses:
         facts["lost_writes"] = round(sum(losses))
     for fault in run.faults:
         if fault.record.cut_off:
-            return facts | _of_cut_off_members(run, fault)
+            return facts | _count_cut_off_successes(run, fault)
     return facts
 
 
-def _of_cut_off_members(run: FinishedRun, cut: Injected) -> dict[str, Value]:
+def _count_cut_off_successes(run: FinishedRun, cut: InjectedFault) -> dict[str, Value]:
     """Returns how many writes and reads succeeded at the cut-off members during a partition."""
     served = [
         operation
         for operation in run.operations
         if operation.outcome == "ok"
         and operation.last_member in cut.record.cut_off
-        and cut.start_ns <= operation.start <= (operation.completed or 0) < cut.end_ns - HEAL_NS
+        and cut.start_ns <= operation.start <= (operation.completed or 0) < cut.end_ns - HEAL_LAG_NS
     ]
     writes = sum(operation.is_write for operation in served)
     return {"cut_off_writes_ok": writes, "cut_off_reads_ok": len(served) - writes}
@@ -156,7 +156,7 @@ def _of_cut_off_members(run: FinishedRun, cut: Injected) -> dict[str, Value]:
 
 def main() -> int:
     try:
-        run = run_of(Path(sys.argv[1]))
+        run = read_lesson_run(Path(sys.argv[1]))
     except CourseError as error:
         print(error, file=sys.stderr)
         return 2

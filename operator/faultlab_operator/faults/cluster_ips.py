@@ -14,9 +14,9 @@ from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from faultlab_chaos.contract import traffic
-from faultlab_operator.common.edges import Sources, ends, sources_by_target
-from faultlab_operator.common.formatting import names
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.edges import SourcesByTarget, collect_endpoints, group_sources_by_target
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults.contract import AgentClient, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet
@@ -45,7 +45,7 @@ class _Route(NamedTuple):
 
 async def find_services(kube: "KubeClient", status: FaultStatus) -> list[ServiceAt]:
     """Returns the Services with a cluster IP that select a pod at one of the fault's edges. Raises NotYet."""
-    affected = ends(_get_affected_edges(status))
+    affected = collect_endpoints(_get_affected_edges(status))
     if not affected:
         return []
     try:
@@ -106,7 +106,7 @@ async def prove_with_services(
         clauses.append(proxies)
     if partly_affected := _find_partly_affected(status, edges):
         clauses.append(
-            f"behind kube-proxy, replies through Service {names(partly_affected)} are not affected, because "
+            f"behind kube-proxy, replies through Service {join_names(partly_affected)} are not affected, because "
             "the fault spares some of its pods"
         )
     return proof._replace(said="; ".join([proof.said, *clauses]))
@@ -126,16 +126,16 @@ def _format_proxies(routes: Sequence[_Route], answers: Sequence[traffic.Opened])
     proxied = [route for route, answer in zip(routes, answers, strict=True) if answer.is_local]
     if not proxied:
         return ""
-    clients = names(few(sorted({route.client.ref.name for route in proxied})))
-    services = names(few(sorted({route.service.name for route in proxied})))
+    clients = join_names(abbreviate_names(sorted({route.client.ref.name for route in proxied})))
+    services = join_names(abbreviate_names(sorted({route.service.name for route in proxied})))
     return (
         f"a local proxy, such as a service mesh's, answers the connections from {clients} to Service "
         f"{services}, so the proof leaves out these handshakes and relies on the probes between pods"
     )
 
 
-def _get_affected_edges(status: FaultStatus) -> Sources:
-    return sources_by_target((*status.severed, *status.degraded))
+def _get_affected_edges(status: FaultStatus) -> SourcesByTarget:
+    return group_sources_by_target((*status.severed, *status.degraded))
 
 
 def _get_cluster_ips(spec: Mapping[str, Any]) -> list[str]:
@@ -165,7 +165,9 @@ def _locate_service(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]
     )
 
 
-def _find_routes(status: FaultStatus, edges: Sources, pods: Mapping[str, PodLocation]) -> list[_Route]:
+def _find_routes(
+    status: FaultStatus, edges: SourcesByTarget, pods: Mapping[str, PodLocation]
+) -> list[_Route]:
     """Returns the client-to-Service routes on which the fault affects all requests or all replies."""
     routes: list[_Route] = []
     for service in status.services:
@@ -182,12 +184,12 @@ def _find_routes(status: FaultStatus, edges: Sources, pods: Mapping[str, PodLoca
     return routes[:_MAX_HANDSHAKES]
 
 
-def _find_partly_affected(status: FaultStatus, edges: Sources) -> list[str]:
+def _find_partly_affected(status: FaultStatus, edges: SourcesByTarget) -> list[str]:
     """Returns the Services whose replies escape the fault, because it affects only some of their pods.
 
     A link that is cut both ways does not count, since no request arrives that could get a reply.
     """
-    severed = sources_by_target(status.severed) if status.services else {}
+    severed = group_sources_by_target(status.severed) if status.services else {}
 
     def escapes(backends: frozenset[str], client: str) -> bool:
         if client in backends or backends <= edges[client]:

@@ -6,10 +6,10 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import Final
 
-from faultlab_operator.common.formatting import names
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Cache
-from faultlab_operator.core.clock import parse_rfc3339, rfc3339
+from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
@@ -92,7 +92,7 @@ class ContinuityTracker:
         kind, before = FAULTS[fault.kind_name], FAULTS[fault.kind_name].touches(fault)
         fault.status = moved[0]
         if new := sorted(kind.touches(fault) - before):
-            record_onsets(fault.status, dict.fromkeys(new, rfc3339(services.clock.now())))
+            record_onsets(fault.status, dict.fromkeys(new, format_rfc3339(services.clock.now())))
             write.condition("Selected", True, "Followed", kind.describe(fault))
         await write.save("Followed" if new else "", f"pods were replaced: {kind.describe(fault)}")
         self._scope_at_choice[fault.id] = moved[1]
@@ -121,7 +121,7 @@ class ContinuityTracker:
         # A fault between members affects a pod as soon as any other node has applied its share.
         by_node = sent if FAULTS[fault.kind_name].makes(fault) else {}
         record_onsets(
-            fault.status, {name: rfc3339(by_node.get(pod.node, first)) for name, pod in pods.items()}
+            fault.status, {name: format_rfc3339(by_node.get(pod.node, first)) for name, pod in pods.items()}
         )
 
     def extend_vouched_until(self, fault: FaultResource) -> None:
@@ -130,7 +130,7 @@ class ContinuityTracker:
         if until is None or status.heals_at is None:
             return
         if status.vouched_until is None or until - parse_rfc3339(status.vouched_until) >= VOUCH_STEP:
-            status.vouched_until = rfc3339(min(until, parse_rfc3339(status.heals_at)))
+            status.vouched_until = format_rfc3339(min(until, parse_rfc3339(status.heals_at)))
 
     async def note_interruption(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Records that the fault's lease ran out, now or for a while."""
@@ -186,7 +186,7 @@ class ContinuityTracker:
         awaited = replacing if fault.id in self._scope_at_choice else ()
         if gone := [name for name in find_replaced_pods(fault, cache) if name not in awaited]:
             message = (
-                f"{names(few(gone))} left the system during the fault, and a pod that takes its place is not "
+                f"{join_names(abbreviate_names(gone))} left the system during the fault, and a pod that takes its place is not "
                 "affected: write follow: true beside the target's labels to affect that one too"
             )
             write.condition("Interrupted", True, "PodReplaced", message)
@@ -210,7 +210,7 @@ class ContinuityTracker:
             pods := find_escaped_pods(fault, faults, services.cache, since)
         ):
             message = (
-                f"{names(few(pods))} ran unaffected for more than {allowed_s:.0f} s while pods were "
+                f"{join_names(abbreviate_names(pods))} ran unaffected for more than {allowed_s:.0f} s while pods were "
                 "replaced, and may have served clients: make the fault longer, or run the faults in turn"
             )
             write.condition("Interrupted", True, "PodReplaced", message)

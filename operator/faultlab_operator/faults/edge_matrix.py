@@ -6,7 +6,7 @@ from pydantic import Field
 
 from faultlab.contract.run import CutEdge
 from faultlab_operator.common import edges
-from faultlab_operator.resources.base import Model, ShownName
+from faultlab_operator.resources.base import Model, StatusName
 
 MAX_PODS: Final = 320
 """More than the members of a system and the pods of its loads."""
@@ -15,7 +15,9 @@ MAX_PODS: Final = 320
 class EdgeMatrix(Model):
     """More than 512 edges, as one bit for each pair of pods."""
 
-    pods: list[ShownName] = Field(max_length=MAX_PODS, description="The pods, in the order of rows and bits.")
+    pods: list[StatusName] = Field(
+        max_length=MAX_PODS, description="The pods, in the order of rows and bits."
+    )
     rows: list[Annotated[str, Field(pattern="^[0-9a-f]+$", max_length=MAX_PODS // 4)]] = Field(
         max_length=MAX_PODS,
         description="A hexadecimal number for each of `pods`. Bit N, counted from the lowest, is set if the "
@@ -23,14 +25,14 @@ class EdgeMatrix(Model):
     )
 
     @classmethod
-    def of(cls, sources: edges.Sources) -> "EdgeMatrix":
+    def of(cls, sources: edges.SourcesByTarget) -> "EdgeMatrix":
         pods, rows = edges.to_matrix(sources)
         return cls(pods=pods, rows=rows)
 
     @property
-    def sources(self) -> edges.Sources:
+    def sources(self) -> edges.SourcesByTarget:
         return edges.from_matrix(tuple(self.pods), tuple(self.rows))
 
     @property
     def listed(self) -> tuple[CutEdge, ...]:
-        return edges.listed(tuple(self.pods), tuple(self.rows))
+        return edges.list_matrix_edges(tuple(self.pods), tuple(self.rows))

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from datetime import datetime
 from typing import Final
 
-from faultlab_operator.core.clock import Clock, parse_rfc3339, rfc3339
+from faultlab_operator.core.clock import Clock, format_rfc3339, parse_rfc3339
 from faultlab_operator.faults.continuity import AGENT_WAIT_S
 from faultlab_operator.faults.contract import Proof
 from faultlab_operator.faults.leases import LEASE_S, Leases
@@ -51,7 +51,9 @@ class GapController:
         """Records a new gap in the status, and has the agents remove the fault."""
         status, nodes = fault.status, self._leases.list_nodes(fault.id)
         number = status.gaps[-1].number + 1 if status.gaps else 1
-        status.gaps = [*status.gaps, Gap(number=number, started_at=rfc3339(self._clock.now()))][-MAX_GAPS:]
+        status.gaps = [*status.gaps, Gap(number=number, started_at=format_rfc3339(self._clock.now()))][
+            -MAX_GAPS:
+        ]
         status.vouched_until = None
         write.condition("Lifted", None, "Probing", "the agents are removing it")
         await write.save("Paused" if fault.spec.paused else "", "lifted until paused is false again")
@@ -75,7 +77,7 @@ class GapController:
 
     async def put_back(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Ends the current gap, and has the agents inject the fault again."""
-        fault.status.gaps[-1].ended_at = rfc3339(self._clock.now())
+        fault.status.gaps[-1].ended_at = format_rfc3339(self._clock.now())
         write.condition("Lifted", False, "Resumed", "injected again")
         write.condition("EffectObserved", None, "Probing", "injected again")
         await write.save("Resumed" if fault.status.state == "Paused" else "", "injected again")

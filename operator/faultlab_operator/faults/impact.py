@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import Final
 
 from faultlab.contract.replacement import Replacement, SuccessorPod
-from faultlab_operator.common.containers import container_statuses
+from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.faults import FAULTS
@@ -186,7 +186,7 @@ def describe_restarts(restarts: Collection[Restarts], cause: str = "") -> str:
 def _iter_containers(pods: Iterable[Object]) -> Iterable[tuple[WatchedContainer, bool]]:
     """Yields each started container, sidecars included, and whether it is running."""
     for pod in pods:
-        for status in container_statuses(pod):
+        for status in list_container_statuses(pod):
             if status.get("containerID"):
                 container = WatchedContainer(
                     pod=pod["metadata"]["name"],

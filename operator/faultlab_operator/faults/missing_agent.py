@@ -6,7 +6,7 @@ The explanations name no node or pod, so that nodes with the same problem can be
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from faultlab_operator.common.containers import container_statuses
+from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.kube.resources import AGENT_APP
 
 _Object = Mapping[str, Any]
@@ -61,7 +61,7 @@ def _explain_not_running(pod: _Object) -> str:
     """Returns why a pod is not running, or an empty string if it is."""
     if not (pod.get("spec") or {}).get("nodeName"):
         return "not scheduled: the node may lack room for agent.resources.requests"
-    for container in container_statuses(pod):
+    for container in list_container_statuses(pod):
         waiting = (container.get("state") or {}).get("waiting")
         if waiting:
             return str(waiting.get("reason") or "Waiting")

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_operator.common.containers import (
-    container_names,
-    container_spec,
-    container_status,
-    containers_of,
-    default_container,
+    get_container_spec,
+    get_container_status,
+    get_default_container,
+    list_container_names,
+    list_containers,
 )
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 
@@ -84,15 +84,15 @@ def locate_container(pod: Mapping[str, Any], container: str | None = None) -> Po
     status = pod.get("status") or {}
     node = (pod.get("spec") or {}).get("nodeName")
     addresses = get_addresses(pod)
-    name = container or default_container(pod)
-    spec, reported = container_spec(pod, name), container_status(pod, name)
+    name = container or get_default_container(pod)
+    spec, reported = get_container_spec(pod, name), get_container_status(pod, name)
     if not (node and addresses and reported.get("containerID")) or (container and not spec):
         return None
     if status.get("phase") in ("Succeeded", "Failed"):
         return None
     metadata = pod["metadata"]
     ref = PodRef(metadata["namespace"], metadata["name"], reported["containerID"], metadata.get("uid", ""))
-    ids = {other: container_status(pod, other).get("containerID") for other in container_names(pod)}
+    ids = {other: get_container_status(pod, other).get("containerID") for other in list_container_names(pod)}
     others = [(other, replace(ref, container_id=id_)) for other, id_ in ids.items() if id_ and other != name]
     state = reported.get("state") or {}
     return PodLocation(
@@ -103,13 +103,13 @@ def locate_container(pod: Mapping[str, Any], container: str | None = None) -> Po
         volumes=_list_own_volumes(pod, spec),
         has_memory_limit="memory" in ((spec.get("resources") or {}).get("limits") or {}),
         other_containers=tuple(others),
-        containers=tuple(containers_of(pod)),
+        containers=tuple(list_containers(pod)),
     )
 
 
 def locate_network(pod: Mapping[str, Any]) -> PodLocation | None:
     """Returns a location through which the pod's network can be reached, preferring a running container."""
-    candidates = (locate_container(pod, name) for name in (None, *container_names(pod)))
+    candidates = (locate_container(pod, name) for name in (None, *list_container_names(pod)))
     locations = [location for location in candidates if location is not None]
     if not locations:
         return None

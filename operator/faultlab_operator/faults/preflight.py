@@ -12,7 +12,7 @@ from itertools import permutations
 from typing import Final
 
 from faultlab_chaos.contract.grudges import Edge
-from faultlab_operator.common.edges import ends, sources_by_target
+from faultlab_operator.common.edges import collect_endpoints, group_sources_by_target
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.cluster_ips import describe_proxies
@@ -57,7 +57,7 @@ async def check_network(
     `status` has the chosen edges, and `faulted` the pods under other faults, which are left out. Unless the
     network is known to be open, raises Refusal if it drops the probes.
     """
-    affected = ends(sources_by_target((*status.severed, *status.degraded)))
+    affected = collect_endpoints(group_sources_by_target((*status.severed, *status.degraded)))
     pods = _filter_probeable(scope, faulted)
     if not affected.intersection(pods):
         return ""

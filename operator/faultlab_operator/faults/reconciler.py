@@ -15,8 +15,8 @@ from functools import partial
 
 from pydantic import ValidationError
 
-from faultlab_operator.children.validation_messages import model_problem
-from faultlab_operator.core import Key, rfc3339
+from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.core import Key, format_rfc3339
 from faultlab_operator.core.cache import Object
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.errors import BadSpec
@@ -130,7 +130,7 @@ class FaultReconciler:
         try:
             fault: FaultResource = FAULTS[key.kind].resource.parse(obj)
         except ValidationError as error:
-            raise BadSpec(f"{key}: {model_problem(error)}") from error
+            raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
         status = fault.status
         write = FaultStatusWriter(self._services, fault, self._posting)
         refusal = self._access.find_refusal(fault)
@@ -317,8 +317,8 @@ class FaultReconciler:
         if problem:
             return await self._retry_or_give_up(write, problem)
         status = fault.status
-        status.injected_at = rfc3339(now)
-        status.heals_at = rfc3339(now + timedelta(milliseconds=fault.spec.lasts.ms))
+        status.injected_at = format_rfc3339(now)
+        status.heals_at = format_rfc3339(now + timedelta(milliseconds=fault.spec.lasts.ms))
         write.condition("Injected", True, "Applied", "every agent has applied it")
         self._continuity.note_injection(fault, write, self._locate_pods(fault))
         done = FAULTS[fault.kind_name].describe(fault, "does" if fault.spec.triggered else "done")
@@ -357,7 +357,7 @@ class FaultReconciler:
         if proof.holds:
             self._proven[fault.id] = containers
             if status.observed_at is None:
-                status.observed_at = rfc3339(now)
+                status.observed_at = format_rfc3339(now)
             write.condition("EffectObserved", True, "ProbesAgree", proof.said)
             does = FAULTS[fault.kind_name].describe(fault)
             await write.save("EffectObserved", f"probes prove that it {does}")
@@ -482,7 +482,7 @@ class FaultReconciler:
         fault.status = status
         if not fault.spec.triggered:
             record_onsets(
-                status, dict.fromkeys(self._locate_pods(fault), rfc3339(self._services.clock.now()))
+                status, dict.fromkeys(self._locate_pods(fault), format_rfc3339(self._services.clock.now()))
             )
         does = FAULTS[fault.kind_name].describe(fault)
         write.condition("Selected", True, "Followed", does)
@@ -531,7 +531,7 @@ class FaultReconciler:
             await self._measure(fault, write)
         await self._continuity.note_early_end(fault, write, nodes)
         status = fault.status
-        status.healed_at = rfc3339(clock.now())
+        status.healed_at = format_rfc3339(clock.now())
         status.vouched_until = None
         if not status.injected_at:
             write.condition("Injected", False, "Cancelled", "ended before it was injected")
@@ -546,7 +546,7 @@ class FaultReconciler:
         proof = await self._probe(fault, active=False)
         now = self._services.clock.now()
         if proof.holds:
-            status.heal_verified_at = rfc3339(now)
+            status.heal_verified_at = format_rfc3339(now)
             write.condition("HealVerified", True, "ProbesAgree", proof.said)
             await write.save("HealVerified", f"probes prove the heal of {status.shown}")
             return 0.0 if awaits_round(fault) else None

@@ -12,8 +12,8 @@ from pydantic_core import core_schema
 from faultlab.contract.http_calls import HttpCounts
 from faultlab.contract.power_failure import PowerFailure
 from faultlab.contract.run import CutEdge
-from faultlab_operator.common.formatting import with_containers
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.formatting import label_with_containers
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.selectors import BY_SYSTEM as BY_SYSTEM
 from faultlab_operator.faults.selectors import LEADERSHIP_ROLES as LEADERSHIP_ROLES
 from faultlab_operator.faults.selectors import (
@@ -40,12 +40,12 @@ from faultlab_operator.resources.base import (
     Owner,
     Resource,
     Rule,
-    ShownName,
     Status,
+    StatusName,
     Text,
     Time,
 )
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 
 class _OrderedModel(Model):
@@ -115,7 +115,7 @@ class FaultSpec(_OrderedModel):
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
-            f"!self.duration.matches('{cel_pattern()}') || "
+            f"!self.duration.matches('{get_cel_pattern()}') || "
             "(duration(self.duration) > duration('0s') && duration(self.duration) <= duration('1h'))",
             "duration must be more than 0s and at most 1h: write for example duration: 10s",
         ),
@@ -229,21 +229,21 @@ State = Literal[
 class Onset(Model):
     """When the fault began on one pod."""
 
-    name: ShownName = Field(description="The pod's name.")
+    name: StatusName = Field(description="The pod's name.")
     began_at: Time = Field(description="The earliest moment at which the fault can have acted on this pod.")
 
 
 class Restarts(Model):
     """How often containers of one pod were restarted."""
 
-    name: ShownName = Field(description="The pod's name.")
+    name: StatusName = Field(description="The pod's name.")
     count: int = Field(description="The number of restarts.")
 
 
 class WatchedContainer(Model):
     """A container as the operator last saw it."""
 
-    pod: ShownName = Field(description="The pod's name.")
+    pod: StatusName = Field(description="The pod's name.")
     name: str = Field(max_length=63, description="The container's name.")
     id: str = Field(max_length=253, description="The container's ID.")
     restart_count: int = Field(description="Its restarts so far.")
@@ -252,12 +252,12 @@ class WatchedContainer(Model):
 class ServiceAt(Model):
     """A Service with a cluster IP in front of affected pods."""
 
-    name: ShownName = Field(description="The Service's name.")
+    name: StatusName = Field(description="The Service's name.")
     addresses: list[Annotated[str, Field(max_length=45)]] = Field(
         max_length=2, description="Its cluster IPs."
     )
     port: int | None = Field(default=None, description="Its first TCP port, to which probes connect.")
-    pods: list[ShownName] = Field(max_length=MAX_TRACKED, description="All pods that it selects.")
+    pods: list[StatusName] = Field(max_length=MAX_TRACKED, description="All pods that it selects.")
 
 
 class Gap(Model):
@@ -292,7 +292,7 @@ class FaultStatus(_OrderedModel, Status):
     )
     does: Text | None = Field(default=None, description="Its effect and targets, in words.")
     seed: int | None = Field(default=None, description="The seed that was used to choose members.")
-    by_traffic: list[ShownName] | None = Field(
+    by_traffic: list[StatusName] | None = Field(
         default=None,
         max_length=MAX_TRACKED,
         description="For mode: busiest: the members that carried traffic when the fault began, the busiest "
@@ -413,11 +413,11 @@ class TargetedStatus(FaultStatus):
 
     first: ClassVar[tuple[str, ...]] = ("conditions", "observedGeneration", "targets")
 
-    targets: list[ShownName] = Field(default_factory=list, max_length=250, description="The chosen members.")
+    targets: list[StatusName] = Field(default_factory=list, max_length=250, description="The chosen members.")
 
     @property
     def shown(self) -> str:
-        return ", ".join(few(self.targets))
+        return ", ".join(abbreviate_names(self.targets))
 
 
 class ContainerStatus(TargetedStatus):
@@ -442,13 +442,13 @@ class ContainerStatus(TargetedStatus):
 
     @property
     def shown(self) -> str:
-        return ", ".join(with_containers(self.targets, self.container_names))
+        return ", ".join(label_with_containers(self.targets, self.container_names))
 
     def shared_with(self, other: "ContainerStatus") -> list[str]:
         """Returns the targets in which both faults hit the same container, formatted for messages."""
         own_containers, other_containers = self.container_names, other.container_names
         common_pods = sorted(set(self.targets) & set(other.targets))
-        return with_containers(
+        return label_with_containers(
             [pod for pod in common_pods if own_containers.get(pod) == other_containers.get(pod)],
             own_containers,
         )

@@ -5,7 +5,7 @@ from typing import Final
 
 from cronsim import CronSim, CronSimError
 
-from faultlab_operator.core.clock import parse_rfc3339, rfc3339
+from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.resource import MAX_ROUNDS, FaultResource, Round
 from faultlab_operator.faults.state import is_heal_requested
@@ -62,13 +62,13 @@ def advance(fault: FaultResource, now: datetime) -> float | None:
         fault.status.next_at = None
         return None
     if due > now:
-        fault.status.next_at = rfc3339(due)
+        fault.status.next_at = format_rfc3339(due)
         return (due - now).total_seconds()
     before = fault.status
     finished = [Round.model_validate(before.wire())] if before.round else []
     fault.status = type(before)(
         round=(before.round or 0) + 1,
-        round_started_at=rfc3339(now),
+        round_started_at=format_rfc3339(now),
         rounds=[*before.rounds, *finished][-MAX_ROUNDS:],
         seed=None if before.seed is None else before.seed + 1,
     )

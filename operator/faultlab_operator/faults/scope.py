@@ -5,7 +5,11 @@ from dataclasses import replace
 from typing import Any
 
 from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
-from faultlab_operator.common.containers import container_names, serving_container, serving_ports
+from faultlab_operator.common.containers import (
+    find_serving_container,
+    find_serving_ports,
+    list_container_names,
+)
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
@@ -92,10 +96,10 @@ def with_container_choices(
             continue
         named = fault.spec.container or fault.status.container_names.get(member)
         choice = choices[member] = ContainerChoice(
-            named or serving_container(pod, services, client),
-            container_names(pod),
+            named or find_serving_container(pod, services, client),
+            list_container_names(pod),
             tuple(container["name"] for container in pod["spec"].get("initContainers") or ()),
-            () if named else serving_ports(pod, services, client),
+            () if named else find_serving_ports(pod, services, client),
         )
         locations.pop(member, None)
         if not explain_protection(pod) and (location := locate_container(pod, choice.name)) is not None:

@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.resources.base import (
     DNS_LABEL,
     MemberName,
@@ -13,8 +13,8 @@ from faultlab_operator.resources.base import (
     Name,
     OneOf,
     Rule,
-    ShownName,
-    worded,
+    StatusName,
+    pattern_field,
 )
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.reference import SystemReference
@@ -37,12 +37,12 @@ Members = Annotated[list[MemberName], Field(min_length=1, max_length=9)]
 
 LabelValue = Annotated[
     str,
-    worded("^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$", "write a label's value, such as demo", 63),
+    pattern_field("^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$", "write a label's value, such as demo", 63),
 ]
 
 
 PartName = Annotated[
-    str, worded("^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$", "write a part's name, such as redlock", 63)
+    str, pattern_field("^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$", "write a part's name, such as redlock", 63)
 ]
 
 
@@ -79,7 +79,9 @@ class Selector(Model):
 
 
 Mode = Literal["one", "all", "fixed", "fixed-percent", "random-max-percent", "busiest"]
-ModeValue = Annotated[str, worded("^([1-9][0-9]?|100)$", 'write a number from 1 to 100, such as "2"', 3)]
+ModeValue = Annotated[
+    str, pattern_field("^([1-9][0-9]?|100)$", 'write a number from 1 to 100, such as "2"', 3)
+]
 MODES: Final = (
     "one, all, fixed (`value` members), fixed-percent (`value` percent) or random-max-percent "
     "(at least one member, at most `value` percent); the seed chooses which. Or busiest: the one with the "
@@ -152,7 +154,7 @@ class Side(Model):
     )
 
 
-ContainerName = Annotated[str, worded(DNS_LABEL, "write the name of a container, such as redis", 63)]
+ContainerName = Annotated[str, pattern_field(DNS_LABEL, "write the name of a container, such as redis", 63)]
 MAX_CONTAINERS: Final = 32
 MAX_PORTS: Final = 32
 
@@ -160,7 +162,7 @@ MAX_PORTS: Final = 32
 class TargetContainer(Model):
     """The container that a fault hits in a pod that has several."""
 
-    pod: ShownName = Field(description="The pod's name.")
+    pod: StatusName = Field(description="The pod's name.")
     name: str = Field(max_length=63, description="The container's name.")
     others: list[ContainerName] = Field(
         default_factory=list, max_length=MAX_CONTAINERS, description="The pod's other containers."
@@ -175,7 +177,7 @@ class TargetContainer(Model):
 class StillServing(Model):
     """A pod that went on answering, because the lab chose another container than the one that serves."""
 
-    pod: ShownName = Field(description="The pod's name.")
+    pod: StatusName = Field(description="The pod's name.")
     port: int = Field(description="The port that answered.")
     container: ContainerName = Field(description="The container that answered.")
     hit: ContainerName = Field(description="The container that the fault hit.")
@@ -185,6 +187,6 @@ class StillServing(Model):
         """Describes the finding, with advice. `done` says what happened to the container that was hit."""
         return (
             f"{self.pod} went on answering on port {self.port} while its container {self.hit} was "
-            f"{done} (it also has {names(self.others)}): write `container: {self.container}` in the "
+            f"{done} (it also has {join_names(self.others)}): write `container: {self.container}` in the "
             f"fault to hit the one that answered, or `container: {self.hit}` if that one was meant"
         )

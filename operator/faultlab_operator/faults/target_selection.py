@@ -9,7 +9,7 @@ from dataclasses import replace
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView, find_leader
 from faultlab_chaos.contract.wire import Capabilities, Capability
-from faultlab_operator.common.containers import container_names
+from faultlab_operator.common.containers import list_container_names
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
@@ -94,7 +94,7 @@ async def list_services_for_choice(services: Services, fault: FaultResource, sco
     if not isinstance(spec, ContainerSpec) or spec.container or scope.system.kind != EXTERNAL_SYSTEM_KIND:
         return []
     pods = (services.cache.get("Pod", namespace, name) for name in scope.members)
-    if not any(pod is not None and len(container_names(pod)) > 1 for pod in pods):
+    if not any(pod is not None and len(list_container_names(pod)) > 1 for pod in pods):
         return []
     try:
         return list(await services.kube.list("Service", namespace, {}))
@@ -119,7 +119,7 @@ def choose_now(
         fault.status.seed = fault.spec.seed
     if fault.status.seed is None:
         fault.status.seed = random.SystemRandom().randrange(2**32)
-    views = services.members.statuses(scope.system)
+    views = services.members.get_views(scope.system)
     leader = find_leader(views)
     scope = replace(
         scope, leader=leader if leader in scope.members else None, by_traffic=fault.status.by_traffic

@@ -7,7 +7,7 @@ import msgspec
 from aiohttp import web
 
 from faultlab_chaos.contract.wire import NodeAudit
-from faultlab_operator.common.containers import container_statuses
+from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.leases import OWNER, make_run_owner
@@ -93,7 +93,7 @@ class FaultAudit:
         if not container_id:
             return "the node"
         for pod in self._services.cache.list("Pod"):
-            containers = container_statuses(pod)
+            containers = list_container_statuses(pod)
             if any(container.get("containerID", "").endswith(container_id) for container in containers):
                 return f"pod {pod['metadata']['namespace']}/{pod['metadata']['name']}"
         return f"container {container_id}"

@@ -16,8 +16,8 @@ from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.shell import render_html_page
 from faultlab_operator.loads.dashboards import find_dashboards
-from faultlab_operator.loads.pod import load_pod_name
-from faultlab_operator.loads.reconciler import page_url
+from faultlab_operator.loads.pod import get_load_pod_name
+from faultlab_operator.loads.reconciler import build_page_url
 from faultlab_operator.runs.record import REPORT_FILE
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.manifests import load_name, systems_of
@@ -108,12 +108,12 @@ class IndexPage:
 
     def _find_locust_url(self, scenario: Scenario) -> str:
         namespace, name = scenario.metadata.namespace, load_name(scenario)
-        loads = [(name, load_pod_name(name))]
+        loads = [(name, get_load_pod_name(name))]
         dashboards = find_dashboards(self._services.cache, systems_of(scenario))
         loads += [(dashboard.hub_name, dashboard.pod_name) for dashboard in dashboards]
         for hub_name, pod in loads:
-            if self._services.loads.status(namespace, hub_name) is not None:
-                return page_url(self._services.settings.locust_url, namespace, pod) or ""
+            if self._services.loads.get_status(namespace, hub_name) is not None:
+                return build_page_url(self._services.settings.locust_url, namespace, pod) or ""
         return ""
 
 

@@ -69,7 +69,7 @@ class LiveViews:
         namespace, hub = scenario.metadata.namespace, self._services.loads
         if scenario.spec.load is None:
             return as_one(seen_by(hub, namespace, writers(scenario, self._services.cache)))
-        return hub.status(namespace, load_name(scenario))
+        return hub.get_status(namespace, load_name(scenario))
 
     def _elapsed_ms(self, scenario: Scenario) -> int:
         if scenario.status.started_at is None:
@@ -82,7 +82,7 @@ class LiveViews:
         hub = self._services.members
         members: list[MemberView] = []
         for system in systems_of(scenario):
-            members += [view for _, view in sorted(hub.statuses(system).items())]
+            members += [view for _, view in sorted(hub.get_views(system).items())]
         return tuple(members)
 
     def _list_cut_edges(self, scenario: Scenario) -> tuple[CutEdge, ...]:

@@ -19,7 +19,7 @@ from faultlab_operator.core.keys import key_of
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.http.observatory.journal import Journal
 from faultlab_operator.loads.dashboards import list_dashboards
-from faultlab_operator.replay.view_model import id_of
+from faultlab_operator.replay.view_model import format_id
 from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
@@ -69,7 +69,8 @@ class LoadEventPublisher:
             *(
                 self._send(uid, name, system)
                 for uid, (name, system) in loads.items()
-                if services.loads.reachable(system.namespace, name) and self._not_before.get(uid, 0.0) <= now
+                if services.loads.is_reachable(system.namespace, name)
+                and self._not_before.get(uid, 0.0) <= now
             )
         )
 
@@ -84,7 +85,7 @@ class LoadEventPublisher:
                 Key(system["kind"], key.namespace, system["name"]),
             )
         for dashboard in list_dashboards(cache):
-            status = self._services.loads.status(dashboard.system.namespace, dashboard.hub_name)
+            status = self._services.loads.get_status(dashboard.system.namespace, dashboard.hub_name)
             if status is not None:
                 # A dashboard that has restarted needs a full snapshot again.
                 uid = f"{dashboard.pod['metadata'].get('uid')}/{status.started_at_monotonic_ns}"
@@ -92,7 +93,7 @@ class LoadEventPublisher:
         return loads
 
     async def _send(self, uid: str, name: str, system: Key) -> None:
-        system_id = id_of(system)
+        system_id = format_id(system)
         changes, next_entry = self._read_changes(self._next.get(uid))
         relevant = [
             filtered for change in changes if (filtered := filter_for_system(system_id, change)) is not None
@@ -100,7 +101,9 @@ class LoadEventPublisher:
         page = next((change.page for change in relevant if isinstance(change, Lab)), "")
         try:
             if relevant:
-                await self._services.loads.inform(system.namespace, name, LabUpdate(tuple(relevant), page))
+                await self._services.loads.send_lab_events(
+                    system.namespace, name, LabUpdate(tuple(relevant), page)
+                )
         except MemberUnreachable as error:
             log.debug("%s", error)
             self._next.pop(uid, None)

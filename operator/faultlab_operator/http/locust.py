@@ -17,7 +17,7 @@ from yarl import URL
 
 from faultlab.contract.addresses import url_host
 from faultlab.contract.ports import LOCUST_PORT
-from faultlab_operator.children.ownership import controller_uid, is_terminating
+from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.http.guard import require_same_origin
 from faultlab_operator.http.shell import render_html_page
 from faultlab_operator.loads.dashboards import list_dashboards
@@ -117,7 +117,7 @@ class LocustProxy:
         uids = {load["metadata"].get("uid") for load in cache.list("LoadTest")}
         pods = cache.list("Pod", labels={COMPONENT_LABEL: COMPONENT})
         dashboards = [dashboard.pod for dashboard in list_dashboards(cache)]
-        return [*(pod for pod in pods if controller_uid(pod) in uids), *dashboards]
+        return [*(pod for pod in pods if get_controller_uid(pod) in uids), *dashboards]
 
     def _find_pod(self, request: web.Request) -> Mapping[str, Any]:
         """Returns the load pod that the path names.

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
 from faultlab.masking import Masker
-from faultlab_operator.common.masking import Secrets
+from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
 from faultlab_operator.scenario.resource import Scenario
 
@@ -59,8 +59,8 @@ class MaskedScenarios:
 
 def _mask_scenario(scenario: Scenario) -> MaskedScenario:
     spec = scenario.spec
-    secrets = Secrets(spec.wire())
-    masked = secrets.masked(
+    secrets = ManifestSecrets(spec.wire())
+    masked = secrets.mask(
         {"title": spec.title, "expect": [expectation.wire() for expectation in spec.expectations]}
     )
     return MaskedScenario(masked["title"], tuple(map(read_expect_entry, masked["expect"])), secrets.masker)

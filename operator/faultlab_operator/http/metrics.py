@@ -121,8 +121,12 @@ def render(
 
 def _iter_queue_samples(queue: WorkQueue | None) -> Iterator[Sample]:
     if queue is not None:
-        yield from (("operator_reconciles", labels, number) for labels, number in queue.ended.items())
-        yield from (("operator_reconcile_seconds", (kind,), took_s) for kind, took_s in queue.took_s.items())
+        yield from (
+            ("operator_reconciles", labels, number) for labels, number in queue.outcome_counts.items()
+        )
+        yield from (
+            ("operator_reconcile_seconds", (kind,), took_s) for kind, took_s in queue.total_duration_s.items()
+        )
 
 
 def iter_samples(

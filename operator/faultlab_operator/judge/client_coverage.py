@@ -102,7 +102,7 @@ def _idle_time(
     side_operations = (
         op for op in select_started_between(operations, from_ns, part.end_ns) if op.member in side
     )
-    pauses = _pauses(side_operations, from_ns, part.end_ns, longest_ns)
+    pauses = _find_pauses(side_operations, from_ns, part.end_ns, longest_ns)
     stalls = sorted((stall.start_ns, stall.end_ns) for stall in held_up)
     idle_windows = [
         Window(max(start_ns, part.start_ns), min(end_ns, part.end_ns))
@@ -131,7 +131,7 @@ def _most_idle_ns(
     return sum(gap_ns for gap_ns in gaps_ns if gap_ns >= least_ns)
 
 
-def _pauses(
+def _find_pauses(
     operations: Iterable[Operation], from_ns: int, until_ns: int, longest_ns: int
 ) -> Iterator[tuple[int, int]]:
     """Yields the (start, end) of each interval in which none of the operations was open."""

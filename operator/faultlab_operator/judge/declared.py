@@ -7,7 +7,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.checks import Check, Measure, plain_phrases
+from faultlab_operator.systems.checks import Check, Measure, make_default_phrases
 
 
 def _collect_system_measures() -> dict[str, Check[Measure]]:
@@ -33,7 +33,7 @@ def declaration(check_name: str) -> Check[Any]:
     if check is not None:
         return check
     name = check_name or "a check"
-    held, violated = plain_phrases(name)
+    held, violated = make_default_phrases(name)
     return Check(name=name, question=f"Did {name} hold?", held=held, violated=violated, by=None)
 
 

@@ -5,7 +5,7 @@ from itertools import chain
 
 from faultlab.contract.run import OperationCounts, VerdictDocument
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.times import format_time, wall_ns
+from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.judge.decision import Decision
 from faultlab_operator.judge.doubts import NO_REQUEST_AFFECTED
 from faultlab_operator.judge.lesson.compose import compose, without_onsets
@@ -63,7 +63,9 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         unavailability_ms=times["unavailability"].ms,
         leader_before=elections.leader_before(measured.injected_ns),
         leader_after=elections.leader_before(None),
-        terms=elections.terms_since(wall_ns(record.started_at)),  # An existing system has had earlier ones.
+        terms=elections.terms_since(
+            parse_wall_ns(record.started_at)
+        ),  # An existing system has had earlier ones.
         faults=record.faults,
         checks=tuple(map(without_onsets, checks)),
         started_at=record.started_at,

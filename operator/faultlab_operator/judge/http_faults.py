@@ -5,9 +5,9 @@ from typing import Final
 
 from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.formatting import byte_size, format_count, names
-from faultlab_operator.common.http_calls import why_none_affected
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.formatting import format_bytes, format_count, join_names
+from faultlab_operator.common.http_calls import explain_none_affected
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.steady.periods import Timeline
@@ -21,7 +21,7 @@ def affected_nothing(fault: FaultRecord) -> Reason | None:
     if fault.injected_at is None or fault.http is None or fault.http.affected or fault.http.lost:
         return None
     path = (fault.spec.get("match") or {}).get("path")
-    return doubts.NO_REQUEST_AFFECTED.about(fault=fault.name, why=why_none_affected(fault.http, path))
+    return doubts.NO_REQUEST_AFFECTED.about(fault=fault.name, why=explain_none_affected(fault.http, path))
 
 
 def relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
@@ -33,7 +33,7 @@ def relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
     for calls in record.calls:
         lost.update(calls.lost)
     if lost:
-        yield doubts.RELAY_LOST.about(pods=names(sorted(lost)))
+        yield doubts.RELAY_LOST.about(pods=join_names(sorted(lost)))
         return
     # Faults and entries on one port report the same connections.
     broken = [fault_counts.ended_in_use + fault_counts.broken_connections for fault_counts in counts.values()]
@@ -44,7 +44,7 @@ def relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
         if fault_counts.cpu_percent >= SATURATED_PERCENT:
             yield doubts.RELAY_SATURATED.about(fault=name, percent=fault_counts.cpu_percent)
         if fault_counts.bypassed_bytes and fault_counts.affected:
-            yield doubts.RELAY_BYPASSED.about(fault=name, size=byte_size(fault_counts.bypassed_bytes))
+            yield doubts.RELAY_BYPASSED.about(fault=name, size=format_bytes(fault_counts.bypassed_bytes))
 
 
 def _broken_under_load(calls: CallsRecord, record: RunRecord, timeline: Timeline) -> int:
@@ -54,7 +54,7 @@ def _broken_under_load(calls: CallsRecord, record: RunRecord, timeline: Timeline
     """
     if record.load_started_at is None:
         return 0
-    zero_ns = wall_ns(record.load_started_at)
+    zero_ns = parse_wall_ns(record.load_started_at)
 
     def count_until(time_ns: int) -> int:
         return max(

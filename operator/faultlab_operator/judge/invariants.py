@@ -15,14 +15,14 @@ import msgspec
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.judge.checks.outcomes import as_record
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import stale_reads
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.checks import Check, Invariant, Measure, Measurement, outcome_of
+from faultlab_operator.systems.checks import Check, Invariant, Measure, Measurement, to_check_outcome
 from faultlab_operator.systems.contract import Judge, ReportSection, System, SystemRun
 
 MAX_OFFENDING_EVENTS = 20
@@ -85,7 +85,7 @@ def check_invariants(
     record: RunRecord, events: Iterable[RunEvent], history: Iterable[Event], judge: Judge
 ) -> dict[str, InvariantResult]:
     """Checks every invariant; the result is `unknown` if the members reported no relevant events."""
-    by_member = _by_member(events)
+    by_member = _group_by_member(events)
     results: dict[str, dict[Scope, CheckRecord]] = {}
     for name, kind in record.kinds_of_systems.items():
         system = SYSTEMS.get(kind)
@@ -127,7 +127,7 @@ def system_runs(
     run: RecordedRun, faults: Sequence[FaultWindow]
 ) -> Iterator[tuple[str, System[Any], SystemRun]]:
     """Yields the name, the definition and the view of the run of each system whose kind is known."""
-    record, by_member = run.record, _by_member(run.events)
+    record, by_member = run.record, _group_by_member(run.events)
     records = {fault.name: fault for fault in record.faults}
     targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
     for name, kind in record.kinds_of_systems.items():
@@ -148,7 +148,7 @@ def system_runs(
         yield name, system, system_run
 
 
-def _by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
+def _group_by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
     by_member: dict[str, list[RunEvent]] = {}
     for event in events:
         if event.source == "member" and event.subject is not None:
@@ -172,7 +172,7 @@ def _parts(record: RunRecord, name: str, system: System[Any]) -> tuple[str, ...]
 
 def _check_events(name: str, check: Invariant, events: Sequence[RunEvent]) -> CheckRecord:
     started = time.perf_counter()
-    outcome = outcome_of(check.run(events))
+    outcome = to_check_outcome(check.run(events))
     elapsed_ms = (time.perf_counter() - started) * 1000
     proof = outcome.violation.proof[:MAX_OFFENDING_EVENTS] if outcome.violation else ()
     return as_record(name, outcome, elapsed_ms, "event", {"events": msgspec.to_builtins(proof)})
@@ -256,7 +256,7 @@ def _total_damage(found: Mapping[Scope, CheckRecord]) -> Damage | None:
     return Damage(
         sum(damage.size for damage in damages.values()),
         next(iter(damages.values())).unit,
-        names(clauses),
+        join_names(clauses),
         tuple(sorted(onsets_ns)),
     )
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from faultlab.contract.load import Blocker, LoadChange
-from faultlab_operator.common.formatting import format_duration, seconds
+from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
@@ -38,7 +38,7 @@ def explain_stalls(stalls: Sequence[LoadChange]) -> list[Reason]:
             by_line.setdefault((blocker.file, blocker.line), _blocked(stall, blocker))
     reasons = list(by_line.values())[:MOST_LINES]
     if (starved := next(filter(_is_by_machine, stalls), None)) is not None:
-        length, time = format_duration(starved.lasted_ns), seconds(starved.time_ns)
+        length, time = format_duration(starved.lasted_ns), format_history_time(starved.time_ns)
         reasons.append(doubts.LOAD_STOOD_STILL.about(length=length, time=time))
     return reasons
 
@@ -55,7 +55,7 @@ def _is_by_machine(stall: LoadChange) -> bool:
 
 
 def _blocked(stall: LoadChange, blocker: Blocker) -> Reason:
-    length, time = format_duration(blocker.blocked_ns), seconds(stall.time_ns)
+    length, time = format_duration(blocker.blocked_ns), format_history_time(stall.time_ns)
     how_long = f"for {length} at {time}"
     if blocker.repeated:
         how_long = f"again and again, for {length} of the {format_duration(stall.lasted_ns)} from {time} on"

@@ -16,8 +16,8 @@ from faultlab.history.table import (
     StoredHistory,
 )
 from faultlab.history.totals import Totals, compute_totals
-from faultlab_operator.common.masking import Secrets
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.masking import ManifestSecrets
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.activity import Activity, activity
 from faultlab_operator.judge.leadership import leadership_periods
 from faultlab_operator.judge.lost_writes import Covered, Kept, Moment, Staleness, check_durability, staleness
@@ -183,7 +183,7 @@ def _masked(record: RunRecord) -> RunRecord:
 
     The expectations stay as they are, since they name requests as the history has them.
     """
-    masked = without_secrets(record, Secrets(record.spec, declared=()))
+    masked = without_secrets(record, ManifestSecrets(record.spec, declared=()))
     if "expect" not in record.spec:
         return masked
     return replace(masked, spec=masked.spec | {"expect": record.spec["expect"]})
@@ -222,8 +222,8 @@ def _until_done(events: list[RunEvent]) -> list[RunEvent]:
     ends = [event for event in events if event.type == "PhaseChanged" and event.subject == "Done"]
     if not ends:
         return events
-    done_ns = wall_ns(ends[0].wall_time)
-    return [event for event in events if wall_ns(event.wall_time) <= done_ns]
+    done_ns = parse_wall_ns(ends[0].wall_time)
+    return [event for event in events if parse_wall_ns(event.wall_time) <= done_ns]
 
 
 def paired(history: list[Event]) -> list[Operation]:

@@ -7,7 +7,7 @@ from faultlab.contract.load import LoadChange
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
 from faultlab.history.table import exclude_operations
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.durability import DurabilityChecks
 from faultlab_operator.judge.gaps import first_gap_ns
@@ -37,14 +37,18 @@ class Elections:
     """Whether the system has several leaders at a time, and has picked the elections that matter."""
 
     def since(self, wall_time_ns: int) -> list[RunEvent]:
-        return [event for event in self.events if wall_ns(event.wall_time) >= wall_time_ns]
+        return [event for event in self.events if parse_wall_ns(event.wall_time) >= wall_time_ns]
 
     def leader_before(self, wall_time_ns: int | None) -> str | None:
         """Returns the last member to be elected before this wall time, or the last of all if it is None."""
         elected = [
-            event for event in self.events if wall_time_ns is None or wall_ns(event.wall_time) < wall_time_ns
+            event
+            for event in self.events
+            if wall_time_ns is None or parse_wall_ns(event.wall_time) < wall_time_ns
         ]
-        latest = max(elected, key=lambda event: (event.term or 0, wall_ns(event.wall_time)), default=None)
+        latest = max(
+            elected, key=lambda event: (event.term or 0, parse_wall_ns(event.wall_time)), default=None
+        )
         return None if latest is None else latest.subject
 
     def terms_since(self, wall_time_ns: int) -> tuple[int, ...]:
@@ -91,7 +95,7 @@ def measure(run: RecordedRun) -> Measurements:
     return Measurements(
         run=run,
         faults=faults,
-        injected_ns=min((wall_ns(fault.onset) for fault in record.faults if fault.onset), default=None),
+        injected_ns=min((parse_wall_ns(fault.onset) for fault in record.faults if fault.onset), default=None),
         load_changes=changes,
         baseline=steady_window(faults, run.operations, changes, first_system_change_ns(record)),
         gap_ns=first_gap_ns(record, run.history),
@@ -104,10 +108,10 @@ def measure(run: RecordedRun) -> Measurements:
     )
 
 
-def _elections(run: RecordedRun, account: ReportSection) -> Elections:
+def _elections(run: RecordedRun, section: ReportSection) -> Elections:
     """Returns the elections of the system under load, including those of pods that were later replaced."""
-    if account.elections:
-        return Elections(account.elections, several_leaders=True)
+    if section.elections:
+        return Elections(section.elections, several_leaders=True)
     record = run.record
     replaced = [pod for pod in record.passing.get(record.under_load, ()) if pod in record.workloads]
     members = {*record.members.get(record.under_load, ()), *replaced}

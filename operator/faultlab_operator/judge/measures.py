@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import milliseconds
+from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import availability
 from faultlab_operator.judge.availability import Measure, Window
@@ -96,13 +96,13 @@ def _failover(run: Measured, fault: FaultWindow) -> Measure:
     if (
         members
         and not fault_record.gaps
-        and reachability.by_majority
+        and reachability.needs_majority
         and not any(reachability.can_lead(member) for member in members)
     ):
-        who = "no member could talk to" if reachability.groups() is None else "no group had"
+        who = "no member could talk to" if reachability.find_groups() is None else "no group had"
         lasted_ms = (fault.window.end_ns - fault.window.start_ns) / NS_PER_MS
         needed = f"{reachability.quorum} of {len(reachability.voters)} members"
-        reason = f"nobody could take over for {milliseconds(lasted_ms)}: {who} {needed}"
+        reason = f"nobody could take over for {format_milliseconds(lasted_ms)}: {who} {needed}"
         return Measure(None, reason, longer_than_ms=lasted_ms)
     return availability.failover(run.operations, fault.window.start_ns)
 

@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.contract.power_failure import PowerFailure
 from faultlab.contract.run import CheckRecord, TableRecord
 from faultlab_chaos.contract.wire import MAX_UNFOLLOWED
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
@@ -52,7 +52,7 @@ def _files(failures: Sequence[PowerFailure]) -> str:
 
 
 def _some(items: Sequence[str]) -> str:
-    return names([*items[:MOST_IN_A_REASON], "others"] if len(items) > MOST_IN_A_REASON else items)
+    return join_names([*items[:MOST_IN_A_REASON], "others"] if len(items) > MOST_IN_A_REASON else items)
 
 
 def _why(reason: str) -> str:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.reachability import Reachability
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
 
@@ -36,7 +36,7 @@ def _created_after(fault: FaultRecord, record: RunRecord) -> set[str]:
     later: set[str] = set()
     for replacement in (other.replacement for other in record.faults if other.replacement):
         for pod in replacement.successors:
-            if fault.onset and wall_ns(pod.seen_at) > wall_ns(fault.onset):
+            if fault.onset and parse_wall_ns(pod.seen_at) > parse_wall_ns(fault.onset):
                 later.add(pod.name)
         later -= {pod.name for pod in replacement.removed}
     return later

@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.contract.lesson import Damage
 from faultlab.contract.replacement import Replacement, UnreadyWorkload
 from faultlab.contract.run import CheckRecord, FaultRecord, TableRecord
-from faultlab_operator.common.formatting import seconds
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.starvation import MAX_BUSY_SHARE, Starvation
@@ -96,7 +96,7 @@ def replacement_tables(record: RunRecord) -> Iterator[TableRecord]:
 
 def _rows(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, ...]]:
     def format_at(wall_time: str) -> str:
-        return seconds(history_ns(record, wall_time))
+        return format_history_time(history_ns(record, wall_time))
 
     workloads = record.workloads | {pod.name: pod.workload for pod in replacement.removed}
     for refusal in replacement.refused:

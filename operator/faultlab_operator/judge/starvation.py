@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord, PeriodCpu
 from faultlab_operator.common.formatting import format_duration
-from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
@@ -60,8 +60,8 @@ class Starvation:
         self._machines: list[list[_Interval]] = []
         self._busy: list[list[_Interval]] = []
         if record.load_started_at is not None:
-            zero_ns = wall_ns(record.load_started_at)
-            onsets = [wall_ns(fault.onset) - zero_ns for fault in record.faults if fault.onset]
+            zero_ns = parse_wall_ns(record.load_started_at)
+            onsets = [parse_wall_ns(fault.onset) - zero_ns for fault in record.faults if fault.onset]
             for machine in record.cpu:
                 intervals = list(_read_intervals(machine, zero_ns))
                 self._machines.append(intervals)

@@ -4,7 +4,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.runs.pod_records import Restart
@@ -26,7 +26,7 @@ def drop_starved_probes(record: RunRecord, starvation: Starvation) -> RunRecord:
     """Returns the record without the restarts and losses of readiness that starvation explains."""
     if record.load_started_at is None:
         return record
-    zero_ns = wall_ns(record.load_started_at)
+    zero_ns = parse_wall_ns(record.load_started_at)
 
     def was_starved(pod: str, wall_time_ns: int) -> bool:
         window = Window(wall_time_ns - zero_ns - PROBING_NS, wall_time_ns - zero_ns)

@@ -6,8 +6,8 @@ from contextlib import suppress
 from typing import Final
 
 from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic
-from faultlab_operator.common.formatting import names, percent
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.formatting import format_percent, join_names
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -17,7 +17,7 @@ from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.runs.record import RunRecord
 
 FEWEST_FAILURES: Final = 5
-MOST_NAMED: Final = 4
+MAX_NAMED: Final = 4
 MOST_NOTES: Final = 2
 
 
@@ -103,13 +103,13 @@ def _idle_pods(traffic: FaultTraffic) -> Reason:
     replicas = [pod for pod in traffic.pods if pod.group in groups and pod.share]
     if replicas:
         busiest = sorted(replicas, key=lambda pod: pod.share or 0, reverse=True)
-        busy_pods = _some([f"{pod.pod} ({percent(pod.share or 0)})" for pod in busiest])
+        busy_pods = _some([f"{pod.pod} ({format_percent(pod.share or 0)})" for pod in busiest])
         change = "Write `mode: busiest` in the target, or give the load more connections"
     else:
         busy_pods = _pods_with_work(traffic)
         change = "Send requests that need the target, or choose another one"
     carried = "only keep-alives or scrapes" if _has_chatter(targets) else "no traffic"
-    pods = names(few([pod.pod for pod in targets]))
+    pods = join_names(abbreviate_names([pod.pod for pod in targets]))
     return doubts.IDLE_TARGET.about(
         fault=traffic.fault, pods=pods, carried=carried, went=busy_pods, change=change
     )
@@ -130,6 +130,6 @@ def _has_chatter(pods: Sequence[PodTraffic]) -> bool:
 
 
 def _some(texts: list[str]) -> str:
-    if len(texts) > MOST_NAMED:
-        texts = [*texts[: MOST_NAMED - 1], f"{len(texts) - MOST_NAMED + 1} more"]
-    return names(texts) if texts else ""
+    if len(texts) > MAX_NAMED:
+        texts = [*texts[: MAX_NAMED - 1], f"{len(texts) - MAX_NAMED + 1} more"]
+    return join_names(texts) if texts else ""

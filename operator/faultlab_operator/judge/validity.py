@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from faultlab.contract.run import FaultRecord, PhaseRecord
 from faultlab.history.operations import Operation
 from faultlab.history.table import select_active_between
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window, invoked_within
 from faultlab_operator.judge.doubts import Reason
@@ -154,7 +154,7 @@ def _touched_nothing(record: RunRecord, fault: FaultRecord) -> list[Reason]:
     elif fault.external_networks:
         ports = " on its `ports`" if fault.spec.get("ports") else ""
         advice = (
-            f"its pods exchanged nothing with {names(few(fault.spec.get('externalHosts') or []))}{ports} "
+            f"its pods exchanged nothing with {join_names(abbreviate_names(fault.spec.get('externalHosts') or []))}{ports} "
             "while it lasted; send requests that need those hosts, or if the pods reach them through a "
             "proxy, name the proxy"
         )
@@ -187,7 +187,7 @@ def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence
                     pod=pod,
                     container=fault.containers[pod],
                     done="killed" if fault.action == "kill" else "paused",
-                    others=names(fault.spared_containers[pod]),
+                    others=join_names(fault.spared_containers[pod]),
                 )
             )
     return reasons

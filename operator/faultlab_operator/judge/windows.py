@@ -9,7 +9,7 @@ from faultlab.contract.load import LoadChange
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window, invoked_within
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
@@ -29,7 +29,7 @@ class FaultWindow:
 def history_ns(record: RunRecord, wall_time: str) -> int:
     """Converts a wall time to the history's clock. The load must have started."""
     assert record.load_started_at is not None
-    return wall_ns(wall_time) - wall_ns(record.load_started_at)
+    return parse_wall_ns(wall_time) - parse_wall_ns(record.load_started_at)
 
 
 def fault_windows(record: RunRecord) -> list[FaultWindow]:

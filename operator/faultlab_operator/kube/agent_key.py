@@ -11,7 +11,7 @@ from typing import Any, Final
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.errors import Conflict, KubeError, NotFound, SecretUnusable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.shared_key import new_secret, secret_problem, text_in
+from faultlab_operator.kube.shared_key import describe_secret_problem, extract_key_text, new_secret
 
 log = logging.getLogger(__name__)
 
@@ -41,27 +41,27 @@ class AgentKey:
         try:
             secret = await self._kube.get("Secret", self._namespace, SECRET)
         except NotFound:
-            secret = await self._make()
+            secret = await self._create_secret()
         self._read_at = self._clock.monotonic()
-        self._value = usable_key(secret, self._namespace)
+        self._value = extract_agent_key(secret, self._namespace)
 
-    async def renew(self, refused: str) -> bool:
+    async def renew(self, refused_key: str) -> bool:
         """Reads the Secret again after an agent refused a key, and returns whether the key is now a different
         one.
 
         The Secret is read at most every `REREAD_S`. If it cannot be read, the key stays as it is.
         """
         async with self._reading:
-            if self._value == refused and self._clock.monotonic() - self._read_at >= REREAD_S:
+            if self._value == refused_key and self._clock.monotonic() - self._read_at >= REREAD_S:
                 self._read_at = self._clock.monotonic()
                 try:
                     secret = await self._kube.get("Secret", self._namespace, SECRET)
-                    self._value = usable_key(secret, self._namespace)
+                    self._value = extract_agent_key(secret, self._namespace)
                 except (KubeError, SecretUnusable) as error:
                     log.warning("an agent refused its key, and there is no other: %s", error)
-            return self._value != refused
+            return self._value != refused_key
 
-    async def _make(self) -> dict[str, Any]:
+    async def _create_secret(self) -> dict[str, Any]:
         """Creates and returns the Secret. If another process was faster, returns that process's Secret."""
         labels = {"app.kubernetes.io/part-of": "faultlab", "app.kubernetes.io/managed-by": "faultlab"}
         try:
@@ -74,12 +74,12 @@ class AgentKey:
         return secret
 
 
-def usable_key(secret: dict[str, Any], namespace: str) -> str:
+def extract_agent_key(secret: dict[str, Any], namespace: str) -> str:
     """Returns the key in the agents' Secret. Raises SecretUnusable if there is no usable one."""
-    key = text_in(secret)
+    key = extract_key_text(secret)
     if key is not None:
         return key
-    problem = secret_problem(secret, "printable ASCII characters")
+    problem = describe_secret_problem(secret, "printable ASCII characters")
     raise SecretUnusable(
         f"Secret {namespace}/{SECRET} {problem}, and the operator does not overwrite it: delete it "
         f"(`kubectl -n {namespace} delete secret {SECRET}`), delete the operator's pod so that it creates a "

@@ -21,18 +21,18 @@ from faultlab_kube import wire
 from faultlab_kube.credentials import Credential, CredentialsError
 from faultlab_operator.core.cache import Cache
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound, Refused, Unavailable
-from faultlab_operator.kube.connection import Connection
+from faultlab_operator.kube.connection import KubeConnection
 from faultlab_operator.kube.events import EventRecorder
-from faultlab_operator.kube.merge import merge_patch
+from faultlab_operator.kube.merge import compute_merge_patch
 from faultlab_operator.kube.resources import BUILT_IN, WATCHED_BUILT_IN, ResourceInfo, is_ours
-from faultlab_operator.kube.sending import Request, Response, Sender, create_session, sender_for
+from faultlab_operator.kube.sending import ApiRequest, ApiResponse, Sender, create_sender, create_session
 
 log = logging.getLogger(__name__)
 
 TIMEOUT_S: Final = 10.0
 MAX_LOG_CONNECTIONS: Final = 256
 FIELD_MANAGER: Final = "faultlab-operator"
-_BUDGET: Final = re.compile(r"The disruption budget (\S+) (?!is still being processed)")
+_BUDGET_IN_MESSAGE: Final = re.compile(r"The disruption budget (\S+) (?!is still being processed)")
 """Finds the PodDisruptionBudget in the message of a refused eviction, the only place that names it.
 
 A budget that is still being processed has not refused anything.
@@ -50,7 +50,7 @@ class KubeClient:
 
     def __init__(
         self,
-        connection: Connection,
+        connection: KubeConnection,
         cache: Cache,
         may_write: Callable[[], bool] = lambda: True,
         *,
@@ -66,7 +66,7 @@ class KubeClient:
         self._events = EventRecorder(self)
 
     async def __aenter__(self) -> Self:
-        self._sender = sender_for(self._connection, FIELD_MANAGER)
+        self._sender = create_sender(self._connection, FIELD_MANAGER)
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -75,7 +75,7 @@ class KubeClient:
         if self._log_session is not None:
             await self._log_session.close()
 
-    async def version(self) -> str:
+    async def get_version(self) -> str:
         """Returns the API server's version, such as `v1.34.4`."""
         return str((await self._call("GET", "/version"))["gitVersion"])
 
@@ -128,7 +128,9 @@ class KubeClient:
                     await asyncio.to_thread(authorization, credential)  # For the caller's next attempt.
                 if not response.ok:
                     body = await response.text("utf-8", "replace")
-                    raise _failure("GET", path, Response(response.status, response.reason or "", body))
+                    raise _to_kube_error(
+                        "GET", path, ApiResponse(response.status, response.reason or "", body)
+                    )
                 yield response.content.iter_any()
         except (CredentialsError, aiohttp.ClientError, TimeoutError, OSError) as error:
             raise Unavailable(0, "NoAnswer", f"GET {path}: {error!r}") from error
@@ -150,7 +152,7 @@ class KubeClient:
         path = self._resources[obj["kind"]].path(obj["metadata"].get("namespace"))
         return await self._write("POST", path, obj, query={"fieldManager": FIELD_MANAGER})
 
-    async def try_out(self, obj: Mapping[str, Any]) -> None:
+    async def validate(self, obj: Mapping[str, Any]) -> None:
         """Validates the object with a dry-run create.
 
         Raises Refused if the object is invalid or has unknown fields. An existing object of that name is no
@@ -198,7 +200,7 @@ class KubeClient:
         cached = self._cache.get(kind, namespace, name)
         if cached is not None and cached["metadata"].get("uid") != uid:
             return False
-        if cached is not None and not merge_patch(cached.get("status") or {}, status):
+        if cached is not None and not compute_merge_patch(cached.get("status") or {}, status):
             return False
         # A merge patch cannot check the uid, because a custom resource's status subresource ignores metadata.
         patch = [
@@ -273,7 +275,7 @@ class KubeClient:
             if any(pod["metadata"]["uid"] == uid for pod in pods["items"]):
                 raise Unavailable(error.status, error.reason, str(error)) from error
         except Unavailable as error:
-            budget = _BUDGET.match(error.causes.get("DisruptionBudget", ""))
+            budget = _BUDGET_IN_MESSAGE.match(error.causes.get("DisruptionBudget", ""))
             if error.status != 429 or budget is None:
                 raise
             return budget[1]
@@ -315,7 +317,7 @@ class KubeClient:
 
         Retries once after a 401, if there is a newer token.
         """
-        request = Request(method, path, query or {}, body, content_type, TIMEOUT_S)
+        request = ApiRequest(method, path, query or {}, body, content_type, TIMEOUT_S)
         authorization = self._connection.authorization
         try:
             # In a thread, because a slow plugin must not block the event loop.
@@ -336,11 +338,11 @@ class KubeClient:
                 f"{method} {path}: no answer from the API server: {error or type(error).__name__}",
             ) from error
         if not 200 <= response.status < 300:
-            raise _failure(method, path, response)
+            raise _to_kube_error(method, path, response)
         document: Object = json.loads(response.body)
         return document
 
-    async def _send(self, request: Request, credential: Credential) -> Response:
+    async def _send(self, request: ApiRequest, credential: Credential) -> ApiResponse:
         if self._sender is None:
             raise Unavailable(0, "Closed", "the operator's API client was used before it was opened")
         if request.method != "GET" and not self._may_write():
@@ -349,7 +351,7 @@ class KubeClient:
         return await self._sender.send(request, credential.headers)
 
 
-def _failure(method: str, path: str, refusal: Response) -> KubeError:
+def _to_kube_error(method: str, path: str, refusal: ApiResponse) -> KubeError:
     """Converts a Status document, or any other error body, to an exception."""
     status = wire.refusal(refusal.body)
     reason = status.get("reason") or refusal.reason

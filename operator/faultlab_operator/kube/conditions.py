@@ -3,7 +3,7 @@
 from datetime import datetime
 
 from faultlab.masking import mask_text
-from faultlab_operator.core.clock import rfc3339
+from faultlab_operator.core.clock import format_rfc3339
 from faultlab_operator.resources.base import Condition
 
 
@@ -24,7 +24,9 @@ def set_condition(
     """
     text = {True: "True", False: "False", None: "Unknown"}[status]
     before = next((condition for condition in conditions if condition.type == kind), None)
-    since = before.last_transition_time if before is not None and before.status == text else rfc3339(now)
+    since = (
+        before.last_transition_time if before is not None and before.status == text else format_rfc3339(now)
+    )
     new = Condition(
         type=kind,
         status=text,  # type: ignore[arg-type]
@@ -38,6 +40,6 @@ def set_condition(
     return [new if condition.type == kind else condition for condition in conditions]
 
 
-def condition_is(conditions: list[Condition], kind: str, status: str = "True") -> bool:
+def has_condition(conditions: list[Condition], kind: str, status: str = "True") -> bool:
     """Returns whether the condition of type `kind` exists and has this status."""
     return any(condition.type == kind and condition.status == status for condition in conditions)

@@ -16,7 +16,7 @@ from faultlab_kube.kubeconfig import Chosen, Configured, KubeconfigError, servic
 from faultlab_operator.errors import Unavailable
 
 
-class Connection:
+class KubeConnection:
     """The connection settings shared by the operator's client and kopf's watches."""
 
     def __init__(self, chosen: Chosen) -> None:
@@ -30,7 +30,7 @@ class Connection:
 
 
 @dataclasses.dataclass(frozen=True, eq=False, kw_only=True)
-class Login(kopf.ConnectionInfo):  # type: ignore[misc]
+class KopfLogin(kopf.ConnectionInfo):  # type: ignore[misc]
     """A snapshot of the connection and its current credential, in the form that kopf needs.
 
     Instances are compared by identity. kopf never reuses a login that equals a refused one, and ends the
@@ -45,7 +45,7 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
     __hash__ = object.__hash__
 
     @classmethod
-    def to(cls, connection: Connection, refused: Credential | None = None) -> "Login":
+    def from_connection(cls, connection: KubeConnection, refused: Credential | None = None) -> "KopfLogin":
         """Returns a login with the current credential. Blocks while a credential plugin runs.
 
         `refused` is the previous credential, if the API server rejected it. Raises CredentialsError.
@@ -66,13 +66,13 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
         return self.context or ssl.create_default_context()
 
 
-def find_connection(environ: Mapping[str, str]) -> Connection:
+def find_connection(environ: Mapping[str, str]) -> KubeConnection:
     """Returns a connection from the pod's service account, or else from the kubeconfig.
 
     Raises Unavailable, with the locations searched, if neither can be used.
     """
     try:
-        return Connection(service_account(environ) or Configured(environ=environ).context(None))
+        return KubeConnection(service_account(environ) or Configured(environ=environ).context(None))
     except (KubeconfigError, CredentialsError, OSError, ValueError) as error:
         raise Unavailable(
             0,

@@ -22,14 +22,14 @@ log = logging.getLogger(__name__)
 AGGREGATE_S: Final = 600.0
 BURST: Final = 25
 REFILL_S: Final = 10.0
-REMEMBERED: Final = 512
+MAX_REMEMBERED: Final = 512
 """How many Events, and how many objects' token buckets, are remembered. The oldest are forgotten."""
 
 COMPONENT: Final = "faultlab-operator"
 
 
 @dataclass(slots=True)
-class _Posted:
+class _PostedEvent:
     namespace: str
     name: str
     count: int
@@ -37,7 +37,7 @@ class _Posted:
 
 
 @dataclass(slots=True)
-class _Budget:
+class _TokenBucket:
     tokens: float
     at: float
 
@@ -55,8 +55,8 @@ class EventRecorder:
 
     def __init__(self, kube: ObjectWriter) -> None:
         self._kube = kube
-        self._posted: OrderedDict[tuple[str, str, str], _Posted] = OrderedDict()
-        self._budgets: OrderedDict[str, _Budget] = OrderedDict()
+        self._posted: OrderedDict[tuple[str, str, str], _PostedEvent] = OrderedDict()
+        self._budgets: OrderedDict[str, _TokenBucket] = OrderedDict()
 
     async def record(self, involved: Mapping[str, Any], kind: str, reason: str, message: str) -> None:
         """Posts an Event, or increments the count of an identical one.
@@ -65,7 +65,7 @@ class EventRecorder:
         """
         metadata = involved["metadata"]
         subject = str(metadata.get("uid") or f"{metadata.get('namespace')}/{metadata['name']}")
-        if not self._allowed(subject):
+        if not self._take_token(subject):
             return
         now = time.monotonic()
         event_key = (subject, reason, message)
@@ -73,23 +73,23 @@ class EventRecorder:
         try:
             if previous is not None and now - previous.at < AGGREGATE_S:
                 previous.count += 1
-                patch = {"count": previous.count, "lastTimestamp": _seconds(datetime.now(UTC))}
+                patch = {"count": previous.count, "lastTimestamp": _format_timestamp(datetime.now(UTC))}
                 await self._kube.patch("Event", previous.namespace, previous.name, patch)
                 return
             name = f"{metadata['name']}.{secrets.token_hex(8)}"
             namespace = metadata.get("namespace") or "default"
-            await self._kube.create(_event(involved, name, namespace, kind, reason, message))
-            _remember(self._posted, event_key, _Posted(namespace, name, 1, now))
+            await self._kube.create(_build_event(involved, name, namespace, kind, reason, message))
+            _remember(self._posted, event_key, _PostedEvent(namespace, name, 1, now))
         except (KubeError, LeadershipLost) as error:
             self._posted.pop(event_key, None)
             log.info("event %s about %s was not written: %s", reason, metadata["name"], error)
 
-    def _allowed(self, subject: str) -> bool:
+    def _take_token(self, subject: str) -> bool:
         """Takes a token from the object's bucket, and returns whether one was available."""
         now = time.monotonic()
-        bucket = self._budgets.get(subject) or _Budget(BURST, now)
+        bucket = self._budgets.get(subject) or _TokenBucket(BURST, now)
         tokens = min(BURST, bucket.tokens + (now - bucket.at) / REFILL_S)
-        _remember(self._budgets, subject, _Budget(max(0.0, tokens - 1), now))
+        _remember(self._budgets, subject, _TokenBucket(max(0.0, tokens - 1), now))
         return tokens >= 1
 
 
@@ -97,15 +97,15 @@ def _remember(store: "OrderedDict[Any, Any]", key: Any, value: Any) -> None:
     """Stores the value, and evicts the least recently stored entries beyond `MAX_REMEMBERED`."""
     store[key] = value
     store.move_to_end(key)
-    while len(store) > REMEMBERED:
+    while len(store) > MAX_REMEMBERED:
         store.popitem(last=False)
 
 
-def _seconds(moment: datetime) -> str:
-    return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
+def _format_timestamp(timestamp: datetime) -> str:
+    return timestamp.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def _event(
+def _build_event(
     involved: Mapping[str, Any], name: str, namespace: str, kind: str, reason: str, message: str
 ) -> dict[str, Any]:
     metadata = involved["metadata"]
@@ -126,8 +126,8 @@ def _event(
         "reason": reason,
         "message": mask_text(message, "prose")[:1024],
         "count": 1,
-        "firstTimestamp": _seconds(now),
-        "lastTimestamp": _seconds(now),
+        "firstTimestamp": _format_timestamp(now),
+        "lastTimestamp": _format_timestamp(now),
         "action": reason,
         "source": {"component": COMPONENT},
         "reportingComponent": COMPONENT,

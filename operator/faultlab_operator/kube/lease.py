@@ -5,8 +5,8 @@ import logging
 from contextlib import suppress
 from typing import Any, Final, NoReturn
 
-from faultlab_operator.core.clock import Clock, rfc3339
-from faultlab_operator.core.leader import POLL_S, RENEW_S, Election, Record
+from faultlab_operator.core.clock import Clock, format_rfc3339
+from faultlab_operator.core.leader import POLL_S, RENEW_S, Election, LeaseRecord
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.resources import BUILT_IN
@@ -14,7 +14,7 @@ from faultlab_operator.kube.resources import BUILT_IN
 log = logging.getLogger(__name__)
 
 LEASE: Final = "faultlab-operator"
-REQUEST_S: Final = 2.0
+REQUEST_TIMEOUT_S: Final = 2.0
 """The timeout of one request: a renewal that hangs must leave time for another."""
 RETRY_DELAY_S: Final = 0.2
 """The retry delay after a failed renewal."""
@@ -35,20 +35,20 @@ class LeaderLock:
         self._last_logged = ""
 
     @property
-    def held(self) -> bool:
+    def is_held(self) -> bool:
         """Whether this process is the leader right now, and so may act."""
-        return self._election.held(self._clock.monotonic())
+        return self._election.is_held(self._clock.monotonic())
 
     async def acquire(self) -> None:
         """Waits until this process is the leader, and logs who is meanwhile. Failed requests are retried."""
-        while not self.held:
+        while not self.is_held:
             try:
                 await self._read()
-                wait_s = self._election.pause(self._clock.monotonic())
+                wait_s = self._election.compute_wait_s(self._clock.monotonic())
                 if wait_s == 0:
-                    await self._write(self._election.claim(rfc3339(self._clock.now())))
+                    await self._write(self._election.build_claim(format_rfc3339(self._clock.now())))
                     continue
-                self._log_once(f"waiting for the leader lock: {self._holder()} holds it")
+                self._log_once(f"waiting for the leader lock: {self._describe_holder()} holds it")
                 await asyncio.sleep(min(wait_s, POLL_S))
             except Conflict:
                 continue  # another candidate was faster: read the record
@@ -57,7 +57,7 @@ class LeaderLock:
                 await asyncio.sleep(POLL_S)
         log.info("leading as %s", self._election.identity)
 
-    async def keep(self) -> NoReturn:
+    async def keep_renewed(self) -> NoReturn:
         """Renews the lock until cancelled.
 
         Raises LeadershipLost if another process has taken the lock, or if the lock could not be renewed for
@@ -69,9 +69,11 @@ class LeaderLock:
         while True:
             await asyncio.sleep(delay_s)
             delay_s = RENEW_S if await self._renew() else RETRY_DELAY_S
-            if self._election.lost():
-                raise LeadershipLost(f"the leader lock has gone to {self._holder()}: this operator exits")
-            if self.held:
+            if self._election.is_lost():
+                raise LeadershipLost(
+                    f"the leader lock has gone to {self._describe_holder()}: this operator exits"
+                )
+            if self.is_held:
                 expired_since = None
                 continue
             now = self._clock.monotonic()
@@ -89,8 +91,8 @@ class LeaderLock:
 
         If the write fails, the lock just expires.
         """
-        record = self._election.resignation(rfc3339(self._clock.now()))
-        if record is None or not self.held:
+        record = self._election.build_release(format_rfc3339(self._clock.now()))
+        if record is None or not self.is_held:
             return
         try:
             await self._write(record)
@@ -105,7 +107,7 @@ class LeaderLock:
         A renewal without a response may have been accepted too. The next renewal then conflicts.
         """
         try:
-            await self._write(self._election.claim(rfc3339(self._clock.now())))
+            await self._write(self._election.build_claim(format_rfc3339(self._clock.now())))
             return True
         except (Conflict, NotFound):
             with suppress(KubeError, TimeoutError):
@@ -116,24 +118,24 @@ class LeaderLock:
 
     async def _read(self) -> None:
         try:
-            async with asyncio.timeout(REQUEST_S):
-                record = _record(await self._kube.get("Lease", self._namespace, LEASE))
+            async with asyncio.timeout(REQUEST_TIMEOUT_S):
+                record = _parse_lease(await self._kube.get("Lease", self._namespace, LEASE))
         except NotFound:
             record = None
-        self._election.see(record, self._clock.monotonic())
+        self._election.on_read(record, self._clock.monotonic())
 
-    async def _write(self, record: Record) -> None:
-        lease = _lease(self._namespace, record)
+    async def _write(self, record: LeaseRecord) -> None:
+        lease = _build_lease(self._namespace, record)
         sent_at = self._clock.monotonic()
-        async with asyncio.timeout(REQUEST_S):
+        async with asyncio.timeout(REQUEST_TIMEOUT_S):
             if record.version:
                 written = await self._kube.replace(lease)
             else:
                 written = await self._kube.create(lease)
-        self._election.wrote(_record(written), sent_at, self._clock.monotonic())
+        self._election.on_written(_parse_lease(written), sent_at, self._clock.monotonic())
 
-    def _holder(self) -> str:
-        return ("" if self._election.seen is None else self._election.seen.holder) or "nobody"
+    def _describe_holder(self) -> str:
+        return ("" if self._election.last_record is None else self._election.last_record.holder) or "nobody"
 
     def _log_once(self, text: str) -> None:
         """Logs a state once, not on every poll."""
@@ -142,9 +144,9 @@ class LeaderLock:
             log.info("%s", text)
 
 
-def _record(lease: dict[str, Any]) -> Record:
+def _parse_lease(lease: dict[str, Any]) -> LeaseRecord:
     spec = lease.get("spec") or {}
-    return Record(
+    return LeaseRecord(
         holder=spec.get("holderIdentity") or "",
         duration_s=spec.get("leaseDurationSeconds") or 0,
         acquired_at=spec.get("acquireTime") or "",
@@ -154,7 +156,7 @@ def _record(lease: dict[str, Any]) -> Record:
     )
 
 
-def _lease(namespace: str, record: Record) -> dict[str, Any]:
+def _build_lease(namespace: str, record: LeaseRecord) -> dict[str, Any]:
     metadata: dict[str, Any] = {"name": LEASE, "namespace": namespace}
     if record.version:
         metadata["resourceVersion"] = record.version

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 
-def merge_patch(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
+def compute_merge_patch(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the smallest merge patch that turns `before` into `after`; empty if they are equal.
 
     Lists are replaced whole, and keys that `after` lacks are set to null.
@@ -13,7 +13,7 @@ def merge_patch(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str
     for key, value in after.items():
         old = before.get(key)
         if isinstance(value, Mapping) and isinstance(old, Mapping):
-            inner = merge_patch(old, value)
+            inner = compute_merge_patch(old, value)
             if inner:
                 patch[key] = inner
         elif key not in before or old != value:

@@ -11,12 +11,12 @@ from typing import Any, Final, NamedTuple, Protocol
 
 import aiohttp
 
-from faultlab_operator.kube.connection import Connection
+from faultlab_operator.kube.connection import KubeConnection
 
 MAX_CONNECTIONS: Final = 32
 
 
-class Request(NamedTuple):
+class ApiRequest(NamedTuple):
     method: str
     path: str
     query: Mapping[str, str]
@@ -26,14 +26,14 @@ class Request(NamedTuple):
     timeout_s: float
 
 
-class Response(NamedTuple):
+class ApiResponse(NamedTuple):
     status: int
     reason: str
     body: str
 
 
 class Sender(Protocol):
-    async def send(self, request: Request, headers: dict[str, str]) -> Response:
+    async def send(self, request: ApiRequest, headers: dict[str, str]) -> ApiResponse:
         """Returns the response, even one with an error status.
 
         Raises aiohttp.ClientError, TimeoutError or OSError if there is no response.
@@ -42,7 +42,7 @@ class Sender(Protocol):
     async def close(self) -> None: ...
 
 
-def sender_for(connection: Connection, user_agent: str) -> Sender:
+def create_sender(connection: KubeConnection, user_agent: str) -> Sender:
     """Returns a LibrarySender if `kubernetes` has its asyncio half, and otherwise an AiohttpSender.
 
     Call this in the event loop that will send the requests.
@@ -52,7 +52,9 @@ def sender_for(connection: Connection, user_agent: str) -> Sender:
     return AiohttpSender(connection, user_agent)
 
 
-def create_session(connection: Connection, user_agent: str, max_connections: int) -> aiohttp.ClientSession:
+def create_session(
+    connection: KubeConnection, user_agent: str, max_connections: int
+) -> aiohttp.ClientSession:
     """Returns a session with its own connection pool. Each request must bring the credential."""
     return aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(limit=max_connections, ssl=connection.tls or True),
@@ -64,7 +66,7 @@ def create_session(connection: Connection, user_agent: str, max_connections: int
 class LibrarySender:
     """Sends requests through the asyncio dynamic client of the `kubernetes` package."""
 
-    def __init__(self, connection: Connection, user_agent: str) -> None:
+    def __init__(self, connection: KubeConnection, user_agent: str) -> None:
         from kubernetes.aio.client import ApiClient, Configuration
         from kubernetes.aio.dynamic import DynamicClient
 
@@ -81,7 +83,7 @@ class LibrarySender:
             client.rest_client.ssl_context = connection.tls
         self._api = DynamicClient(client)
 
-    async def send(self, request: Request, headers: dict[str, str]) -> Response:
+    async def send(self, request: ApiRequest, headers: dict[str, str]) -> ApiResponse:
         from kubernetes.aio.client import ApiException
 
         try:
@@ -96,9 +98,9 @@ class LibrarySender:
                 _request_timeout=aiohttp.ClientTimeout(total=request.timeout_s),
             )
         except ApiException as refusal:
-            return Response(refusal.status, refusal.reason or "", refusal.body or "")
+            return ApiResponse(refusal.status, refusal.reason or "", refusal.body or "")
         async with response:
-            return await _read(response)
+            return await _read_response(response)
 
     async def close(self) -> None:
         await self._api.client.close()
@@ -107,11 +109,11 @@ class LibrarySender:
 class AiohttpSender:
     """Sends requests with aiohttp alone, for versions of `kubernetes` before 37."""
 
-    def __init__(self, connection: Connection, user_agent: str) -> None:
+    def __init__(self, connection: KubeConnection, user_agent: str) -> None:
         self._server = connection.server
         self._session = create_session(connection, user_agent, MAX_CONNECTIONS)
 
-    async def send(self, request: Request, headers: dict[str, str]) -> Response:
+    async def send(self, request: ApiRequest, headers: dict[str, str]) -> ApiResponse:
         async with self._session.request(
             request.method,
             self._server + request.path,
@@ -120,11 +122,11 @@ class AiohttpSender:
             data=None if request.body is None else json.dumps(request.body).encode(),
             timeout=aiohttp.ClientTimeout(total=request.timeout_s),
         ) as response:
-            return await _read(response)
+            return await _read_response(response)
 
     async def close(self) -> None:
         await self._session.close()
 
 
-async def _read(response: aiohttp.ClientResponse) -> Response:
-    return Response(response.status, response.reason or "", await response.text("utf-8", "replace"))
+async def _read_response(response: aiohttp.ClientResponse) -> ApiResponse:
+    return ApiResponse(response.status, response.reason or "", await response.text("utf-8", "replace"))

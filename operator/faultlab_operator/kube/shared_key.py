@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 FIELD: Final = "key"
-SHORTEST: Final = 16
+MIN_KEY_BYTES: Final = 16
 """The minimum length in bytes, which the key's consumers also enforce."""
 RANDOM_BYTES: Final = 32
 
@@ -24,26 +24,26 @@ def new_secret(metadata: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def bytes_in(secret: Mapping[str, Any]) -> bytes | None:
+def extract_key_bytes(secret: Mapping[str, Any]) -> bytes | None:
     """Returns the Secret's key exactly as a mounted file shows it, or None if it is missing or too short."""
     try:
         key = base64.b64decode((secret.get("data") or {}).get(FIELD) or "", validate=True)
     except (binascii.Error, ValueError):
         return None
-    return key if len(key) >= SHORTEST else None
+    return key if len(key) >= MIN_KEY_BYTES else None
 
 
-def text_in(secret: Mapping[str, Any]) -> str | None:
+def extract_key_text(secret: Mapping[str, Any]) -> str | None:
     """Returns the Secret's key as text for an HTTP header, or None if it is not usable as such."""
     try:
-        key = (bytes_in(secret) or b"").decode("ascii").strip()
+        key = (extract_key_bytes(secret) or b"").decode("ascii").strip()
     except UnicodeDecodeError:
         return None
-    return key if len(key) >= SHORTEST and key.isprintable() else None
+    return key if len(key) >= MIN_KEY_BYTES and key.isprintable() else None
 
 
-def secret_problem(secret: Mapping[str, Any], wanted: str) -> str:
+def describe_secret_problem(secret: Mapping[str, Any], unit: str) -> str:
     """Says why the Secret has no usable key, in words that follow its name: "has no `key`"."""
     if not (secret.get("data") or {}).get(FIELD):
         return f"has no `{FIELD}`"
-    return f"has a `{FIELD}` without {SHORTEST} {wanted}"
+    return f"has a `{FIELD}` without {MIN_KEY_BYTES} {unit}"

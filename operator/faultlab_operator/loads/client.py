@@ -8,9 +8,9 @@ from pydantic import Field
 from faultlab.contract.locustfile.files import LIMITS, MAX_FILES
 from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
 from faultlab_operator.loads.locustfile import (
-    LONGEST_INLINE,
-    MOST_SECRETS,
-    MOST_VARIABLES,
+    MAX_INLINE_LENGTH,
+    MAX_SECRETS,
+    MAX_VARIABLES,
     ConfigMapName,
     Contents,
     FileName,
@@ -23,7 +23,7 @@ from faultlab_operator.loads.locustfile import (
 )
 from faultlab_operator.resources.base import Model, Rule
 from faultlab_operator.resources.containers import Image
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 
 class ClientConfigMap(Model):
@@ -33,9 +33,9 @@ class ClientConfigMap(Model):
     key: FileName = Field(default=DEFAULT_FILE, description="The key with the class Client.")
 
 
-def _between_1s_and_10m(field: str) -> Rule:
+def _require_1s_to_10m(field: str) -> Rule:
     return Rule(
-        f"!self.{field}.matches('{cel_pattern()}') || "
+        f"!self.{field}.matches('{get_cel_pattern()}') || "
         f"(duration(self.{field}) >= duration('1s') && duration(self.{field}) <= duration('10m'))",
         f"{field} must be at least 1s and at most 10m: write for example {field}: 1m",
     )
@@ -46,7 +46,7 @@ class Client(Model):
     the load's `workload`. `faultlab run --client FILE` fills in the files."""
 
     inline: str | None = Field(
-        default=None, min_length=1, max_length=LONGEST_INLINE, description="The file's text."
+        default=None, min_length=1, max_length=MAX_INLINE_LENGTH, description="The file's text."
     )
     config_map: ClientConfigMap | None = None
     files: dict[str, Contents] | None = Field(
@@ -73,9 +73,9 @@ class Client(Model):
         "load starts, unless the image has them all.",
     )
     env: dict[str, Value] | None = Field(
-        default=None, max_length=MOST_VARIABLES, description="Environment variables, as plain values by name."
+        default=None, max_length=MAX_VARIABLES, description="Environment variables, as plain values by name."
     )
-    secrets: Annotated[list[SecretSource], Field(max_length=MOST_SECRETS)] | None = Field(
+    secrets: Annotated[list[SecretSource], Field(max_length=MAX_SECRETS)] | None = Field(
         default=None,
         description="Environment variables from Secrets, read once when the load starts. They win over env, "
         "and `PIP_INDEX_URL` replaces indexUrl.",
@@ -101,8 +101,8 @@ class Client(Model):
             "a client has one source: use `faultlab run --client FILE`, or write either inline or "
             "configMap: {name: NAME}, or put it among the files",
         ),
-        _between_1s_and_10m("setupTimeout"),
-        _between_1s_and_10m("finalReadTimeout"),
+        _require_1s_to_10m("setupTimeout"),
+        _require_1s_to_10m("finalReadTimeout"),
     )
 
     def as_locustfile(self) -> Locustfile:
@@ -117,10 +117,10 @@ _DEFAULT_MIX: Final = {"read": 50, "write": 50}
 """The mix that the API server fills in if the spec has none."""
 
 
-def weights_of(workload: str, mix: Mapping[str, int | None]) -> dict[str, int] | None:
+def resolve_weights(workload: str, mix: Mapping[str, int | None]) -> dict[str, int] | None:
     """Returns the weights of the workload's operations; None if the mix was left out."""
     given = {f: weight for f, weight in mix.items() if weight is not None}
-    if {f: weight for f, weight in given.items() if weight or f in _OF_CLIENTS} == _DEFAULT_MIX:
+    if {f: weight for f, weight in given.items() if weight or f in _CLIENT_ONLY_OPERATIONS} == _DEFAULT_MIX:
         return None
     defaults = CLIENT_WORKLOADS[workload].weights
     weights = {f: given.get(f, default) for f, default in defaults.items()}
@@ -129,11 +129,17 @@ def weights_of(workload: str, mix: Mapping[str, int | None]) -> dict[str, int] |
     return weights
 
 
-_OF_CLIENTS: Final = {"add": "set", "enqueue": "queue", "dequeue": "queue", "send": "log", "poll": "log"}
+_CLIENT_ONLY_OPERATIONS: Final = {
+    "add": "set",
+    "enqueue": "queue",
+    "dequeue": "queue",
+    "send": "log",
+    "poll": "log",
+}
 """The operations that only a user's own client has, each with its workload."""
-_OF_THE_LAB: Final = ("append", "incr", "propose", "delete", "update", "order", "cancel")
+_LAB_ONLY_OPERATIONS: Final = ("append", "incr", "propose", "delete", "update", "order", "cancel")
 
-WITH_A_CLIENT: Final = (
+CLIENT_RULES: Final = (
     Rule(
         "!has(self.workload) || has(self.client)",
         "a workload needs a client: use `faultlab run --client FILE`, or write client: {inline: CODE}",
@@ -151,9 +157,9 @@ WITH_A_CLIENT: Final = (
     Rule(
         " && ".join(
             f"(!has(self.mix.{f}) || (has(self.workload) && self.workload == '{workload}'))"
-            for f, workload in _OF_CLIENTS.items()
+            for f, workload in _CLIENT_ONLY_OPERATIONS.items()
         )
-        + f" && (!has(self.workload) || (self.mix.{' + self.mix.'.join(_OF_THE_LAB)} == 0 && "
+        + f" && (!has(self.workload) || (self.mix.{' + self.mix.'.join(_LAB_ONLY_OPERATIONS)} == 0 && "
         "(self.mix.cas == 0 || self.workload == 'register') && "
         "(self.mix.txn == 0 || self.workload == 'list-append')))",
         "the mix has an operation of another workload: write "

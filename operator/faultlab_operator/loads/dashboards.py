@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from faultlab_operator.children.ownership import controller_uid
+from faultlab_operator.children.ownership import get_controller_uid
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import key_of
-from faultlab_operator.members.loads import hub_name_of
+from faultlab_operator.members.loads import make_hub_name
 from faultlab_operator.systems import SYSTEMS
 
 
@@ -24,7 +24,7 @@ class Dashboard(NamedTuple):
     @property
     def hub_name(self) -> str:
         """The name under which the LoadsHub follows the pod."""
-        return hub_name_of(self.pod_name)
+        return make_hub_name(self.pod_name)
 
 
 def find_dashboard(cache: Cache, system: Key) -> Dashboard | None:
@@ -37,7 +37,7 @@ def find_dashboard(cache: Cache, system: Key) -> Dashboard | None:
     pod = cache.get("Pod", system.namespace, f"{name}-0")
     if owner is None or pod is None:
         return None
-    owners = controller_uid(pod), controller_uid(owner)
+    owners = get_controller_uid(pod), get_controller_uid(owner)
     if None in owners or owners != (owner["metadata"].get("uid"), manifest["metadata"].get("uid")):
         return None
     return Dashboard(system, pod)

@@ -6,45 +6,54 @@ from pydantic import Field
 
 from faultlab.contract.locustfile.files import LIMITS, MAX_FILES, MAX_PATH_BYTES, MAX_SENT_BYTES, Files
 from faultlab.contract.locustfile.left_behind import MAX_PACKED_BYTES
-from faultlab_operator.resources.base import Model, Rule, worded
+from faultlab_operator.resources.base import Model, Rule, pattern_field
 from faultlab_operator.resources.containers import Image, SecretName
 
 DEFAULT_KEY: Final = "locustfile.py"
-LONGEST_INLINE: Final = 128 * 1024
+MAX_INLINE_LENGTH: Final = 128 * 1024
 """The limit in characters. `kubectl apply` keeps a copy in an annotation, and annotations hold 256 KiB."""
-MOST_VARIABLES: Final = 64
-LONGEST_VALUE: Final = 4096
-MOST_SECRETS: Final = 32
+MAX_VARIABLES: Final = 64
+MAX_VALUE_LENGTH: Final = 4096
+MAX_SECRETS: Final = 32
 VARIABLE_NAME: Final = r"^[A-Za-z_][A-Za-z0-9_]*$"
-LONGEST_VARIABLE_NAME: Final = 128
+MAX_VARIABLE_NAME_LENGTH: Final = 128
 
 ConfigMapName = Annotated[
     str,
-    worded(
+    pattern_field(
         r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$",
         "write the name of a ConfigMap in this namespace, such as shop-load",
         253,
     ),
 ]
 FileName = Annotated[
-    str, worded(r"^[A-Za-z0-9_][-A-Za-z0-9_.]*$", "write a key of the ConfigMap, such as locustfile.py", 253)
+    str,
+    pattern_field(
+        r"^[A-Za-z0-9_][-A-Za-z0-9_.]*$", "write a key of the ConfigMap, such as locustfile.py", 253
+    ),
 ]
 RelativePath = Annotated[
     str,
-    worded(r"^[^/\n][^\n]*$", "write a path within the load's folder, such as load/shop.py", MAX_PATH_BYTES),
+    pattern_field(
+        r"^[^/\n][^\n]*$", "write a path within the load's folder, such as load/shop.py", MAX_PATH_BYTES
+    ),
 ]
 Contents = Annotated[str, Field(max_length=MAX_SENT_BYTES)]
-Value = Annotated[str, Field(max_length=LONGEST_VALUE)]
+Value = Annotated[str, Field(max_length=MAX_VALUE_LENGTH)]
 Requirement = Annotated[
     str,
-    worded(r"^[A-Za-z0-9][^@\n]*$", "write a package as pip names it, such as faker or faker==37.1.0", 200),
+    pattern_field(
+        r"^[A-Za-z0-9][^@\n]*$", "write a package as pip names it, such as faker or faker==37.1.0", 200
+    ),
 ]
 IndexUrl = Annotated[
-    str, worded(r"^https?://[^ \n]+$", "write a URL such as https://pypi.example.com/simple", 512)
+    str, pattern_field(r"^https?://[^ \n]+$", "write a URL such as https://pypi.example.com/simple", 512)
 ]
-SecretKey = Annotated[str, worded("^[-._a-zA-Z0-9]+$", "write a key of the Secret, such as token", 253)]
+SecretKey = Annotated[
+    str, pattern_field("^[-._a-zA-Z0-9]+$", "write a key of the Secret, such as token", 253)
+]
 VariableName = Annotated[
-    str, worded(VARIABLE_NAME, "write a variable's name, such as API_TOKEN", LONGEST_VARIABLE_NAME)
+    str, pattern_field(VARIABLE_NAME, "write a variable's name, such as API_TOKEN", MAX_VARIABLE_NAME_LENGTH)
 ]
 
 
@@ -75,7 +84,7 @@ class Locustfile(Model):
     """Your own Locust file, which runs as it is. Its host is the system's Service."""
 
     inline: str | None = Field(
-        default=None, min_length=1, max_length=LONGEST_INLINE, description="The file's text."
+        default=None, min_length=1, max_length=MAX_INLINE_LENGTH, description="The file's text."
     )
     config_map: ConfigMapFile | None = None
     files: dict[str, Contents] | None = Field(
@@ -105,7 +114,7 @@ class Locustfile(Model):
     )
     settings: dict[str, Value] | None = Field(
         default=None,
-        max_length=MOST_VARIABLES,
+        max_length=MAX_VARIABLES,
         description="Locust's settings by name, as in locust.conf. These apply: tags, exclude-tags, "
         "config-users, equal-weights, loglevel, profile, otel and the file's own arguments. The others, such "
         "as host and run-time, are set aside. Settings come from `~/.locust.conf`, locust.conf, "
@@ -119,10 +128,10 @@ class Locustfile(Model):
     )
     env: dict[str, Value] | None = Field(
         default=None,
-        max_length=MOST_VARIABLES,
+        max_length=MAX_VARIABLES,
         description="Environment variables for the file, as plain values by name.",
     )
-    secrets: Annotated[list[SecretSource], Field(max_length=MOST_SECRETS)] | None = Field(
+    secrets: Annotated[list[SecretSource], Field(max_length=MAX_SECRETS)] | None = Field(
         default=None,
         description="Environment variables from Secrets, read once when the load starts. A later entry wins "
         "over an earlier one, and all win over env. `LOCUST_API_TOKEN` also sets the file's own argument "
@@ -147,15 +156,15 @@ class Locustfile(Model):
         ),
     )
 
-    def all_files(self) -> Files:
+    def get_files(self) -> Files:
         return Files(self.files or {}, self.packed_files or {})
 
-    def place(self) -> str:
+    def get_entry_path(self) -> str:
         """Returns the Locust file's path among the files."""
         return self.path or (DEFAULT_KEY if self.config_map is None else self.config_map.key)
 
 
-def _without(field: str, is_default: str, reason: str) -> Rule:
+def _forbid_with_locustfile(field: str, is_default: str, reason: str) -> Rule:
     """Returns a rule that refuses `field` beside a locustfile, unless the CEL expression `is_default` is
     true.
 
@@ -167,30 +176,30 @@ def _without(field: str, is_default: str, reason: str) -> Rule:
 _OTHER_OPERATIONS: Final = ("cas", "append", "incr", "propose", "delete", "update", "txn")
 _KEY_SETTINGS: Final = ("hotKeys", "hotReads", "hotWrites", "moveEvery", "valueBytes", "hotItems", "ordered")
 
-WITH_A_LOCUSTFILE: Final = (
-    _without(
+LOCUSTFILE_RULES: Final = (
+    _forbid_with_locustfile(
         "arrival",
         "self.arrival.mode == 'closedLoop'",
         "a locustfile sets its own pace, for example by wait_time = constant_throughput(5)",
     ),
-    _without(
+    _forbid_with_locustfile(
         "mix",
         "self.mix.read == 50 && self.mix.write == 50 && "
         f"self.mix.{' + self.mix.'.join(_OTHER_OPERATIONS)} == 0",
         "the weights of a locustfile's tasks are its mix",
     ),
-    _without(
+    _forbid_with_locustfile(
         "keys",
         "self.keys.count == 50 && self.keys.distribution == 'uniform' && "
         + " && ".join(f"!has(self.keys.{name})" for name in _KEY_SETTINGS),
         "a locustfile chooses what it asks for",
     ),
-    _without(
+    _forbid_with_locustfile(
         "operationTimeout",
         "self.operationTimeout == '1s'",
         "a locustfile sets its own timeouts, for example by self.client.get(path, timeout=2)",
     ),
-    _without(
+    _forbid_with_locustfile(
         "roam, fixedMap, retries, sessions, reads and convergeFor",
         "!self.roam && !has(self.fixedMap) && self.retries && self.sessions && self.reads == 'linearizable' "
         "&& !has(self.convergeFor)",

@@ -28,7 +28,7 @@ class CannotStart(Exception):
         """The reason for the LoadTest's Ready condition."""
 
 
-def protocol_mismatch(has_client: bool, speaks_client: bool) -> str:
+def describe_protocol_mismatch(has_client: bool, speaks_client: bool) -> str:
     """Returns a message if only one of a load and its system is meant for a user's own client, else ""."""
     if has_client and not speaks_client:
         return f"a client is for a system with speaks: {SPEAKS} and a port: write these"
@@ -40,7 +40,7 @@ def protocol_mismatch(has_client: bool, speaks_client: bool) -> str:
     return ""
 
 
-def about_field(message: str, field: str) -> str:
+def reword_for_field(message: str, field: str) -> str:
     """Replaces "locustfile" in a message by `field`, the spec field that holds the load's code."""
     return message if field == "locustfile" else re.sub(r"(?<![-\w])locustfile\b|Locust file", field, message)
 
@@ -78,7 +78,7 @@ def _check_files(locustfile: Locustfile) -> None:
 
     Nothing is unpacked here. That happens in the load's pod, where it can harm nobody else.
     """
-    files, entry_path = locustfile.all_files(), locustfile.place()
+    files, entry_path = locustfile.get_files(), locustfile.get_entry_path()
     try:
         files.check()
         for path in filter(None, (entry_path, locustfile.working_directory)):
@@ -98,7 +98,7 @@ def _check_files(locustfile: Locustfile) -> None:
         )
 
 
-async def certificates(kube: KubeClient, namespace: str, tls: Tls) -> str:
+async def read_ca_certificates(kube: KubeClient, namespace: str, tls: Tls) -> str:
     """Returns only the certificates in the CA's Secret, as PEM. Raises CannotStart if there are none."""
     try:
         data = (await kube.get("Secret", namespace, tls.secret)).get("data") or {}

@@ -39,13 +39,13 @@ from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
     POD_SECURITY,
     Object,
-    child_labels,
-    child_metadata,
-    config_map,
-    http_probe,
+    build_child_labels,
+    build_child_metadata,
+    build_config_map,
+    build_http_probe,
 )
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
-from faultlab_operator.loads.client import weights_of
+from faultlab_operator.loads.client import resolve_weights
 from faultlab_operator.loads.locustfile import DEFAULT_KEY
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.duration import Duration
@@ -61,7 +61,7 @@ FILES_FOLDER: Final = "/etc/faultlab/files"
 FILES_KEY: Final = "files.json"
 HISTORY_VOLUME_GIB: Final = 8
 TERMINATION_GRACE_S: Final = 5
-WITH_SESSIONS: Final = "faultlab"
+PROTOCOL_WITH_SESSIONS: Final = "faultlab"
 """The protocol of stores that apply a write once, however often it is sent."""
 COPY_KEY_PREFIX: Final = "env."
 """Prefixes the keys in a `SecretCopy`, so that the copy cannot be used as the Secret of a login."""
@@ -73,7 +73,7 @@ class SecretCopy(NamedTuple):
     name: str
     variables: tuple[str, ...]
 
-    def env(self) -> list[Object]:
+    def to_env(self) -> list[Object]:
         """Returns the entries for the `env` of the load's container."""
         entries: list[Object] = [{"name": SECRET_VARIABLES, "value": ",".join(self.variables)}]
         for variable in self.variables:
@@ -82,7 +82,7 @@ class SecretCopy(NamedTuple):
         return entries
 
 
-def load_pod_name(name: str) -> str:
+def get_load_pod_name(name: str) -> str:
     return f"{name}-load"
 
 
@@ -91,12 +91,12 @@ def derive_token(key: str, load_uid: str) -> str:
     return hmac.new(key.encode(), f"load {load_uid}".encode(), "sha256").hexdigest() if key else ""
 
 
-def arrival_of(load: LoadTest) -> Arrival:
+def convert_arrival(load: LoadTest) -> Arrival:
     """Converts the spec's arrival to the load pod's format."""
     return Arrival(load.spec.arrival.mode, load.spec.arrival.operations_per_second)
 
 
-def keys_of(load: LoadTest) -> Keys:
+def convert_keys(load: LoadTest) -> Keys:
     """Converts the spec's keys; omitted fields take the defaults of `Keys`."""
     settings = load.spec.keys.model_dump(exclude_none=True)
     if (every := settings.pop("move_every", None)) is not None:
@@ -104,7 +104,7 @@ def keys_of(load: LoadTest) -> Keys:
     return Keys(**settings)
 
 
-def shape_of(load: LoadTest) -> Shape | None:
+def convert_shape(load: LoadTest) -> Shape | None:
     """Converts the spec's shape to the load pod's format."""
     shape = load.spec.shape
     if shape is None:
@@ -124,7 +124,7 @@ def shape_of(load: LoadTest) -> Shape | None:
     )
 
 
-def stop_of(load: LoadTest) -> Stop | None:
+def convert_stop(load: LoadTest) -> Stop | None:
     """Converts the spec's stop conditions to the load pod's format."""
     stop = load.spec.stop
     if stop is None:
@@ -138,7 +138,7 @@ def stop_of(load: LoadTest) -> Stop | None:
     )
 
 
-def locustfile_of(load: LoadTest, from_secrets: Collection[str] = ()) -> Locustfile | None:
+def convert_locustfile(load: LoadTest, from_secrets: Collection[str] = ()) -> Locustfile | None:
     """Converts the user's code in the spec to the load pod's format; None if the spec has none.
 
     `from_secrets` names the variables that Secrets supply. The spec's values for them are left out.
@@ -160,7 +160,7 @@ def locustfile_of(load: LoadTest, from_secrets: Collection[str] = ()) -> Locustf
     )
 
 
-def client_of(load: LoadTest, code: Locustfile | None) -> OwnClient | None:
+def convert_client(load: LoadTest, code: Locustfile | None) -> OwnClient | None:
     """Converts the spec's client to the load pod's format."""
     spec = load.spec
     if spec.client is None or spec.workload is None or code is None:
@@ -168,18 +168,18 @@ def client_of(load: LoadTest, code: Locustfile | None) -> OwnClient | None:
     return OwnClient(
         code,
         spec.workload,
-        weights_of(spec.workload, spec.mix.model_dump()),
+        resolve_weights(spec.workload, spec.mix.model_dump()),
         setup_timeout_ms=round(spec.client.setup_timeout.ms),
         final_read_timeout_ms=round(spec.client.final_read_timeout.ms),
     )
 
 
-def load_config(
+def build_load_config(
     load: LoadTest,
     members: tuple[PeerAddress, ...],
     seed: int,
     *,
-    speaks: str = WITH_SESSIONS,
+    speaks: str = PROTOCOL_WITH_SESSIONS,
     login: str | None = None,
     profile: LoadProfile = DEFAULT_PROFILE,
     tls: Tls | None = None,
@@ -191,27 +191,27 @@ def load_config(
     `build_load_children` explains the other parameters.
     """
     spec = load.spec
-    code = locustfile_of(load, secrets.variables if secrets else ())
+    code = convert_locustfile(load, secrets.variables if secrets else ())
     return LoadConfig(
         name=load.metadata.name,
         members=members,
         users=spec.users,
         workers=spec.workers,
-        arrival=arrival_of(load),
+        arrival=convert_arrival(load),
         mix=Mix() if spec.client else Mix(**spec.mix.model_dump(exclude_none=True)),
-        keys=keys_of(load),
+        keys=convert_keys(load),
         operation_timeout_ms=round(spec.operation_timeout.ms),
         retries=spec.retries,
-        sessions=spec.sessions and speaks == WITH_SESSIONS,
-        login_dir=LOGIN_FOLDER if _login(load, login) is not None else None,
+        sessions=spec.sessions and speaks == PROTOCOL_WITH_SESSIONS,
+        login_dir=LOGIN_FOLDER if _choose_login_secret(load, login) is not None else None,
         record=spec.record,
         seed=spec.seed if spec.seed is not None else seed,
         # A system may outlive a load: what an earlier one wrote must not be read by this one.
         key_prefix=f"{load.metadata.uid[:8]}-",
         speaks=speaks,
         reads=spec.reads,
-        shape=shape_of(load),
-        stop=stop_of(load),
+        shape=convert_shape(load),
+        stop=convert_stop(load),
         # A Scenario's warm-up needs an even load, so the load's shape waits until the Scenario ends it.
         held_back=SCENARIO in load.metadata.labels,
         roam=spec.roam,
@@ -222,16 +222,16 @@ def load_config(
         server_name=None if tls is None else tls.server_name,
         options=dict(options or {}),
         locustfile=None if spec.client else code,
-        client=client_of(load, code) or msgspec.UNSET,
-        transactions=spec.transactions.settings() if spec.transactions else None,
+        client=convert_client(load, code) or msgspec.UNSET,
+        transactions=spec.transactions.to_settings() if spec.transactions else None,
         connection_probe=False if spec.connection_probe is False else msgspec.UNSET,
         reconnect_every_ms=msgspec.UNSET if spec.reconnect_every is None else round(spec.reconnect_every.ms),
-        timeouts=_timeouts(load),
+        timeouts=_read_timeouts(load),
         response_bodies=False if NO_RESPONSE_BODIES in load.metadata.annotations else msgspec.UNSET,
     )
 
 
-def _timeouts(load: LoadTest) -> Timeouts | msgspec.UnsetType:
+def _read_timeouts(load: LoadTest) -> Timeouts | msgspec.UnsetType:
     """Returns the timeouts that the load's Scenario put in an annotation; UNSET for a LoadTest on its own."""
     try:
         return msgspec.json.decode(load.metadata.annotations[TIMEOUTS], type=Timeouts)
@@ -239,13 +239,13 @@ def _timeouts(load: LoadTest) -> Timeouts | msgspec.UnsetType:
         return msgspec.UNSET
 
 
-def load_children(
+def build_load_children(
     load: LoadTest,
     members: tuple[PeerAddress, ...],
     seed: int,
     image: str,
     *,
-    speaks: str = WITH_SESSIONS,
+    speaks: str = PROTOCOL_WITH_SESSIONS,
     login: str | None = None,
     profile: LoadProfile = DEFAULT_PROFILE,
     tls: Tls | None = None,
@@ -262,8 +262,8 @@ def load_children(
     ConfigMap. `token` authorizes changing the members' addresses and reading response bodies.
     """
     name = load.metadata.name
-    labels = child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)
-    settings = load_config(
+    labels = build_child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)
+    settings = build_load_config(
         load,
         members,
         seed,
@@ -274,14 +274,14 @@ def load_children(
         options=options,
         secrets=secrets,
     )
-    config = config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, settings)
+    config = build_config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, settings)
     if (user_code := load.spec.own_code) is not None:
         files = {DEFAULT_KEY: user_code.inline, CA_FILE: certificates}
         if user_code.files or user_code.packed_files:
-            files[FILES_KEY] = msgspec.json.encode(user_code.all_files()).decode()
+            files[FILES_KEY] = msgspec.json.encode(user_code.get_files()).decode()
         config["data"] |= {key: text for key, text in files.items() if text}
         image = user_code.image or image
-    metadata = child_metadata(load_pod_name(name), "LoadTest", load.metadata, labels)
+    metadata = build_child_metadata(get_load_pod_name(name), "LoadTest", load.metadata, labels)
     # The operator is outside any mesh, so a sidecar that demands mutual TLS would lock it out. The load keeps
     # its sidecar for the calls that it makes.
     mesh_annotations = {
@@ -292,19 +292,21 @@ def load_children(
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {**metadata, "annotations": mesh_annotations},
-        "spec": _pod_spec(load, _login(load, login), tls, image, pulls, token, secrets),
+        "spec": _build_pod_spec(load, _choose_login_secret(load, login), tls, image, pulls, token, secrets),
     }
     return [config, pod]
 
 
-def _login(load: LoadTest, otherwise: str | None) -> str | None:
+def _choose_login_secret(load: LoadTest, default: str | None) -> str | None:
     """Returns the name of the login Secret to mount; None for a load that runs a user's code."""
     if load.spec.own_code is not None:
         return None
-    return otherwise if load.spec.client_auth is None else load.spec.client_auth.secret_name
+    return default if load.spec.client_auth is None else load.spec.client_auth.secret_name
 
 
-def _files(load: LoadTest, login: str | None, tls: Tls | None) -> Iterator[tuple[str, str, Object]]:
+def _iter_optional_volumes(
+    load: LoadTest, login: str | None, tls: Tls | None
+) -> Iterator[tuple[str, str, Object]]:
     """Yields the name, folder and source of each volume that only some loads have."""
     user_code = load.spec.own_code
 
@@ -325,7 +327,7 @@ def _files(load: LoadTest, login: str | None, tls: Tls | None) -> Iterator[tuple
         yield "locustfile", LOCUSTFILE_FOLDER, user_volume or config_volume(DEFAULT_KEY)
 
 
-def _pod_spec(
+def _build_pod_spec(
     load: LoadTest,
     login: str | None,
     tls: Tls | None,
@@ -334,15 +336,15 @@ def _pod_spec(
     token: str,
     secrets: SecretCopy | None,
 ) -> Object:
-    files = list(_files(load, login, tls))
+    files = list(_iter_optional_volumes(load, login, tls))
     mounts = [{"name": name, "mountPath": folder, "readOnly": True} for name, folder, _ in files]
     volumes = [{"name": name, **source} for name, _, source in files]
     env: list[Object] = [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
     if token:
         env.append({"name": TOKEN_DIGEST, "value": hashlib.sha256(token.encode()).hexdigest()})
     if secrets is not None:
-        env += secrets.env()
-    if (code := locustfile_of(load, secrets.variables if secrets else ())) and code.requirements:
+        env += secrets.to_env()
+    if (code := convert_locustfile(load, secrets.variables if secrets else ())) and code.requirements:
         request = requirements_request(code.requirements, code.index_url, code.env)
         env.append({"name": REQUIREMENTS_VARIABLE, "value": request.replace("$", "$$")})
     return {
@@ -355,7 +357,7 @@ def _pod_spec(
             {
                 "name": "load",
                 "image": image,
-                "imagePullPolicy": pulls.of(image),
+                "imagePullPolicy": pulls.for_image(image),
                 "command": ["faultlab-load", "--config", "/config/config.json"],
                 "env": env,
                 "ports": [{"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"}],
@@ -364,7 +366,9 @@ def _pod_spec(
                     "limits": {"memory": f"{512 + 256 * load.spec.workers}Mi"},
                 },
                 "securityContext": CONTAINER_SECURITY,
-                "readinessProbe": http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
+                "readinessProbe": build_http_probe(
+                    "/faultlab/status", "web", period_s=1, failures=3, timeout_s=2
+                ),
                 # Puts the reason why a load refused to start into its pod's status, and from there into the
                 # LoadTest's.
                 "terminationMessagePolicy": "FallbackToLogsOnError",

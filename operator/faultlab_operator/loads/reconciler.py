@@ -12,20 +12,20 @@ from faultlab.contract.load import LoadOffer, LoadStatus
 from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
-from faultlab_operator.children.ownership import controller_uid, is_terminating
-from faultlab_operator.children.validation_messages import model_problem
-from faultlab_operator.common.pod_problems import problem_of
+from faultlab_operator.children.ownership import get_controller_uid, is_terminating
+from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberUnreachable, Refused
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.loads.own_code import (
     CannotStart,
-    about_field,
-    certificates,
     check_locustfile,
-    protocol_mismatch,
+    describe_protocol_mismatch,
+    read_ca_certificates,
+    reword_for_field,
 )
-from faultlab_operator.loads.pod import arrival_of, derive_token, load_children, load_pod_name
+from faultlab_operator.loads.pod import build_load_children, convert_arrival, derive_token, get_load_pod_name
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
 from faultlab_operator.loads.secrets import copy_secrets
 from faultlab_operator.resources.base import Condition, Resource
@@ -35,13 +35,13 @@ from faultlab_operator.systems.contract import System
 
 log = logging.getLogger(__name__)
 
-WAITING_S: Final = 1.0
-COUNTERS_S: Final = 1.0
+REQUEUE_S: Final = 1.0
+MIN_COUNTERS_INTERVAL_S: Final = 1.0
 """The minimum interval between status writes that only update counters."""
-REFUSED_S: Final = 30.0
-LONGEST_DETAIL: Final = 1500
+REQUEUE_AFTER_REFUSAL_S: Final = 30.0
+MAX_DETAIL_LENGTH: Final = 1500
 """How many characters of a container's message are kept. A condition's message may have 2048."""
-KEEPS_UP: Final = 0.9
+MIN_COMPLETED_SHARE: Final = 0.9
 """The share of scheduled operations that a load must complete to count as keeping up."""
 
 _PHASES: Final = {
@@ -63,32 +63,32 @@ class LoadTestReconciler:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._counted: dict[Key, float] = {}
+        self._counters_written_at: dict[Key, float] = {}
 
     async def reconcile(self, key: Key) -> float | None:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         services = self._services
         obj = services.cache.get(*key)
         if obj is None or is_terminating(obj):
-            self._counted.pop(key, None)
+            self._counters_written_at.pop(key, None)
             services.loads.forget(key.namespace, key.name)
             return None
         try:
             load = LoadTest.parse(obj)
         except ValidationError as error:
-            await self._refuse(obj, model_problem(error))
+            await self._report_invalid_spec(obj, describe_validation_error(error))
             return None
-        pod = services.cache.get("Pod", key.namespace, load_pod_name(key.name))
-        if pod is not None and controller_uid(pod) != load.metadata.uid:
-            message = f"an earlier pod {load_pod_name(key.name)} is still there; it must go first"
+        pod = services.cache.get("Pod", key.namespace, get_load_pod_name(key.name))
+        if pod is not None and get_controller_uid(pod) != load.metadata.uid:
+            message = f"an earlier pod {get_load_pod_name(key.name)} is still there; it must go first"
             await self._write_status(load, "Waiting", False, "WaitingForPredecessor", message)
-            return WAITING_S
+            return REQUEUE_S
         if pod is None:
             services.loads.forget(key.namespace, key.name)
-            return await self._without_pod(load)
-        return await self._with_pod(key, load, pod)
+            return await self._reconcile_without_pod(load)
+        return await self._reconcile_with_pod(key, load, pod)
 
-    async def _without_pod(self, load: LoadTest) -> float | None:
+    async def _reconcile_without_pod(self, load: LoadTest) -> float | None:
         """Starts the load once its system is Ready, or fails it if its pod has been deleted."""
         if load.status.pod is not None:
             if load.status.phase not in ("Finished", "Failed"):
@@ -106,7 +106,7 @@ class LoadTestReconciler:
                 "another name in spec.system"
             )
             await self._write_status(load, "Waiting", False, "SystemNotFound", message)
-            return WAITING_S
+            return REQUEUE_S
         kind = SYSTEMS[system.kind]
         resource = kind.resource.parse(manifest)
         ready = next(
@@ -116,7 +116,7 @@ class LoadTestReconciler:
             detail = f": {ready.message}" if ready is not None and ready.message else ""
             message = f"{system.kind} {system.name} is not Ready yet{detail}"
             await self._write_status(load, "Waiting", False, "SystemNotReady", message)
-            return WAITING_S
+            return REQUEUE_S
         return await self._start(load, kind, resource, manifest.get("spec") or {})
 
     async def _start(
@@ -127,20 +127,23 @@ class LoadTestReconciler:
         kube, namespace, tls, ca = self._services.kube, load.metadata.namespace, kind.clients.tls(system), ""
         login, secrets = kind.clients.login(system), None
         speaks = kind.clients.speaks(system)
-        problem, reason = protocol_mismatch(load.spec.client is not None, speaks == SPEAKS), "WrongProtocol"
+        problem, reason = (
+            describe_protocol_mismatch(load.spec.client is not None, speaks == SPEAKS),
+            "WrongProtocol",
+        )
         if not problem and (user_code := load.spec.own_code) is not None:
             try:
                 await check_locustfile(kube, namespace, user_code, speaks)
-                ca = "" if tls is None else await certificates(kube, namespace, tls)
+                ca = "" if tls is None else await read_ca_certificates(kube, namespace, tls)
                 secrets = await copy_secrets(kube, load, login)
             except CannotStart as error:
-                problem, reason = about_field(str(error), load.spec.own_field), error.reason
+                problem, reason = reword_for_field(str(error), load.spec.own_field), error.reason
         if problem:
             # Somebody may still create what is missing, but a Scenario's run must not wait for that.
             phase = "Failed" if SCENARIO in load.metadata.labels else "Waiting"
             await self._write_status(load, phase, False, reason, problem)
-            return WAITING_S
-        children = load_children(
+            return REQUEUE_S
+        children = build_load_children(
             load,
             kind.clients.endpoints(system),
             seed,
@@ -152,8 +155,8 @@ class LoadTestReconciler:
             certificates=ca,
             secrets=secrets,
             options=kind.clients.load_options(system),
-            token=self._token(load),
-            pulls=self._services.settings.pulls,
+            token=self._derive_token(load),
+            pulls=self._services.settings.pull_policies,
         )
         try:
             for child in children:
@@ -162,18 +165,18 @@ class LoadTestReconciler:
             await self._write_status(
                 load, "Waiting", False, "ChildRefused", f"the API server refused a child: {error}"
             )
-            return REFUSED_S
+            return REQUEUE_AFTER_REFUSAL_S
         await self._write_status(
             load,
             "Starting",
             False,
             "Starting",
             "the load's pod is starting",
-            pod=load_pod_name(load.metadata.name),
+            pod=get_load_pod_name(load.metadata.name),
         )
-        return WAITING_S
+        return REQUEUE_S
 
-    async def _with_pod(self, key: Key, load: LoadTest, pod: Mapping[str, Any]) -> float | None:
+    async def _reconcile_with_pod(self, key: Key, load: LoadTest, pod: Mapping[str, Any]) -> float | None:
         services = self._services
         address = (pod.get("status") or {}).get("podIP")
         ended = (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded")
@@ -181,49 +184,51 @@ class LoadTestReconciler:
             services.loads.follow(key.namespace, key.name, address)
         else:
             services.loads.forget(key.namespace, key.name)
-        status = services.loads.status(key.namespace, key.name)
+        status = services.loads.get_status(key.namespace, key.name)
         name = pod["metadata"]["name"]
-        if problem := _problem_of_image(load, pod):
+        if problem := _describe_image_problem(load, pod):
             await self._write_status(load, "Failed", False, "BadImage", problem, pod=name)
             return None
         if ended and load.status.phase != "Finished":
-            await self._write_status(load, "Failed", False, "PodEnded", _why_ended(pod), pod=name)
+            await self._write_status(load, "Failed", False, "PodEnded", _describe_pod_end(pod), pod=name)
             return None
         if status is None:
             if load.status.phase != "Finished":
                 await self._report_start(load, pod)
-            return WAITING_S
-        await self._follow(load, status)
-        await self._relocate(load, status)
+            return REQUEUE_S
+        await self._send_spec_changes(load, status)
+        await self._send_member_addresses(load, status)
         now = services.clock.monotonic()
         phase = _PHASES[status.phase]
-        wait_s = self._counted.get(key, -COUNTERS_S) + COUNTERS_S - now
+        wait_s = self._counters_written_at.get(key, -MIN_COUNTERS_INTERVAL_S) + MIN_COUNTERS_INTERVAL_S - now
         if phase == load.status.phase and wait_s > 0:
             return wait_s
-        self._counted[key] = now
+        self._counters_written_at[key] = now
         await self._write_status(
-            load, phase, phase == "Running", phase, _describe(status), pod=name, numbers=status
+            load, phase, phase == "Running", phase, _describe_load(status), pod=name, counters=status
         )
-        return None if phase in ("Finished", "Failed") else WAITING_S
+        return None if phase in ("Finished", "Failed") else REQUEUE_S
 
     async def _report_start(self, load: LoadTest, pod: Mapping[str, Any]) -> None:
         """Writes the status of a load whose pod has not answered yet, with the pod's problem if any."""
         phase, reason, message = "Starting", "Starting", "the load's pod is starting"
-        if problem := problem_of(pod):
+        if problem := find_pod_problem(pod):
             reason, message = "PodCannotStart", f"the load's pod cannot start: {problem.message}"
-            is_permanent = problem.lasts_from is not None and problem.lasts_from <= self._services.clock.now()
+            is_permanent = (
+                problem.permanent_from is not None and problem.permanent_from <= self._services.clock.now()
+            )
             # Somebody may still repair it, but a run must not wait for that.
             phase = "Failed" if is_permanent and SCENARIO in load.metadata.labels else phase
         await self._write_status(load, phase, False, reason, message, pod=pod["metadata"]["name"])
 
-    async def _follow(self, load: LoadTest, status: LoadStatus) -> None:
+    async def _send_spec_changes(self, load: LoadTest, status: LoadStatus) -> None:
         """Sends changed users or arrival from the spec to the load.
 
         Changes made on Locust's page last until then.
         """
         if status.told is None or status.phase not in ("running", "stopped"):
             return
-        offer = LoadOffer(load.spec.users, arrival_of(load))
+        offer = LoadOffer(load.spec.users, convert_arrival(load))
         if offer == msgspec.structs.replace(status.told, at_most=None, begin=None):
             return
         try:
@@ -231,7 +236,7 @@ class LoadTestReconciler:
         except MemberUnreachable as error:
             log.warning("%s; it is tried again", error)
 
-    async def _relocate(self, load: LoadTest, status: LoadStatus) -> None:
+    async def _send_member_addresses(self, load: LoadTest, status: LoadStatus) -> None:
         """Sends the load the new addresses of members whose pods were deleted, recreated or replaced."""
         namespace, system = load.metadata.namespace, load.spec.system
         manifest = self._services.cache.get(system.kind, namespace, system.name)
@@ -242,14 +247,16 @@ class LoadTestReconciler:
             hosts = {
                 member.name: member.host for member in kind.clients.endpoints(kind.resource.parse(manifest))
             }
-            views = self._services.members.statuses(Key(system.kind, namespace, system.name))
-            current = relocated(status.addresses, hosts, views)
+            views = self._services.members.get_views(Key(system.kind, namespace, system.name))
+            current = update_addresses(status.addresses, hosts, views)
             if current != status.addresses:
-                await self._services.loads.relocate(namespace, load.metadata.name, current, self._token(load))
+                await self._services.loads.relocate(
+                    namespace, load.metadata.name, current, self._derive_token(load)
+                )
         except (MemberUnreachable, ValidationError) as error:
             log.warning("%s; it is tried again", error)
 
-    def _token(self, load: LoadTest) -> str:
+    def _derive_token(self, load: LoadTest) -> str:
         return derive_token(self._services.key(), load.metadata.uid)
 
     async def _write_status(
@@ -261,7 +268,7 @@ class LoadTestReconciler:
         message: str,
         *,
         pod: str | None = None,
-        numbers: LoadStatus | None = None,
+        counters: LoadStatus | None = None,
     ) -> None:
         """Writes the whole status. Without `counters`, the counts and rates keep their previous values."""
         metadata = load.metadata
@@ -281,15 +288,17 @@ class LoadTestReconciler:
             "pod": pod or load.status.pod,
         }
         if changes["pod"] is not None:
-            changes["url"] = page_url(self._services.settings.locust_url, metadata.namespace, changes["pod"])
-        if numbers is not None:
-            changes |= _numbers(numbers)
+            changes["url"] = build_page_url(
+                self._services.settings.locust_url, metadata.namespace, changes["pod"]
+            )
+        if counters is not None:
+            changes |= _extract_counters(counters)
         status: LoadTestStatus = load.status.model_copy(update=changes)
         await self._services.kube.patch_status(
             "LoadTest", metadata.namespace, metadata.name, status.wire(), uid=metadata.uid
         )
 
-    async def _refuse(self, obj: Mapping[str, Any], message: str) -> None:
+    async def _report_invalid_spec(self, obj: Mapping[str, Any], message: str) -> None:
         metadata = obj["metadata"]
         old_conditions = [
             Condition.model_validate(condition)
@@ -309,8 +318,8 @@ class LoadTestReconciler:
         )
 
 
-def relocated(
-    before: Mapping[str, str | None], hosts: Mapping[str, str], members: Mapping[str, MemberView]
+def update_addresses(
+    addresses: Mapping[str, str | None], hosts: Mapping[str, str], members: Mapping[str, MemberView]
 ) -> dict[str, str | None]:
     """Returns a load's addresses by member, with new members in place of those that have left.
 
@@ -318,18 +327,18 @@ def relocated(
     does.
     """
     newcomers = (
-        name for name, view in members.items() if view.reachable and name in hosts and name not in before
+        name for name, view in members.items() if view.reachable and name in hosts and name not in addresses
     )
-    names = [name if name in members or name in hosts else next(newcomers, name) for name in before]
+    names = [name if name in members or name in hosts else next(newcomers, name) for name in addresses]
     return {name: hosts.get(name) for name in names}
 
 
-def page_url(locust_url: str, namespace: str, pod: str) -> str | None:
+def build_page_url(locust_url: str, namespace: str, pod: str) -> str | None:
     """Returns the URL of Locust's page through the operator; None if browsers cannot reach that."""
     return f"{locust_url}/{namespace}/{pod}/" if locust_url else None
 
 
-def _numbers(status: LoadStatus) -> dict[str, Any]:
+def _extract_counters(status: LoadStatus) -> dict[str, Any]:
     window = status.window
     return {
         "operations": status.ok + status.fail + status.info,
@@ -348,7 +357,7 @@ def _numbers(status: LoadStatus) -> dict[str, Any]:
     }
 
 
-def _describe(status: LoadStatus) -> str:
+def _describe_load(status: LoadStatus) -> str:
     """Describes the actual load, and the requested load if it differs."""
     if status.message:
         return status.message
@@ -364,7 +373,7 @@ def _describe(status: LoadStatus) -> str:
         message = f"{status.users} users, set by {status.shaped_by}"
     message = f"{message}; {status.phase}"
     done, due = status.window.operations_per_second, status.offered_per_second
-    if status.phase == "running" and due is not None and done < KEEPS_UP * due:
+    if status.phase == "running" and due is not None and done < MIN_COMPLETED_SHARE * due:
         message = f"{message}, with {done:.0f} of the {due:.0f} operations/s that are due"
     if status.set_aside:
         message = f"{message}; {describe_ignored_settings(status.set_aside)}"
@@ -372,7 +381,7 @@ def _describe(status: LoadStatus) -> str:
     return f"{message}; {changes[-1]}" if changes else message
 
 
-def _problem_of_image(load: LoadTest, pod: Mapping[str, Any]) -> str:
+def _describe_image_problem(load: LoadTest, pod: Mapping[str, Any]) -> str:
     """Returns why the user's own image cannot run, or "" if it can or the load has none."""
     user_code, field = load.spec.client or load.spec.locustfile, load.spec.own_field
     image = user_code and user_code.image
@@ -381,7 +390,7 @@ def _problem_of_image(load: LoadTest, pod: Mapping[str, Any]) -> str:
     for container in (pod.get("status") or {}).get("containerStatuses") or ():
         state = container.get("state") or {}
         state_details = state.get("waiting") or state.get("terminated") or {}
-        detail = (state_details.get("message") or state_details.get("reason") or "")[:LONGEST_DETAIL]
+        detail = (state_details.get("message") or state_details.get("reason") or "")[:MAX_DETAIL_LENGTH]
         if state_details.get("reason") in (
             "ErrImagePull",
             "ImagePullBackOff",
@@ -397,10 +406,10 @@ def _problem_of_image(load: LoadTest, pod: Mapping[str, Any]) -> str:
     return ""
 
 
-def _why_ended(pod: Mapping[str, Any]) -> str:
+def _describe_pod_end(pod: Mapping[str, Any]) -> str:
     for container in (pod.get("status") or {}).get("containerStatuses") or ():
         ended = (container.get("state") or {}).get("terminated") or {}
         if ended:
-            detail = (ended.get("message") or ended.get("reason") or "")[-LONGEST_DETAIL:]
+            detail = (ended.get("message") or ended.get("reason") or "")[-MAX_DETAIL_LENGTH:]
             return f"the load's process ended with exit code {ended.get('exitCode')}: {detail}".rstrip(": \n")
     return "the load's pod ended"

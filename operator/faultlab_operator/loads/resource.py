@@ -6,12 +6,12 @@ from pydantic import Field
 
 from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
 from faultlab.contract.own_client import CLIENT_WORKLOADS, WorkloadName
-from faultlab_operator.loads.client import WITH_A_CLIENT, Client, weights_of
-from faultlab_operator.loads.locustfile import WITH_A_LOCUSTFILE, Locustfile
-from faultlab_operator.loads.transactions import WITH_TRANSACTIONS, Transactions
+from faultlab_operator.loads.client import CLIENT_RULES, Client, resolve_weights
+from faultlab_operator.loads.locustfile import LOCUSTFILE_RULES, Locustfile
+from faultlab_operator.loads.transactions import TRANSACTION_RULES, Transactions
 from faultlab_operator.resources.base import AGE, Column, Model, Resource, Rule, Status, Text
 from faultlab_operator.resources.containers import SecretName
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.systems.reference import SystemReference
 
 
@@ -41,10 +41,10 @@ class Arrival(Model):
     )
 
 
-def _of_workload(workload: str, f: str, does: str) -> Any:
+def _weight_field(workload: str, f: str, action: str) -> Any:
     """Returns the field of the mix for an operation `f` that only one workload of a user's own client has."""
     default = CLIENT_WORKLOADS[workload].weights[f]
-    description = f"For the workload {workload}: {does}. {default} when left out."
+    description = f"For the workload {workload}: {action}. {default} when left out."
     return Field(default=None, ge=0, le=1000, description=description)
 
 
@@ -66,11 +66,11 @@ class Mix(Model):
     )
     order: int = Field(default=0, ge=0, le=1000, description="A shop's customer places an order.")
     cancel: int = Field(default=0, ge=0, le=1000, description="She cancels one of her orders.")
-    add: int | None = _of_workload("set", "add", "adds a value")
-    enqueue: int | None = _of_workload("queue", "enqueue", "publishes a message")
-    dequeue: int | None = _of_workload("queue", "dequeue", "takes a message")
-    send: int | None = _of_workload("log", "send", "appends a message")
-    poll: int | None = _of_workload("log", "poll", "reads from an offset on")
+    add: int | None = _weight_field("set", "add", "adds a value")
+    enqueue: int | None = _weight_field("queue", "enqueue", "publishes a message")
+    dequeue: int | None = _weight_field("queue", "dequeue", "takes a message")
+    send: int | None = _weight_field("log", "send", "appends a message")
+    poll: int | None = _weight_field("log", "poll", "reads from an offset on")
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
@@ -82,7 +82,7 @@ class Mix(Model):
     )
 
 
-_PART: Final = "The rest is spread evenly over all keys."
+_REST_DESCRIPTION: Final = "The rest is spread evenly over all keys."
 
 
 class Keys(Model):
@@ -117,14 +117,14 @@ class Keys(Model):
         ge=0,
         le=1,
         description="For hotspot and moving: the share of reads that goes to the hot keys. "
-        f"{_PART} 0.5 when left out.",
+        f"{_REST_DESCRIPTION} 0.5 when left out.",
     )
     hot_writes: float | None = Field(
         default=None,
         ge=0,
         le=1,
         description="For hotspot and moving: the share of writes, and of whatever else changes keys, that "
-        f"goes to the hot keys. {_PART} 0.5 when left out.",
+        f"goes to the hot keys. {_REST_DESCRIPTION} 0.5 when left out.",
     )
     move_every: Duration | None = Field(
         default=None, description="For moving: how long the same keys are hot. 10s when left out."
@@ -156,7 +156,7 @@ class Keys(Model):
             f"many there is room, from 1000 to {MAX_SEQUENTIAL_KEYS}, for example count: {MAX_SEQUENTIAL_KEYS}",
         ),
         Rule(
-            f"!has(self.moveEvery) || !self.moveEvery.matches('{cel_pattern()}') || "
+            f"!has(self.moveEvery) || !self.moveEvery.matches('{get_cel_pattern()}') || "
             "duration(self.moveEvery) >= duration('100ms')",
             "the hot spot moves too fast to be followed: write at least moveEvery: 100ms",
         ),
@@ -165,18 +165,18 @@ class Keys(Model):
 
 Times = Annotated[float, Field(ge=0, le=50)]
 """A multiplier for the number of users or the rate. `_MIN_TIMES_RULE` has the lower bound."""
-_SOMETHING: Final = Rule(
+_MIN_TIMES_RULE: Final = Rule(
     # Not a `minimum` in the schema: to check a whole number, the API server truncates a fractional bound.
     "self.times >= 0.05",
     "a load of nothing proves nothing: write times of at least 0.05",
 )
-_STAGES: Final = 32
+_MAX_STAGES: Final = 32
 
 
-def _at_least(field: str, minimum: str, message: str) -> Rule:
+def _require_min_duration(field: str, minimum: str, message: str) -> Rule:
     """Returns the rule that the duration in `field`, if it is given, is at least `minimum`."""
     return Rule(
-        f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
+        f"!has(self.{field}) || !self.{field}.matches('{get_cel_pattern()}') || "
         f"duration(self.{field}) >= duration('{minimum}')",
         message,
     )
@@ -191,8 +191,8 @@ class Stage(Model):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        _SOMETHING,
-        _at_least("duration", "1s", "a load cannot follow so fast: write at least duration: 1s"),
+        _MIN_TIMES_RULE,
+        _require_min_duration("duration", "1s", "a load cannot follow so fast: write at least duration: 1s"),
     )
 
 
@@ -204,10 +204,10 @@ class Spikes(Model):
     duration: Duration = Field(description="How long a spike lasts.")
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        _SOMETHING,
-        _at_least("duration", "1s", "a load cannot follow so fast: write at least duration: 1s"),
+        _MIN_TIMES_RULE,
+        _require_min_duration("duration", "1s", "a load cannot follow so fast: write at least duration: 1s"),
         Rule(
-            f"!self.every.matches('{cel_pattern()}') || !self.duration.matches('{cel_pattern()}') || "
+            f"!self.every.matches('{get_cel_pattern()}') || !self.duration.matches('{get_cel_pattern()}') || "
             "duration(self.duration) < duration(self.every)",
             "a spike must end before the next one begins: write a duration shorter than every",
         ),
@@ -221,8 +221,8 @@ class Waves(Model):
     every: Duration = Field(description="The period of one wave.")
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        _SOMETHING,
-        _at_least("every", "4s", "a load cannot follow so fast: write at least every: 4s"),
+        _MIN_TIMES_RULE,
+        _require_min_duration("every", "4s", "a load cannot follow so fast: write at least every: 4s"),
     )
 
 
@@ -230,7 +230,7 @@ class Shape(Model):
     """Steps, spikes or waves instead of an even load. They multiply the rate if it is constant, otherwise the
     users; a simulation needs a constant rate. In a Scenario they begin with its timeline."""
 
-    steps: Annotated[list[Stage], Field(min_length=1, max_length=_STAGES)] | None = Field(
+    steps: Annotated[list[Stage], Field(min_length=1, max_length=_MAX_STAGES)] | None = Field(
         default=None, description="Steps, applied in order."
     )
     spikes: Spikes | None = None
@@ -282,8 +282,10 @@ class Stop(Model):
             "(has(self.longFork) && self.longFork)",
             "nothing would ever end this load: write for example stop: {after: 5m, errorRate: 0.2}",
         ),
-        _at_least("after", "1s", "the load would be over before it began: write at least after: 1s"),
-        _at_least("p99", "1ms", "every load would end at once: write at least p99: 1ms"),
+        _require_min_duration(
+            "after", "1s", "the load would be over before it began: write at least after: 1s"
+        ),
+        _require_min_duration("p99", "1ms", "every load would end at once: write at least p99: 1ms"),
     )
 
 
@@ -297,11 +299,11 @@ class LoginSecret(Model):
 
 
 MAX_USERS: Final = 2000
-_IS_ENOUGH: Final = f"times * double(self.users) <= {MAX_USERS}.0"
-_ENOUGH_USERS: Final = (
-    f"(!has(self.shape.spikes) || self.shape.spikes.{_IS_ENOUGH}) && "
-    f"(!has(self.shape.waves) || self.shape.waves.{_IS_ENOUGH}) && "
-    f"(!has(self.shape.steps) || self.shape.steps.all(s, s.{_IS_ENOUGH}))"
+_TIMES_FITS: Final = f"times * double(self.users) <= {MAX_USERS}.0"
+_SHAPE_FITS: Final = (
+    f"(!has(self.shape.spikes) || self.shape.spikes.{_TIMES_FITS}) && "
+    f"(!has(self.shape.waves) || self.shape.waves.{_TIMES_FITS}) && "
+    f"(!has(self.shape.steps) || self.shape.steps.all(s, s.{_TIMES_FITS}))"
 )
 
 
@@ -401,23 +403,23 @@ class LoadTestSpec(Model):
             "a worker without a user does nothing: write workers no greater than users",
         ),
         Rule(
-            f"!self.operationTimeout.matches('{cel_pattern()}') || "
+            f"!self.operationTimeout.matches('{get_cel_pattern()}') || "
             "(duration(self.operationTimeout) >= duration('10ms') && "
             "duration(self.operationTimeout) <= duration('10s'))",
             "operationTimeout must be at least 10ms and at most 10s: write for example operationTimeout: 1s",
         ),
         Rule(
-            f"!has(self.convergeFor) || !self.convergeFor.matches('{cel_pattern()}') || "
+            f"!has(self.convergeFor) || !self.convergeFor.matches('{get_cel_pattern()}') || "
             "(duration(self.convergeFor) >= duration('1s') && duration(self.convergeFor) <= duration('15s'))",
             "convergeFor must be at least 1s and at most 15s: write for example convergeFor: 2s",
         ),
         Rule(
-            f"!has(self.shape) || self.arrival.mode == 'constantRate' || ({_ENOUGH_USERS})",
+            f"!has(self.shape) || self.arrival.mode == 'constantRate' || ({_SHAPE_FITS})",
             f"the shape would need more than {MAX_USERS} users: write fewer users, or lower times",
         ),
-        *WITH_A_LOCUSTFILE,
-        *WITH_TRANSACTIONS,
-        *WITH_A_CLIENT,
+        *LOCUSTFILE_RULES,
+        *TRANSACTION_RULES,
+        *CLIENT_RULES,
     )
 
     @property
@@ -436,7 +438,7 @@ class LoadTestSpec(Model):
         mix = self.mix.model_dump(exclude_none=True)
         if self.workload is None:
             return mix
-        return weights_of(self.workload, mix) or dict(CLIENT_WORKLOADS[self.workload].weights)
+        return resolve_weights(self.workload, mix) or dict(CLIENT_WORKLOADS[self.workload].weights)
 
 
 class LoadTestStatus(Status):
@@ -480,11 +482,13 @@ class LoadTestStatus(Status):
     pod: str | None = Field(default=None, max_length=63, description="The name of the load's pod.")
 
 
-_BEGUN: Final = "has(oldSelf.status) && has(oldSelf.status.pod)"
-_OVER: Final = f"{_BEGUN} && has(oldSelf.status.phase) && oldSelf.status.phase in ['Finished', 'Failed']"
+_HAS_BEGUN: Final = "has(oldSelf.status) && has(oldSelf.status.pod)"
+_IS_OVER: Final = (
+    f"{_HAS_BEGUN} && has(oldSelf.status.phase) && oldSelf.status.phase in ['Finished', 'Failed']"
+)
 
 
-def _stays(field: str, *, optional: bool = False) -> Rule:
+def _freeze_after_start(field: str, *, optional: bool = False) -> Rule:
     """Returns the rule that a spec field cannot change once the load has begun, since the history relies on
     it.
     """
@@ -493,7 +497,7 @@ def _stays(field: str, *, optional: bool = False) -> Rule:
         both = f"has(self.spec.{field}) == has(oldSelf.spec.{field})"
         same = f"({both} && (!has(self.spec.{field}) || {same}))"
     return Rule(
-        f"!({_BEGUN}) || {same}",
+        f"!({_HAS_BEGUN}) || {same}",
         f"spec.{field} is fixed once the load has begun: write it as it was, or delete the LoadTest and "
         "apply it again; users and arrival can be changed while it runs",
         transition=True,
@@ -521,32 +525,32 @@ class LoadTest(Resource):
             "metadata.name is too long for the pod's name to be derived from it: write at most 52 characters",
         ),
         Rule(
-            f"!({_OVER}) || self.spec == oldSelf.spec",
+            f"!({_IS_OVER}) || self.spec == oldSelf.spec",
             "this load is over, and a load runs once: delete the LoadTest and apply it again",
             transition=True,
         ),
-        _stays("system"),
-        _stays("locustfile", optional=True),
-        _stays("client", optional=True),
-        _stays("workload", optional=True),
-        _stays("workers"),
-        _stays("mix"),
-        _stays("keys"),
-        _stays("transactions", optional=True),
-        _stays("roam"),
-        _stays("fixedMap", optional=True),
-        _stays("convergeFor", optional=True),
-        _stays("operationTimeout"),
-        _stays("reconnectEvery", optional=True),
-        _stays("connectionProbe", optional=True),
-        _stays("retries"),
-        _stays("sessions"),
-        _stays("clientAuth", optional=True),
-        _stays("record"),
-        _stays("reads"),
-        _stays("seed", optional=True),
-        _stays("shape", optional=True),
-        _stays("stop", optional=True),
+        _freeze_after_start("system"),
+        _freeze_after_start("locustfile", optional=True),
+        _freeze_after_start("client", optional=True),
+        _freeze_after_start("workload", optional=True),
+        _freeze_after_start("workers"),
+        _freeze_after_start("mix"),
+        _freeze_after_start("keys"),
+        _freeze_after_start("transactions", optional=True),
+        _freeze_after_start("roam"),
+        _freeze_after_start("fixedMap", optional=True),
+        _freeze_after_start("convergeFor", optional=True),
+        _freeze_after_start("operationTimeout"),
+        _freeze_after_start("reconnectEvery", optional=True),
+        _freeze_after_start("connectionProbe", optional=True),
+        _freeze_after_start("retries"),
+        _freeze_after_start("sessions"),
+        _freeze_after_start("clientAuth", optional=True),
+        _freeze_after_start("record"),
+        _freeze_after_start("reads"),
+        _freeze_after_start("seed", optional=True),
+        _freeze_after_start("shape", optional=True),
+        _freeze_after_start("stop", optional=True),
     )
 
     spec: LoadTestSpec

@@ -13,12 +13,12 @@ from typing import Final
 
 from faultlab.contract.labels import LOAD
 from faultlab.contract.locustfile.variables import INDEX_VARIABLE, LOGIN_VARIABLES
-from faultlab_operator.children.common import Object, child_metadata, digest
+from faultlab_operator.children.common import Object, build_child_metadata, compute_digest
 from faultlab_operator.errors import Conflict, NotFound, Refused
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.loads.locustfile import (
-    LONGEST_VARIABLE_NAME,
-    MOST_VARIABLES,
+    MAX_VARIABLE_NAME_LENGTH,
+    MAX_VARIABLES,
     VARIABLE_NAME,
     SecretSource,
 )
@@ -26,7 +26,7 @@ from faultlab_operator.loads.own_code import CannotStart
 from faultlab_operator.loads.pod import COPY_KEY_PREFIX, SecretCopy
 from faultlab_operator.loads.resource import LoadTest
 
-MOST_BYTES: Final = 100 * 1024
+MAX_TOTAL_BYTES: Final = 100 * 1024
 """The limit for all values together. Linux starts no program with a variable of more than 128 KiB."""
 _RESERVED: Final = re.compile(r"FAULTLAB_.*|POD_NAME|PATH|PYTHONPATH|PYTHONHOME")
 """The load's own process depends on these variables."""
@@ -55,7 +55,7 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
 
     values: dict[str, str] = {}
     for source in sources:
-        values |= _variables(source, secrets[source.name])
+        values |= _extract_variables(source, secrets[source.name])
     if login is not None:
         # Stripped, as for the lab's own clients: a file from which a Secret is made usually ends with a
         # newline.
@@ -68,10 +68,10 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
             f"{INDEX_VARIABLE} from locustfile.secrets is empty, so pip would use PyPI: put the "
             "index's URL there",
         )
-    if len(values) > MOST_VARIABLES or sum(len(value.encode()) for value in values.values()) > MOST_BYTES:
+    if len(values) > MAX_VARIABLES or sum(len(value.encode()) for value in values.values()) > MAX_TOTAL_BYTES:
         raise CannotStart(
             "BadSecret",
-            f"a load takes at most {MOST_VARIABLES} variables and {MOST_BYTES // 1024} KiB from Secrets: "
+            f"a load takes at most {MAX_VARIABLES} variables and {MAX_TOTAL_BYTES // 1024} KiB from Secrets: "
             "name only the keys that it needs in locustfile.secrets",
         )
 
@@ -79,12 +79,14 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
     versions = [
         (secret["metadata"]["uid"], secret["metadata"]["resourceVersion"]) for secret in secrets.values()
     ]
-    name = f"{load.metadata.name}-load-{digest(load.metadata.uid, load.metadata.generation, versions)}"
-    await _create(kube, load, name, values)
+    name = (
+        f"{load.metadata.name}-load-{compute_digest(load.metadata.uid, load.metadata.generation, versions)}"
+    )
+    await _create_copy(kube, load, name, values)
     return SecretCopy(name, tuple(values))
 
 
-async def supplied_variables(kube: KubeClient, namespace: str, sources: list[SecretSource]) -> set[str]:
+async def list_supplied_variables(kube: KubeClient, namespace: str, sources: list[SecretSource]) -> set[str]:
     """Returns the names of the variables that a load would get from these Secrets.
 
     Raises CannotStart or KubeError.
@@ -92,7 +94,7 @@ async def supplied_variables(kube: KubeClient, namespace: str, sources: list[Sec
     names: set[str] = set()
     for source in sources:
         secret = await read_opted_in(kube, namespace, source.name, [source.key] if source.key else [])
-        names.update(_variables(source, secret))
+        names.update(_extract_variables(source, secret))
     return names
 
 
@@ -132,14 +134,14 @@ async def read_opted_in(kube: KubeClient, namespace: str, name: str, keys: list[
     return secret
 
 
-def _variables(source: SecretSource, secret: Object) -> dict[str, str]:
+def _extract_variables(source: SecretSource, secret: Object) -> dict[str, str]:
     """Returns the values that one entry of `locustfile.secrets` asks for, by the names of their variables."""
     values: dict[str, str] = {}
     for key in [source.key] if source.key else secret["data"]:
         variable = source.variable or key
         if _RESERVED.fullmatch(variable):
             problem = f"the lab sets {variable} itself"
-        elif not re.fullmatch(VARIABLE_NAME, variable) or len(variable) > LONGEST_VARIABLE_NAME:
+        elif not re.fullmatch(VARIABLE_NAME, variable) or len(variable) > MAX_VARIABLE_NAME_LENGTH:
             problem = "that is not a variable's name"
         else:
             values[variable] = _decode_text(secret, key)
@@ -167,7 +169,7 @@ def _decode_text(secret: Object, key: str) -> str:
     return text
 
 
-async def _create(kube: KubeClient, load: LoadTest, name: str, values: Mapping[str, str]) -> None:
+async def _create_copy(kube: KubeClient, load: LoadTest, name: str, values: Mapping[str, str]) -> None:
     """Creates the load's copy of the values, unless an earlier attempt did. Raises CannotStart.
 
     The copy lacks the opt-in label, so that no other load can read it.
@@ -176,7 +178,9 @@ async def _create(kube: KubeClient, load: LoadTest, name: str, values: Mapping[s
         COPY_KEY_PREFIX + variable: base64.b64encode(value.encode()).decode()
         for variable, value in values.items()
     }
-    metadata = child_metadata(name, "LoadTest", load.metadata, {"app.kubernetes.io/managed-by": "faultlab"})
+    metadata = build_child_metadata(
+        name, "LoadTest", load.metadata, {"app.kubernetes.io/managed-by": "faultlab"}
+    )
     try:
         await kube.create(
             {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": True, "data": data}

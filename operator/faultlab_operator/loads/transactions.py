@@ -6,7 +6,7 @@ from pydantic import Field
 
 from faultlab.contract.load import Isolation, Pattern, TransactionSettings
 from faultlab_operator.resources.base import Model, Rule
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 
 class Transactions(Model):
@@ -37,7 +37,7 @@ class Transactions(Model):
         "so without waiting for the disk or a replica. A crash or a failover can lose those.",
     )
 
-    def settings(self) -> TransactionSettings:
+    def to_settings(self) -> TransactionSettings:
         """Converts this section of the spec to the load pod's format."""
         return TransactionSettings(
             self.isolation,
@@ -49,11 +49,21 @@ class Transactions(Model):
         )
 
 
-_OTHERS: Final = ("write", "cas", "append", "incr", "propose", "delete", "update", "order", "cancel")
+_OTHER_OPERATIONS: Final = (
+    "write",
+    "cas",
+    "append",
+    "incr",
+    "propose",
+    "delete",
+    "update",
+    "order",
+    "cancel",
+)
 
-WITH_TRANSACTIONS: Final = (
+TRANSACTION_RULES: Final = (
     Rule(
-        f"!has(self.transactions) || (self.mix.txn > 0 && self.mix.{' + self.mix.'.join(_OTHERS)} == 0)",
+        f"!has(self.transactions) || (self.mix.txn > 0 && self.mix.{' + self.mix.'.join(_OTHER_OPERATIONS)} == 0)",
         "a load of transactions has only read and txn: write for example mix: {read: 20, write: 0, txn: 80}",
     ),
     Rule(
@@ -68,8 +78,8 @@ WITH_TRANSACTIONS: Final = (
         "this load cannot see a long fork: write transactions: {pattern: independent}",
     ),
     Rule(
-        f"!has(self.transactions) || !self.transactions.pause.matches('{cel_pattern()}') || "
-        f"!self.operationTimeout.matches('{cel_pattern()}') || "
+        f"!has(self.transactions) || !self.transactions.pause.matches('{get_cel_pattern()}') || "
+        f"!self.operationTimeout.matches('{get_cel_pattern()}') || "
         "duration(self.transactions.pause) < duration(self.operationTimeout)",
         "every transaction would time out: write a pause shorter than operationTimeout",
     ),

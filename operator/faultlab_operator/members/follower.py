@@ -18,20 +18,20 @@ from faultlab.contract.addresses import url_host
 from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab.contract.run import MemberView
-from faultlab_operator.core.clock import rfc3339
+from faultlab_operator.core.clock import format_rfc3339
 from faultlab_operator.errors import MemberUnreachable
-from faultlab_operator.members.changes import Changes
-from faultlab_operator.members.stream import member_events
+from faultlab_operator.members.changes import ChangeDetector
+from faultlab_operator.members.stream import stream_member_events
 
 log = logging.getLogger(__name__)
 
-FAST_S: Final = 0.3
+FAST_POLL_S: Final = 0.3
 """The poll interval while a caller needs fast updates or the cluster is not settled."""
-POLL_INTERVAL_S: Final = 0.1
+EVENTLESS_POLL_S: Final = 0.1
 """The poll interval for a member without events; it bounds the precision of leader changes."""
-MOST_POLLS_PER_S: Final = 320
+MAX_POLLS_PER_S: Final = 320
 """The limit for all members of one system together, so members of a large system are polled less often."""
-SLOW_S: Final = 2.0
+SLOW_POLL_S: Final = 2.0
 POLL_TIMEOUT_S: Final = 1.0
 RECONNECT_S: Final = (0.05, 0.1, 0.2, 0.5, 1.0)
 """The reconnect delays after consecutive breaks of the event stream; the last one repeats."""
@@ -61,7 +61,7 @@ class MemberFollower:
         name: str,
         address: str,
         *,
-        hurried: Callable[[], bool],
+        needs_fast_polls: Callable[[], bool],
         on_status: Callable[[], None],
         on_event: Callable[[MemberEvent], None],
         port: int = ADMIN_PORT,
@@ -75,23 +75,23 @@ class MemberFollower:
         self.uid = uid
         """The uid of the member's pod."""
         self.view = MemberView(name=name, reachable=False)
-        self.lost = 0
+        self.lost_events = 0
         self._http = http
         self._decode = msgspec.json.Decoder(status_type).decode
         self.fetch_status = fetch_status
-        self._changes = Changes()
-        self.base = f"http://{url_host(address)}:{port}"
-        self._hurried = hurried
+        self._changes = ChangeDetector()
+        self.admin_url = f"http://{url_host(address)}:{port}"
+        self._needs_fast_polls = needs_fast_polls
         self._system_size = system_size
         self._on_status = on_status
         self._on_event = on_event
-        self._now = asyncio.Event()
-        self._back = asyncio.Event()
+        self._poll_requested = asyncio.Event()
+        self._recovered = asyncio.Event()
         """Set when the member answers a poll after it had missed one."""
         self._failures = 0
-        self._asked = self._answered = 0
+        self._last_sent_poll = self._last_answered_poll = 0
         """The sequence numbers of the last poll that was sent, and of the latest that was answered."""
-        self._last: tuple[str, int] | None = None
+        self._last_event: tuple[str, int] | None = None
         """The incarnation and id of the last event."""
         self._last_started_at: str | None = None
         """The `startedAt` of the process that sent the last event."""
@@ -101,17 +101,17 @@ class MemberFollower:
 
     def poll_now(self) -> None:
         """Triggers an immediate status poll."""
-        self._now.set()
+        self._poll_requested.set()
 
     async def close(self) -> None:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _ask(self) -> MemberStatus:
+    async def _request_status(self) -> MemberStatus:
         """Fetches the status with `fetch_status`, or else from the admin port. Raises MemberUnreachable."""
         if self.fetch_status is None:
-            return await self._status()
+            return await self._get_admin_status()
         try:
             async with asyncio.timeout(POLL_TIMEOUT_S):
                 return await self.fetch_status(self.name, self.address)
@@ -124,11 +124,11 @@ class MemberFollower:
                 log.exception("polling %s failed", self.name)
             raise MemberUnreachable(f"{self.name}: {error!r}") from error
 
-    async def _status(self) -> MemberStatus:
+    async def _get_admin_status(self) -> MemberStatus:
         """Fetches `/status` from the admin port. Raises MemberUnreachable."""
         timeout = aiohttp.ClientTimeout(total=POLL_TIMEOUT_S)
         try:
-            async with self._http.get(f"{self.base}/status", timeout=timeout) as response:
+            async with self._http.get(f"{self.admin_url}/status", timeout=timeout) as response:
                 body = await response.read()
                 if response.status != 200:
                     raise MemberUnreachable(f"{self.name}: /status answered {response.status}")
@@ -138,50 +138,53 @@ class MemberFollower:
 
     async def refresh(self) -> bool:
         """Polls the status now, updates `view`, and returns whether the member answered."""
-        self._asked += 1
-        poll_number = self._asked
+        self._last_sent_poll += 1
+        poll_number = self._last_sent_poll
         try:
-            status = await self._ask()
+            status = await self._request_status()
         except MemberUnreachable as error:
             log.debug("%s", error)
             self._failures += 1
             # A busy process may miss one poll, so only the second failure counts. The last status is kept.
             reachable = self._failures < 2 and self.view.reachable
-            self._see(MemberView(self.name, reachable=reachable, status=self.view.status))
+            self._update_view(MemberView(self.name, reachable=reachable, status=self.view.status))
             return False
         if self._failures:
-            self._back.set()
+            self._recovered.set()
         self._failures = 0
-        if poll_number > self._answered:  # otherwise a later poll has overtaken this one
-            self._answered = poll_number
-            self._see(MemberView(self.name, reachable=True, status=status))
+        if poll_number > self._last_answered_poll:  # otherwise a later poll has overtaken this one
+            self._last_answered_poll = poll_number
+            self._update_view(MemberView(self.name, reachable=True, status=status))
             if self.fetch_status is not None:
-                for event in self._changes.since(status, datetime.now(UTC), time.monotonic_ns()):
+                for event in self._changes.derive_events(status, datetime.now(UTC), time.monotonic_ns()):
                     self._on_event(event)
         return True
 
-    def _see(self, view: MemberView) -> None:
+    def _update_view(self, view: MemberView) -> None:
         before, self.view = self.view, view
-        if _significant_fields(view) != _significant_fields(before):
+        if _get_significant_fields(view) != _get_significant_fields(before):
             self._on_status()
 
     async def _poll(self) -> None:
         while True:
-            self._now.clear()
+            self._poll_requested.clear()
             await self.refresh()
-            await _wait(self._now, max(self._pause_s(), self._system_size() / MOST_POLLS_PER_S))
+            await _wait_at_most(
+                self._poll_requested,
+                max(self._choose_poll_interval_s(), self._system_size() / MAX_POLLS_PER_S),
+            )
 
-    def _pause_s(self) -> float:
-        if self._hurried():
-            return FAST_S if self.fetch_status is None else POLL_INTERVAL_S
-        return FAST_S if self._failures else SLOW_S
+    def _choose_poll_interval_s(self) -> float:
+        if self._needs_fast_polls():
+            return FAST_POLL_S if self.fetch_status is None else EVENTLESS_POLL_S
+        return FAST_POLL_S if self._failures else SLOW_POLL_S
 
     async def _follow_events(self) -> None:
         breaks = 0
         while True:
-            self._back.clear()
+            self._recovered.clear()
             try:
-                if await self._one_stream():
+                if await self._read_event_stream():
                     breaks = 0
             except MemberUnreachable as error:
                 log.debug("%s", error)
@@ -190,47 +193,47 @@ class MemberFollower:
                 self.poll_now()
             # Reconnect as soon as a poll succeeds again. Otherwise the events of a starting member would lag
             # a second behind its status.
-            await _wait(self._back, RECONNECT_S[min(breaks, len(RECONNECT_S) - 1)])
+            await _wait_at_most(self._recovered, RECONNECT_S[min(breaks, len(RECONNECT_S) - 1)])
             breaks += 1
 
-    async def _one_stream(self) -> bool:
+    async def _read_event_stream(self) -> bool:
         """Reads one connection's events until it ends, and returns whether any event came.
 
         Event ids restart with each process, so the stream resumes from the last id only if `startedAt` is
         unchanged. Otherwise all events are requested, and duplicates are dropped here.
         """
-        status = await self._status()
-        same_process = self._last is not None and status.started_at == self._last_started_at
-        after = self._last[1] if same_process and self._last is not None else None
+        status = await self._get_admin_status()
+        same_process = self._last_event is not None and status.started_at == self._last_started_at
+        after = self._last_event[1] if same_process and self._last_event is not None else None
         any_came = False
-        async for event in member_events(self._http, f"{self.base}/events", after):
+        async for event in stream_member_events(self._http, f"{self.admin_url}/events", after):
             any_came = True
-            self._take(event, status.started_at)
+            self._deliver_event(event, status.started_at)
         return any_came
 
-    def _take(self, event: MemberEvent, started_at: str) -> None:
+    def _deliver_event(self, event: MemberEvent, started_at: str) -> None:
         """Passes an event to `on_event` unless it is a duplicate, and counts the events missing before it."""
-        if self._last is not None and self._last[0] == event.incarnation:
-            if event.id <= self._last[1]:
+        if self._last_event is not None and self._last_event[0] == event.incarnation:
+            if event.id <= self._last_event[1]:
                 return
-            self.lost += event.id - self._last[1] - 1
+            self.lost_events += event.id - self._last_event[1] - 1
         elif event.id > 1:
-            self.lost += event.id - 1
-        self._last = (event.incarnation, event.id)
+            self.lost_events += event.id - 1
+        self._last_event = (event.incarnation, event.id)
         self._last_started_at = started_at
         # A member's clock may be ahead, but an event cannot be later than its arrival.
-        now = rfc3339(datetime.now(UTC))
+        now = format_rfc3339(datetime.now(UTC))
         self._on_event(msgspec.structs.replace(event, wall_time=min(event.wall_time, now)))
         if event.weight != "checkpoint":
             self.poll_now()
 
 
-async def _wait(event: asyncio.Event, at_most_s: float) -> None:
+async def _wait_at_most(event: asyncio.Event, timeout_s: float) -> None:
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(at_most_s):
+        async with asyncio.timeout(timeout_s):
             await event.wait()
 
 
-def _significant_fields(view: MemberView) -> tuple[object, ...]:
+def _get_significant_fields(view: MemberView) -> tuple[object, ...]:
     """Returns the fields whose changes are worth a notification; indexes change all the time."""
     return view.reachable, *(view.status.urgent_fields() if view.status is not None else ())

@@ -19,7 +19,7 @@ from faultlab_operator.members.follower import MemberFollower, StatusPoll
 
 log = logging.getLogger(__name__)
 
-REMEMBERED: Final = 20_000
+MAX_REMEMBERED_EVENTS: Final = 20_000
 """How many events of one system are kept for later subscribers. The oldest are dropped."""
 
 Subscriber = Callable[[MemberEvent], None]
@@ -33,9 +33,9 @@ class _Cluster:
         self.key = key
         self.followers: dict[str, MemberFollower] = {}
         self.expected: tuple[str, ...] = ()
-        self.events: deque[MemberEvent] = deque(maxlen=REMEMBERED)
+        self.events: deque[MemberEvent] = deque(maxlen=MAX_REMEMBERED_EVENTS)
         self.subscribers: list[Subscriber] = []
-        self.in_a_hurry = 0
+        self.fast_poll_requests = 0
         self.generation = 0
         """How often the system was forgotten. A later system of the same name reuses this object."""
         self.closing: set[asyncio.Task[None]] = set()
@@ -48,11 +48,11 @@ class _Cluster:
             return False
         return len({(status.term, status.leader) for status in statuses if status.leader is not None}) <= 1
 
-    def is_hurried(self) -> bool:
-        return self.in_a_hurry > 0
+    def has_fast_poll_requests(self) -> bool:
+        return self.fast_poll_requests > 0
 
-    def is_unsettled(self) -> bool:
-        return self.is_hurried() or not self.is_settled()
+    def needs_fast_polls(self) -> bool:
+        return self.has_fast_poll_requests() or not self.is_settled()
 
     def drop(self, name: str) -> None:
         """Stops following a member, and closes its follower in the background."""
@@ -97,7 +97,7 @@ class MembersHub:
         Other members are polled with the latest `fetch_status`, and quickly only inside `fast_polling`.
         """
         uids = uids or {}
-        cluster = self._cluster(system)
+        cluster = self._get_or_add_cluster(system)
         cluster.expected = expected
         for member, follower in list(cluster.followers.items()):
             if (addresses.get(member), uids.get(member, "")) != (follower.address, follower.uid):
@@ -110,9 +110,11 @@ class MembersHub:
                     self._http,
                     member,
                     address,
-                    hurried=cluster.is_unsettled if fetch_status is None else cluster.is_hurried,
+                    needs_fast_polls=cluster.needs_fast_polls
+                    if fetch_status is None
+                    else cluster.has_fast_poll_requests,
                     on_status=lambda: self._notify(cluster),
-                    on_event=partial(self._take, cluster, cluster.generation),
+                    on_event=partial(self._publish_event, cluster, cluster.generation),
                     port=self._port,
                     uid=uids.get(member, ""),
                     status_type=status_type,
@@ -130,7 +132,7 @@ class MembersHub:
         cluster.expected = ()
         cluster.generation += 1
         cluster.events.clear()
-        if not cluster.subscribers and not cluster.in_a_hurry:
+        if not cluster.subscribers and not cluster.fast_poll_requests:
             del self._clusters[system]
 
     async def close(self) -> None:
@@ -139,7 +141,7 @@ class MembersHub:
                 cluster.drop(member)
             await asyncio.gather(*cluster.closing, return_exceptions=True)
 
-    def statuses(self, system: Key) -> dict[str, MemberView]:
+    def get_views(self, system: Key) -> dict[str, MemberView]:
         """Returns the view of every expected member. A member without a pod or a response yet is unreachable.
 
         The result is empty if the system is not followed, because its resource has not been reconciled yet.
@@ -158,34 +160,34 @@ class MembersHub:
             return {}
         followers = list(cluster.followers.values())
         answers = await asyncio.gather(*(follower.refresh() for follower in followers))
-        views = self.statuses(system)
+        views = self.get_views(system)
         for follower, answered in zip(followers, answers, strict=True):
             if not answered and follower.name in views:
                 views[follower.name] = msgspec.structs.replace(views[follower.name], reachable=False)
         return views
 
-    def addresses(self, system: Key) -> dict[str, str]:
+    def get_addresses(self, system: Key) -> dict[str, str]:
         """Returns the pod IP of each member that is followed."""
         cluster = self._clusters.get(system)
         if cluster is None:
             return {}
         return {member: follower.address for member, follower in cluster.followers.items()}
 
-    def admin_url(self, system: Key, member: str) -> str | None:
+    def get_admin_url(self, system: Key, member: str) -> str | None:
         """Returns the URL of a member's admin port; None if the member is not followed."""
         cluster = self._clusters.get(system)
         follower = None if cluster is None else cluster.followers.get(member)
-        return None if follower is None else follower.base
+        return None if follower is None else follower.admin_url
 
     def is_settled(self, system: Key) -> bool:
         """Returns whether all members are ready and agree on the leader."""
         cluster = self._clusters.get(system)
         return cluster is not None and bool(cluster.expected) and cluster.is_settled()
 
-    def lost_events(self, system: Key) -> int:
+    def count_lost_events(self, system: Key) -> int:
         """Returns how many of the members' events never arrived, judging by gaps in their ids."""
         cluster = self._clusters.get(system)
-        return 0 if cluster is None else sum(follower.lost for follower in cluster.followers.values())
+        return 0 if cluster is None else sum(follower.lost_events for follower in cluster.followers.values())
 
     def subscribe(self, system: Key, callback: Subscriber, *, replay: bool = True) -> Callable[[], None]:
         """Calls `callback` once with each event of the system's members, and returns a function that
@@ -195,7 +197,7 @@ class MembersHub:
         not exist yet. The callback must not block; an exception in it is logged and does not end the
         subscription.
         """
-        cluster = self._cluster(system)
+        cluster = self._get_or_add_cluster(system)
         if replay:
             for event in cluster.events:
                 callback(event)
@@ -208,25 +210,25 @@ class MembersHub:
         return unsubscribe
 
     @contextmanager
-    def hurried(self, system: Key) -> Iterator[None]:
+    def fast_polling(self, system: Key) -> Iterator[None]:
         """Returns a context in which the system's members are polled at the fast interval.
 
         That is `FAST_POLL_S`, or `EVENTLESS_POLL_S` for members without an event stream, within
         `MAX_POLLS_PER_S`.
         """
-        cluster = self._cluster(system)
-        cluster.in_a_hurry += 1
+        cluster = self._get_or_add_cluster(system)
+        cluster.fast_poll_requests += 1
         for follower in cluster.followers.values():
             follower.poll_now()
         try:
             yield
         finally:
-            cluster.in_a_hurry -= 1
+            cluster.fast_poll_requests -= 1
 
-    def _cluster(self, system: Key) -> _Cluster:
+    def _get_or_add_cluster(self, system: Key) -> _Cluster:
         return self._clusters.setdefault(system, _Cluster(system))
 
-    def _take(self, cluster: _Cluster, generation: int, event: MemberEvent) -> None:
+    def _publish_event(self, cluster: _Cluster, generation: int, event: MemberEvent) -> None:
         if generation != cluster.generation:
             return  # A follower that is being closed still delivers what it has received.
         cluster.events.append(event)

@@ -23,8 +23,8 @@ from faultlab_operator.errors import MemberUnreachable, StorageError
 
 log = logging.getLogger(__name__)
 
-FAST_S: Final = 0.25
-SLOW_S: Final = 1.0
+FAST_POLL_S: Final = 0.25
+SLOW_POLL_S: Final = 1.0
 IDLE_POLL_S: Final = 10.0
 """The poll interval for a finished load."""
 POLL_TIMEOUT_S: Final = 1.0
@@ -32,12 +32,12 @@ PAGE_TIMEOUT_S: Final = 5.0
 _decode = msgspec.json.Decoder(LoadStatus).decode
 
 
-def hub_name_of(pod: str) -> str:
+def make_hub_name(pod: str) -> str:
     """Returns the hub's name for a pod that belongs to no LoadTest; it cannot collide with a LoadTest's."""
     return f"Pod/{pod}"
 
 
-class _Load:
+class _LoadPoller:
     """Polls the status of one load pod until its task is cancelled."""
 
     def __init__(
@@ -45,22 +45,22 @@ class _Load:
     ) -> None:
         self.name = name
         self.address = address
-        self.base = f"http://{url_host(address)}:{port}"
+        self.base_url = f"http://{url_host(address)}:{port}"
         self.status: LoadStatus | None = None
         self.reachable = False
         self._http = http
         self._on_status = on_status
-        self.hurries = 0
-        self.now = asyncio.Event()
+        self.fast_poll_requests = 0
+        self.poll_requested = asyncio.Event()
         self.task = asyncio.create_task(self._poll(), name=f"load {name}")
 
     async def _poll(self) -> None:
         while True:
-            self.now.clear()
+            self.poll_requested.clear()
             try:
                 timeout = aiohttp.ClientTimeout(total=POLL_TIMEOUT_S)
                 async with self._http.get(
-                    f"{self.base}/faultlab/status", timeout=timeout, allow_redirects=False
+                    f"{self.base_url}/faultlab/status", timeout=timeout, allow_redirects=False
                 ) as response:
                     body = await response.read()
                     response.raise_for_status()
@@ -71,17 +71,17 @@ class _Load:
                 log.debug("load %s: %s", self.name, error or type(error).__name__)
             self._on_status()
             try:
-                async with asyncio.timeout(self._interval()):
-                    await self.now.wait()
+                async with asyncio.timeout(self._choose_poll_interval_s()):
+                    await self.poll_requested.wait()
             except TimeoutError:
                 continue
 
-    def _interval(self) -> float:
+    def _choose_poll_interval_s(self) -> float:
         if self.status is not None and self.status.phase in ("finished", "failed"):
             return IDLE_POLL_S
-        if self.hurries or self.status is None or self.status.phase in ("starting", "finishing"):
-            return FAST_S
-        return SLOW_S
+        if self.fast_poll_requests or self.status is None or self.status.phase in ("starting", "finishing"):
+            return FAST_POLL_S
+        return SLOW_POLL_S
 
 
 class LoadsHub:
@@ -93,7 +93,7 @@ class LoadsHub:
     def __init__(self, http: aiohttp.ClientSession, *, port: int = LOCUST_PORT) -> None:
         self._http = http
         self._port = port
-        self._loads: dict[tuple[str, str], _Load] = {}
+        self._loads: dict[tuple[str, str], _LoadPoller] = {}
         self._listeners: list[Callable[[str, str], None]] = []
         self._closing: set[asyncio.Task[None]] = set()
 
@@ -112,8 +112,8 @@ class LoadsHub:
             if known.address == address:
                 return
             self.forget(namespace, name)
-        on_status = functools.partial(self._notify, key) if notify else _nobody_listens
-        self._loads[key] = _Load(self._http, name, address, self._port, on_status)
+        on_status = functools.partial(self._notify, key) if notify else _ignore_status
+        self._loads[key] = _LoadPoller(self._http, name, address, self._port, on_status)
 
     def forget(self, namespace: str, name: str) -> None:
         load = self._loads.pop((namespace, name), None)
@@ -127,29 +127,29 @@ class LoadsHub:
             self.forget(namespace, name)
         await asyncio.gather(*self._closing, return_exceptions=True)
 
-    def status(self, namespace: str, name: str) -> LoadStatus | None:
+    def get_status(self, namespace: str, name: str) -> LoadStatus | None:
         """Returns the load pod's last status; None before its first response."""
         load = self._loads.get((namespace, name))
         return None if load is None else load.status
 
-    def reachable(self, namespace: str, name: str) -> bool:
+    def is_reachable(self, namespace: str, name: str) -> bool:
         """Returns whether the load answered the last poll."""
         load = self._loads.get((namespace, name))
         return load is not None and load.reachable
 
     @contextlib.contextmanager
-    def hurried(self, namespace: str, name: str) -> Iterator[None]:
+    def fast_polling(self, namespace: str, name: str) -> Iterator[None]:
         """Returns a context in which the load is polled every `FAST_POLL_S`, if it is followed."""
         load = self._loads.get((namespace, name))
         if load is None:
             yield
             return
-        load.hurries += 1
-        load.now.set()
+        load.fast_poll_requests += 1
+        load.poll_requested.set()
         try:
             yield
         finally:
-            load.hurries -= 1
+            load.fast_poll_requests -= 1
 
     async def finish(self, namespace: str, name: str) -> None:
         """Tells the load to stop, read every key once more and close its history. It is safe to repeat.
@@ -170,25 +170,32 @@ class LoadsHub:
         """Tells the load where its members are now; idempotent. Raises MemberUnreachable."""
         await self._post(namespace, name, "addresses", msgspec.json.encode(addresses), token=token)
 
-    async def inform(self, namespace: str, name: str, news: LabUpdate) -> None:
+    async def send_lab_events(self, namespace: str, name: str, lab_events: LabUpdate) -> None:
         """Sends the lab's events to the load, for its page.
 
         Raises MemberUnreachable if the load pod does not accept them, as a pod of an earlier release does
         not.
         """
-        await self._post(namespace, name, "lab", msgspec.json.encode(news), poll_after=False)
+        await self._post(namespace, name, "lab", msgspec.json.encode(lab_events), poll_after=False)
 
     async def _post(
-        self, namespace: str, name: str, what: str, body: bytes, *, poll_after: bool = True, token: str = ""
+        self,
+        namespace: str,
+        name: str,
+        endpoint: str,
+        body: bytes,
+        *,
+        poll_after: bool = True,
+        token: str = "",
     ) -> None:
         """Posts to one of the load's endpoints.
 
         `poll_after` polls at once, since the status may have changed.
         """
-        load = self._at(namespace, name)
+        load = self._require_load(namespace, name)
         try:
             async with self._http.post(
-                f"{load.base}/faultlab/{what}",
+                f"{load.base_url}/faultlab/{endpoint}",
                 data=body,
                 headers={"Authorization": f"Bearer {token}"} if token else None,
                 timeout=aiohttp.ClientTimeout(total=5),
@@ -196,43 +203,43 @@ class LoadsHub:
             ) as response:
                 if response.status >= 300:
                     detail = (await response.text()).strip()
-                    raise MemberUnreachable(f"load {name} answered {response.status} to {what}: {detail}")
+                    raise MemberUnreachable(f"load {name} answered {response.status} to {endpoint}: {detail}")
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise MemberUnreachable(f"load {name}: {what}: {error or type(error).__name__}") from error
+            raise MemberUnreachable(f"load {name}: {endpoint}: {error or type(error).__name__}") from error
         if poll_after:
-            load.now.set()
+            load.poll_requested.set()
 
     async def fetch_history(
-        self, namespace: str, name: str, path: Path, *, longest: int, timeout_s: float = 60
+        self, namespace: str, name: str, path: Path, *, max_bytes: int, timeout_s: float = 60
     ) -> int:
         """Downloads the current history to `path`, and returns its size in bytes.
 
         Raises MemberUnreachable if it cannot be fetched completely, and StorageError if it is longer than
         `max_bytes` or the disk is full. `path` is then left unchanged.
         """
-        load = self._at(namespace, name)
+        load = self._require_load(namespace, name)
         partial = path.with_name(path.name + ".partial")
         size = 0
         try:
             async with self._http.get(
-                f"{load.base}/faultlab/history",
+                f"{load.base_url}/faultlab/history",
                 timeout=aiohttp.ClientTimeout(total=timeout_s),
                 allow_redirects=False,
             ) as response:
                 response.raise_for_status()
-                with _on_disk():
+                with _translate_disk_errors():
                     out = partial.open("wb", buffering=0)
                 with out:
                     async for chunk in response.content.iter_chunked(256 * 1024):
                         size += len(chunk)
-                        if size > longest:
+                        if size > max_bytes:
                             raise StorageError(
-                                f"the history is longer than {longest} bytes: use a shorter run or a lower "
+                                f"the history is longer than {max_bytes} bytes: use a shorter run or a lower "
                                 "rate, or raise FAULTLAB_KEEP_BYTES"
                             )
-                        with _on_disk():
+                        with _translate_disk_errors():
                             _write_whole(out, chunk)
-            with _on_disk():
+            with _translate_disk_errors():
                 partial.replace(path)
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             raise MemberUnreachable(f"load {name}: history: {error or type(error).__name__}") from error
@@ -242,17 +249,17 @@ class LoadsHub:
         return size
 
     async def fetch_page(
-        self, namespace: str, name: str, path: str, *, longest: int, token: str = ""
+        self, namespace: str, name: str, path: str, *, max_bytes: int, token: str = ""
     ) -> bytes:
         """Fetches this path from Locust's web UI, and returns the body.
 
         Raises MemberUnreachable if it cannot be fetched, or is longer than `max_bytes`.
         """
-        load = self._at(namespace, name)
+        load = self._require_load(namespace, name)
         body = bytearray()
         try:
             async with self._http.get(
-                f"{load.base}/{path}",
+                f"{load.base_url}/{path}",
                 headers={"Authorization": f"Bearer {token}"} if token else None,
                 timeout=aiohttp.ClientTimeout(total=PAGE_TIMEOUT_S),
                 allow_redirects=False,
@@ -260,13 +267,13 @@ class LoadsHub:
                 response.raise_for_status()
                 async for chunk in response.content.iter_any():
                     body += chunk
-                    if len(body) > longest:
-                        raise MemberUnreachable(f"load {name}: {path} is longer than {longest} bytes")
+                    if len(body) > max_bytes:
+                        raise MemberUnreachable(f"load {name}: {path} is longer than {max_bytes} bytes")
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             raise MemberUnreachable(f"load {name}: {path}: {error or type(error).__name__}") from error
         return bytes(body)
 
-    def _at(self, namespace: str, name: str) -> _Load:
+    def _require_load(self, namespace: str, name: str) -> _LoadPoller:
         load = self._loads.get((namespace, name))
         if load is None:
             raise MemberUnreachable(f"load {namespace}/{name} has no running pod")
@@ -277,17 +284,17 @@ class LoadsHub:
             listener(*key)
 
 
-def _nobody_listens() -> None:
+def _ignore_status() -> None:
     """Does nothing: the callback for polls that have no listener."""
 
 
 @contextlib.contextmanager
-def _on_disk() -> Iterator[None]:
+def _translate_disk_errors() -> Iterator[None]:
     """Turns an OSError into a StorageError, so that it is not taken for a connection error and retried."""
     try:
         yield
     except OSError as error:
-        raise StorageError.after(error, "the history could not be stored") from error
+        raise StorageError.from_os_error(error, "the history could not be stored") from error
 
 
 def _write_whole(out: FileIO, chunk: bytes) -> None:

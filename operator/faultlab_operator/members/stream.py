@@ -14,13 +14,13 @@ from faultlab_operator.errors import MemberUnreachable
 MAX_LINE_BYTES: Final = 256 * 1024
 """A longer line cannot come from a member, so the connection is dropped."""
 
-SILENCE_S: Final = 15.0
+IDLE_TIMEOUT_S: Final = 15.0
 """Reconnect a stream that is idle this long: it is indistinguishable from a lost peer."""
 
 _decode = msgspec.json.Decoder(MemberEvent).decode
 
 
-async def member_events(
+async def stream_member_events(
     http: aiohttp.ClientSession, url: str, after: int | None
 ) -> AsyncIterator[MemberEvent]:
     """Yields the events from `url` that follow the id `after`, until the connection ends.
@@ -30,18 +30,18 @@ async def member_events(
     headers = {"Accept": "text/event-stream"}
     if after is not None:
         headers["Last-Event-ID"] = str(after)
-    timeout = aiohttp.ClientTimeout(total=None, sock_connect=2.0, sock_read=SILENCE_S)
+    timeout = aiohttp.ClientTimeout(total=None, sock_connect=2.0, sock_read=IDLE_TIMEOUT_S)
     try:
         async with http.get(url, headers=headers, timeout=timeout) as response:
             if response.status != 200:
                 raise MemberUnreachable(f"{url} answered {response.status}, expected a stream of events")
-            async for data in _data_lines(response.content):
+            async for data in _iter_data_lines(response.content):
                 yield with_earlier_facts(add_missing_message(_decode(data)))
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError, ValueError) as error:
         raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error
 
 
-async def _data_lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
+async def _iter_data_lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
     """Yields the `data:` field of each event. A member writes each on a single line."""
     async for line in content:
         if len(line) > MAX_LINE_BYTES:

@@ -9,7 +9,7 @@ from typing import Final
 from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic, TrafficKind
 from faultlab.contract.run import FaultRecord
 from faultlab_chaos.contract.address_set import AddressSet
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.metering.series import Span
 from faultlab_operator.metering.streams import FEWEST_AT_START, Stream, Streams
 from faultlab_operator.metering.traces import NODE, Trace, Traces
@@ -67,8 +67,8 @@ class Survey:
 
     def _span_of(self, fault: FaultRecord) -> Span:
         assert fault.onset is not None
-        end_s = wall_ns(fault.healed_at) / NS_PER_S if fault.healed_at else self._traces.now_s
-        return Span(wall_ns(fault.onset) / NS_PER_S, end_s)
+        end_s = parse_wall_ns(fault.healed_at) / NS_PER_S if fault.healed_at else self._traces.now_s
+        return Span(parse_wall_ns(fault.onset) / NS_PER_S, end_s)
 
     def _met(self, fault: FaultRecord) -> TrafficKind:
         useful = [stream for stream in self._disturbed(fault) if stream.nature != "chatter"]

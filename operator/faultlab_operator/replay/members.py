@@ -13,8 +13,18 @@ from faultlab.contract.run import MemberView, RunEvent
 from faultlab_operator.core import Key
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.replay.outages import Outage
-from faultlab_operator.replay.pods import JOINED, absent_at, comings_and_goings, homes
-from faultlab_operator.replay.view_model import drawing_of, places_of, system_document, unix_ms
+from faultlab_operator.replay.pods import (
+    JOINED,
+    find_absent_pods,
+    map_members_to_systems,
+    select_joins_and_leaves,
+)
+from faultlab_operator.replay.view_model import (
+    build_system_document,
+    get_drawing,
+    get_placements,
+    parse_unix_ms,
+)
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import Place
@@ -23,43 +33,50 @@ MAX_NAMED_ABSENT: Final = 2
 """More absent pods of a workload are only counted: their names are long, and the diagram shows them."""
 
 
-class Members:
+class MemberTracker:
     """Tracks the members of all systems of one run."""
 
     def __init__(
         self, record: RunRecord, id_of_system: Callable[[str], str], outages: Sequence[Outage] = ()
     ) -> None:
         self._outages = outages
-        self._began_ms = unix_ms(record.started_at) or 0
+        self._began_ms = parse_unix_ms(record.started_at) or 0
         self._ids = {name: id_of_system(name) for name in record.members}
-        self._homes = homes(record)
+        self._system_by_member = map_members_to_systems(record)
         self._workloads = record.workloads
         self._absent: set[str] = set()
         self._views: dict[str, dict[str, MemberView]] = {name: {} for name in record.members}
-        for member, name in self._homes.items():
+        for member, name in self._system_by_member.items():
             self._views[name][member] = MemberView(member, False)
-        self._places: dict[str, Mapping[str, Place]] = {
-            name: places_of(_manifest(record, name)) for name in record.members
+        self._placements: dict[str, Mapping[str, Place]] = {
+            name: get_placements(_rebuild_manifest(record, name)) for name in record.members
         }
-        self._drawings = {name: drawing_of(_manifest(record, name)) for name in record.members}
+        self._drawings = {name: get_drawing(_rebuild_manifest(record, name)) for name in record.members}
 
-    def changes(self, events: Sequence[RunEvent]) -> Iterator[System | Tick | Holds | Spread]:
+    def iter_changes(self, events: Sequence[RunEvent]) -> Iterator[System | Tick | Holds | Spread]:
         """Yields the replay's documents for these events, in order of time.
 
         They are a `System` whenever a member's state changes, a `Tick` for each checkpoint of a member's log,
         and the documents that the system itself derives from an event.
         """
-        reported = [event for event in events if event.source == "member" and event.subject in self._homes]
-        systems_with_leader = {self._homes[event.subject or ""] for event in reported if is_election(event)}
-        joins_and_leaves = [event for event in comings_and_goings(events) if event.subject in self._homes]
+        reported = [
+            event for event in events if event.source == "member" and event.subject in self._system_by_member
+        ]
+        systems_with_leader = {
+            self._system_by_member[event.subject or ""] for event in reported if is_election(event)
+        }
+        joins_and_leaves = [
+            event for event in select_joins_and_leaves(events) if event.subject in self._system_by_member
+        ]
         reported = sorted(
-            [*reported, *self._silent(events), *joins_and_leaves], key=lambda event: event.wall_time
+            [*reported, *self._infer_start_events(events), *joins_and_leaves],
+            key=lambda event: event.wall_time,
         )
-        self._absent = absent_at(joins_and_leaves)
+        self._absent = find_absent_pods(joins_and_leaves)
         for name in self._views:
             yield self._build_document(name, self._began_ms, name in systems_with_leader)
-        for at_ms, member, event in self._moments(reported):
-            name = self._homes[member]
+        for at_ms, member, event in self._merge_timeline(reported):
+            name = self._system_by_member[member]
             if event is None:
                 yield self._build_document(name, at_ms, name in systems_with_leader)
             elif event.source == "scenario":
@@ -72,10 +89,10 @@ class Members:
                 yield from self._apply(member, event, at_ms, name in systems_with_leader)
 
     def _apply(
-        self, member: str, event: RunEvent, at_ms: int, is_led: bool
+        self, member: str, event: RunEvent, at_ms: int, has_leader_role: bool
     ) -> Iterator[System | Tick | Holds | Spread]:
         """Updates a member's view with an event that it reported, and yields the resulting documents."""
-        name = self._homes[member]
+        name = self._system_by_member[member]
         system_id = self._ids[name]
         system = SYSTEMS.get(system_id.partition("/")[0])
         if (
@@ -84,58 +101,60 @@ class Members:
         ):
             yield system_view
         if event.weight == "checkpoint":
-            if (ends := _log_ends(event)) is not None:
+            if (ends := _extract_log_ends(event)) is not None:
                 yield Tick(at_ms, logs={system_id: {member: ends}})
             return
         if system is not None and event.type in system.topology.shard_events:
             return
         before = self._views[name][member]
-        self._views[name][member] = after = _after(before, event, is_led)
+        self._views[name][member] = after = _apply_event_to_view(before, event, has_leader_role)
         if after != before:
-            yield self._build_document(name, at_ms, is_led)
+            yield self._build_document(name, at_ms, has_leader_role)
 
-    def _moments(self, reported: Sequence[RunEvent]) -> list[tuple[int, str, RunEvent | None]]:
+    def _merge_timeline(self, reported: Sequence[RunEvent]) -> list[tuple[int, str, RunEvent | None]]:
         """Returns (time, member, event) for each change, in order.
 
         The event is None where an outage begins or ends.
         """
         # A system that existed before the run has earlier events. They are moved to the run's start.
         timeline: list[tuple[int, str, RunEvent | None]] = [
-            (max(self._began_ms, unix_ms(event.wall_time) or 0), event.subject or "", event)
+            (max(self._began_ms, parse_unix_ms(event.wall_time) or 0), event.subject or "", event)
             for event in reported
         ]
         for member, from_ms, until_ms in self._outages:
-            if member in self._homes:
+            if member in self._system_by_member:
                 timeline += [(at_ms, member, None) for at_ms in (from_ms, until_ms) if at_ms is not None]
         return sorted(timeline, key=lambda change: change[0])
 
-    def _silent(self, events: Sequence[RunEvent]) -> Iterator[RunEvent]:
+    def _infer_start_events(self, events: Sequence[RunEvent]) -> Iterator[RunEvent]:
         """Yields a start event for members that report none: the run only proceeds once they are up."""
         reporting = {event.subject for event in events if event.source == "member"}
         warm_up_times = [
             event.wall_time for event in events if event.type == "PhaseChanged" and event.subject == "WarmUp"
         ]
-        for member in sorted(self._homes.keys() - reporting) if warm_up_times else ():
+        for member in sorted(self._system_by_member.keys() - reporting) if warm_up_times else ():
             yield RunEvent(0, warm_up_times[0], "member", "Started", "", subject=member)
 
-    def _build_document(self, name: str, at_ms: int, is_led: bool) -> System:
+    def _build_document(self, name: str, at_ms: int, has_leader_role: bool) -> System:
         views = {member: view for member, view in self._views[name].items() if member not in self._absent}
         for member, from_ms, until_ms in self._outages:
             if member in views and from_ms <= at_ms and (until_ms is None or at_ms < until_ms):
                 views[member] = msgspec.structs.replace(views[member], reachable=False)
         kind, namespace, system_name = self._ids[name].split("/")
-        key, placements = Key(kind, namespace, system_name), self._places[name]
-        document = system_document(key, at_ms, views, placements, ready=False, workloads=self._workloads)
+        key, placements = Key(kind, namespace, system_name), self._placements[name]
+        document = build_system_document(
+            key, at_ms, views, placements, ready=False, workloads=self._workloads
+        )
         absent = [view.name for view in views.values() if not view.reachable]
-        ready = document.leader is not None if is_led else not absent
+        ready = document.leader is not None if has_leader_role else not absent
         # Without a leader the page says so itself; without any member the system is still starting.
         is_counted = len(absent) > MAX_NAMED_ABSENT and absent[0] in self._workloads
         absent_text = f"{len(absent)} pods" if is_counted else ", ".join(absent)
-        message = f"not ready: {absent_text}" if not is_led and 0 < len(absent) < len(views) else ""
+        message = f"not ready: {absent_text}" if not has_leader_role and 0 < len(absent) < len(views) else ""
         return msgspec.structs.replace(document, ready=ready, message=message, drawing=self._drawings[name])
 
 
-def _manifest(record: RunRecord, name: str) -> dict[str, Any]:
+def _rebuild_manifest(record: RunRecord, name: str) -> dict[str, Any]:
     return {
         "kind": record.kinds_of_systems.get(name, ""),
         "metadata": {"name": name.rpartition("/")[2]},
@@ -143,7 +162,7 @@ def _manifest(record: RunRecord, name: str) -> dict[str, Any]:
     }
 
 
-def _log_ends(checkpoint: RunEvent) -> LogEnds | None:
+def _extract_log_ends(checkpoint: RunEvent) -> LogEnds | None:
     """Returns what a checkpoint says about the member's data or log, if anything."""
     if state := facts_of(checkpoint, ReplicaState):
         return LogEnds(keys=state.keys, behind=state.behind, hints=state.hints, picture=state.picture)
@@ -157,11 +176,11 @@ def _infer_role(member: str, old_role: str, event: RunEvent) -> str | None:
     return "leader" if is_election(event) or event.leader == member else "follower"
 
 
-def _after(view: MemberView, event: RunEvent, is_led: bool) -> MemberView:
+def _apply_event_to_view(view: MemberView, event: RunEvent, has_leader_role: bool) -> MemberView:
     """Returns the member's view after an event. What the event does not mention stays as it was."""
     status = view.status
     if status is None or event.type == "Started":
-        status = MemberStatus(system="", member=view.name, ready=not is_led)
+        status = MemberStatus(system="", member=view.name, ready=not has_leader_role)
     role, leader = event.role or status.role, status.leader
     # A user's client reports only who leads, so these roles must not outlast the view that they came from.
     changes_leader = event.type in ("RoleChanged", "LeaderLost", "LeaderKnown") or is_election(event)
@@ -181,6 +200,6 @@ def _after(view: MemberView, event: RunEvent, is_led: bool) -> MemberView:
     # A pre-vote asks about the next term without entering it.
     is_pre_vote = campaign is not None and campaign.kind == "preVote"
     term = status.term if event.term is None or is_pre_vote else max(event.term, status.term or 0)
-    ready = leader is not None if is_led else True
+    ready = leader is not None if has_leader_role else True
     status = msgspec.structs.replace(status, role=role, leader=leader, term=term, ready=ready)
     return MemberView(view.name, True, status)

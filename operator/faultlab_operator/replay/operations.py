@@ -29,7 +29,7 @@ _MAX_HANDOVERS = 24
 """How many changes of holder per tick are shown at their exact time. Further ones are sampled."""
 
 
-class _Counts:
+class _TickCounts:
     """The counters of one tick."""
 
     def __init__(self) -> None:
@@ -37,14 +37,14 @@ class _Counts:
         self.latencies_ms: list[float] = []
         self.handovers = 0
 
-    def slice(self) -> Slice:
+    def to_slice(self) -> Slice:
         latencies_ms = sorted(self.latencies_ms)
         return Slice(
             **self.ended, p50_ms=percentile(latencies_ms, 0.5), p99_ms=percentile(latencies_ms, 0.99)
         )
 
 
-class _Cache(msgspec.Struct):
+class _TickCache(msgspec.Struct):
     """The saved ticks of a history.
 
     `source` identifies the file and the arguments that they were made from.
@@ -54,7 +54,7 @@ class _Cache(msgspec.Struct):
     ticks: list[Tick | Holds]
 
 
-def cached_ticks(
+def load_ticks(
     path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
 ) -> Iterable[Tick | Holds]:
     """Returns the result of `compute_ticks`.
@@ -62,22 +62,25 @@ def cached_ticks(
     For a long history, which takes minutes, it is cached on disk.
     """
     if not is_long(path):
-        return ticks(path, since_ms, load, system, requests)
-    file, source = path.with_name(CACHE_FILE), _source(path, since_ms, load, system)
+        return compute_ticks(path, since_ms, load, system, requests)
+    file, source = path.with_name(CACHE_FILE), _build_cache_key(path, since_ms, load, system)
     with suppress(OSError, msgspec.DecodeError, *DECOMPRESSION_ERRORS):
-        cache = decode_stored(gzip.decompress(file.read_bytes()), _Cache)
+        cache = decode_stored(gzip.decompress(file.read_bytes()), _TickCache)
         if cache.source == source:
             return cache.ticks
-    documents = list(ticks(path, since_ms, load, system, requests))
-    _save(file, _Cache(source, documents))
+    documents = list(compute_ticks(path, since_ms, load, system, requests))
+    _save_cache(file, _TickCache(source, documents))
     return documents
 
 
-def events_saving_ticks(
+def read_events_and_cache_ticks(
     path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
 ) -> Iterator[Event]:
     """Yields a history's events. Once all are consumed, it saves their ticks for `load_ticks`."""
-    source, ticker = _source(path, since_ms, load, system), _Ticker(since_ms, load, system, requests)
+    source, ticker = (
+        _build_cache_key(path, since_ms, load, system),
+        _TickBuilder(since_ms, load, system, requests),
+    )
 
     def iter_batches() -> Iterator[list[Event]]:
         documents: list[Tick | Holds] = []
@@ -85,22 +88,22 @@ def events_saving_ticks(
         while batch := list(islice(events, _BATCH_SIZE)):
             yield batch
             documents += ticker.advance(batch)
-        _save(path.with_name(CACHE_FILE), _Cache(source, [*documents, *ticker.finish()]))
+        _save_cache(path.with_name(CACHE_FILE), _TickCache(source, [*documents, *ticker.finish()]))
 
     return chain.from_iterable(iter_batches())
 
 
-def _source(path: Path, since_ms: int, load: str, system: str | None) -> str:
+def _build_cache_key(path: Path, since_ms: int, load: str, system: str | None) -> str:
     stat = path.stat()
     return f"{stat.st_size} {stat.st_mtime_ns} {since_ms} {load} {system}"
 
 
-def _save(file: Path, cache: _Cache) -> None:
+def _save_cache(file: Path, cache: _TickCache) -> None:
     with suppress(OSError):  # Without the cache, the next replay only takes longer.
         replace_file(file, gzip.compress(msgspec.json.encode(cache), 1))
 
 
-def ticks(
+def compute_ticks(
     path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
 ) -> Iterator[Tick | Holds]:
     """Yields a history's ticks and the changes of its locks' holders. Raises HistoryError.
@@ -108,7 +111,7 @@ def ticks(
     `since_ms` is the Unix time of the history's time 0, `load` the load's id, and `system` the lock system's
     id, if any. `requests` classifies the requests of a service.
     """
-    ticker = _Ticker(since_ms, load, system, requests)
+    ticker = _TickBuilder(since_ms, load, system, requests)
     for change in ticker.advance(read_events(path)):
         second = (change.at_ms - since_ms) // 1000
         if second >= 60:  # The replay of a shorter run takes only a moment.
@@ -117,15 +120,15 @@ def ticks(
     yield from ticker.finish()
 
 
-class _Ticker:
+class _TickBuilder:
     """Turns events into ticks, one batch at a time. See `compute_ticks` for the arguments."""
 
     def __init__(self, since_ms: int, load: str, system: str | None, requests: Requests | None) -> None:
         self._since_ms, self._load, self._system, self._requests = since_ms, load, system, requests
         self._due: dict[int | str, int] = {}
         self._held: dict[tuple[str, str], Hold] = {}
-        self._shown: tuple[Hold, ...] = ()
-        self._counts = _Counts()
+        self._last_emitted: tuple[Hold, ...] = ()
+        self._counts = _TickCounts()
         self._end_ms = since_ms - since_ms % TICK_MS + TICK_MS
 
     def advance(self, events: Iterable[Event]) -> Iterator[Tick | Holds]:
@@ -149,28 +152,28 @@ class _Ticker:
                     self._counts.latencies_ms.append(latency_ns / _NS_PER_MS)
             if system is None:
                 continue
-            _hold(self._held, event, self._since_ms)
-            if self._counts.handovers < _MAX_HANDOVERS and self._shown != tuple(self._held.values()):
+            _update_tenures(self._held, event, self._since_ms)
+            if self._counts.handovers < _MAX_HANDOVERS and self._last_emitted != tuple(self._held.values()):
                 self._counts.handovers += 1
-                self._shown = tuple(self._held.values())
-                yield Holds(self._since_ms + now // _NS_PER_MS, system, self._shown)
+                self._last_emitted = tuple(self._held.values())
+                yield Holds(self._since_ms + now // _NS_PER_MS, system, self._last_emitted)
 
     def finish(self) -> Iterator[Tick | Holds]:
         """Yields the last tick, after which nobody holds a lock."""
-        yield Tick(self._end_ms, loads={self._load: self._counts.slice()})
-        if self._system is not None and self._shown:
+        yield Tick(self._end_ms, loads={self._load: self._counts.to_slice()})
+        if self._system is not None and self._last_emitted:
             yield Holds(self._end_ms, self._system)
 
     def _next_tick(self) -> Iterator[Tick | Holds]:
         end_ms = self._end_ms
-        yield Tick(end_ms, loads={self._load: self._counts.slice()})
-        if self._system is not None and self._shown != tuple(self._held.values()):
-            self._shown = tuple(self._held.values())
-            yield Holds(end_ms, self._system, self._shown)
-        self._counts, self._end_ms = _Counts(), end_ms + TICK_MS
+        yield Tick(end_ms, loads={self._load: self._counts.to_slice()})
+        if self._system is not None and self._last_emitted != tuple(self._held.values()):
+            self._last_emitted = tuple(self._held.values())
+            yield Holds(end_ms, self._system, self._last_emitted)
+        self._counts, self._end_ms = _TickCounts(), end_ms + TICK_MS
 
 
-def _hold(held: dict[tuple[str, str], Hold], event: Event, since_ms: int) -> None:
+def _update_tenures(held: dict[tuple[str, str], Hold], event: Event, since_ms: int) -> None:
     """Adds or removes a lock's tenure in `held` for an acquire or release event.
 
     Such an event's value is `[HOLD, TOKEN]`; see contract/locks.py.

@@ -6,9 +6,9 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.observatory import Fault
 from faultlab.contract.run import FaultRecord, RunEvent
-from faultlab_operator.replay.view_model import unix_ms
+from faultlab_operator.replay.view_model import parse_unix_ms
 
-SILENCING: Final = ("killed", "paused")
+SILENCING_EFFECTS: Final = ("killed", "paused")
 """The values of `Fault.makes` under which a member cannot answer."""
 
 
@@ -20,23 +20,23 @@ class Outage(NamedTuple):
     until_ms: int | None
 
 
-def outages(faults: Iterable[Sequence[Fault]], events: Sequence[RunEvent]) -> list[Outage]:
+def find_outages(faults: Iterable[Sequence[Fault]], events: Sequence[RunEvent]) -> list[Outage]:
     """Returns the outages that kills and pauses caused. `faults` has each fault's documents, in order."""
     starts: dict[str, list[int]] = defaultdict(list)
     for event in events:
         if event.source == "member" and event.type == "Started" and event.subject:
-            starts[event.subject].append(unix_ms(event.wall_time) or 0)
+            starts[event.subject].append(parse_unix_ms(event.wall_time) or 0)
     intervals: list[Outage] = []
     for steps in faults:
         last = steps[-1]
-        if last.began_ms is None or last.makes not in SILENCING:
+        if last.began_ms is None or last.makes not in SILENCING_EFFECTS:
             continue
         onsets = dict.fromkeys(last.members, last.began_ms)
         if last.onsets is not None:
             onsets = {onset.member: onset.began_ms for onset in last.onsets}
         for member, from_ms in onsets.items():
             if last.makes == "paused":
-                intervals += _pauses(member, from_ms, steps)
+                intervals += _find_pauses(member, from_ms, steps)
                 continue
             # A server that reports no start is back once the heal is verified.
             back_ms = min((at_ms for at_ms in starts[member] if at_ms > from_ms), default=last.verified_ms)
@@ -44,14 +44,14 @@ def outages(faults: Iterable[Sequence[Fault]], events: Sequence[RunEvent]) -> li
     return intervals
 
 
-def starting_pods(faults: Iterable[FaultRecord]) -> Iterator[Outage]:
+def find_startup_outages(faults: Iterable[FaultRecord]) -> Iterator[Outage]:
     """Yields an outage for each replacement pod, from its appearance until it is Ready."""
     for fault in faults:
         for pod in fault.replacement.successors if fault.replacement else ():
-            yield Outage(pod.name, unix_ms(pod.seen_at) or 0, unix_ms(pod.ready_at))
+            yield Outage(pod.name, parse_unix_ms(pod.seen_at) or 0, parse_unix_ms(pod.ready_at))
 
 
-def _pauses(member: str, onset_ms: int, steps: Sequence[Fault]) -> Iterator[Outage]:
+def _find_pauses(member: str, onset_ms: int, steps: Sequence[Fault]) -> Iterator[Outage]:
     """Yields each interval in which a pause was in effect. The fault may have been lifted in between."""
     since_ms: int | None = None
     for step in steps:

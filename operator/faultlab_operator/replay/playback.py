@@ -27,27 +27,27 @@ from faultlab.contract.observatory import (
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.reading import read_events
-from faultlab_operator.common.formatting import at_moment
+from faultlab_operator.common.formatting import describe_failpoint
 from faultlab_operator.core import Key
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.judge.steady.requests import Requests
-from faultlab_operator.loads.pod import load_pod_name
-from faultlab_operator.replay.members import Members
-from faultlab_operator.replay.operations import cached_ticks, events_saving_ticks
-from faultlab_operator.replay.outages import outages, starting_pods
-from faultlab_operator.replay.pods import homes
-from faultlab_operator.replay.proofs import proofs_of
+from faultlab_operator.loads.pod import get_load_pod_name
+from faultlab_operator.replay.members import MemberTracker
+from faultlab_operator.replay.operations import load_ticks, read_events_and_cache_ticks
+from faultlab_operator.replay.outages import find_outages, find_startup_outages
+from faultlab_operator.replay.pods import map_members_to_systems
+from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.view_model import (
-    bundle_documents,
-    edge_documents,
-    expectation,
-    id_of,
-    intended,
-    makes_of,
-    meanings,
-    parsed_fault,
-    unix_ms,
-    with_lesson,
+    add_verdict,
+    build_bundle_documents,
+    build_edge_documents,
+    describe_expectations,
+    describe_intended_anomalies,
+    format_expectation,
+    format_id,
+    get_fault_effect,
+    parse_fault,
+    parse_unix_ms,
 )
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import (
@@ -63,7 +63,7 @@ from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.systems import SYSTEMS
 
 
-class Recorded:
+class RecordedRun:
     """The record, events and verdict in a run's directory."""
 
     def __init__(self, directory: Path) -> None:
@@ -74,39 +74,39 @@ class Recorded:
         done_at = next((event.wall_time for event in events if event.subject == "Done"), "9")
         # Events during teardown are not part of the run.
         self.events = [event for event in events if event.wall_time <= done_at]
-        self.began_ms = unix_ms(self.record.started_at) or 0
+        self.began_ms = parse_unix_ms(self.record.started_at) or 0
         self.verdict = read_verdict(directory)
 
-    def system_id(self, name: str) -> str:
+    def get_system_id(self, name: str) -> str:
         """Returns the id of a system named as in `RunRecord.members`."""
         kind = self.record.kinds_of_systems.get(name, "")
-        return id_of(Key(kind, self.record.namespace, name.rpartition("/")[2]))
+        return format_id(Key(kind, self.record.namespace, name.rpartition("/")[2]))
 
 
-def replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
+def build_replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
     """Builds the replay of a stored run. Raises RecordError if the directory is not a run's.
 
     `verdict` is used in place of the stored verdict, for a run whose verdict has not been saved yet.
     """
-    run = Recorded(directory)
+    run = RecordedRun(directory)
     run.verdict = verdict or run.verdict
-    marks = list(marks_of(run))
-    faults = [list(fault_steps(run, fault)) for fault in run.record.faults]
-    member_outages = [*outages(faults, run.events), *starting_pods(run.record.faults)]
+    marks = list(iter_marks(run))
+    faults = [list(iter_fault_documents(run, fault)) for fault in run.record.faults]
+    member_outages = [*find_outages(faults, run.events), *find_startup_outages(run.record.faults)]
     changes: list[Change] = [
-        *_runs(run),
-        *Members(run.record, run.system_id, member_outages).changes(run.events),
-        *_loads(run),
+        *_iter_run_documents(run),
+        *MemberTracker(run.record, run.get_system_id, member_outages).iter_changes(run.events),
+        *_iter_load_documents(run),
         *chain.from_iterable(faults),
         *marks,
-        *_wrong_answers(run),
-        *_ticks(run, marks),
+        *_mark_wrong_answers(run),
+        *_iter_history_documents(run, marks),
     ]
     lab = Lab(run.began_ms, run.record.world)
-    return Replay((lab, *_last_of_each(sorted(changes, key=lambda change: change.at_ms))))
+    return Replay((lab, *_keep_last_changes(sorted(changes, key=lambda change: change.at_ms))))
 
 
-def _last_of_each(changes: list[Change]) -> Iterator[Change]:
+def _keep_last_changes(changes: list[Change]) -> Iterator[Change]:
     """Keeps only the last change to each object within a millisecond."""
     last: dict[tuple[object, ...], int] = {}
     for index, change in enumerate(changes):
@@ -115,10 +115,10 @@ def _last_of_each(changes: list[Change]) -> Iterator[Change]:
         yield changes[index]
 
 
-def _runs(run: Recorded) -> Iterator[Run]:
+def _iter_run_documents(run: RecordedRun) -> Iterator[Run]:
     record, verdict = run.record, run.verdict
     spans = tuple(
-        PhaseSpan(phase.name, unix_ms(phase.started_at) or 0, unix_ms(phase.ended_at))
+        PhaseSpan(phase.name, parse_unix_ms(phase.started_at) or 0, parse_unix_ms(phase.ended_at))
         for phase in record.phases
     )
     expect = record.scenario_spec.expect
@@ -130,22 +130,24 @@ def _runs(run: Recorded) -> Iterator[Run]:
         phase="Pending",
         title=record.scenario_spec.title,
         began_ms=run.began_ms,
-        expects=tuple(map(expectation, expect)),
-        intended=intended(expect),
-        meanings=meanings(expect, () if verdict is None else (check.name for check in verdict.checks)),
-        systems=tuple(run.system_id(name) for name in record.members),
+        expects=tuple(map(format_expectation, expect)),
+        intended=describe_intended_anomalies(expect),
+        meanings=describe_expectations(
+            expect, () if verdict is None else (check.name for check in verdict.checks)
+        ),
+        systems=tuple(run.get_system_id(name) for name in record.members),
         files={name: path.stat().st_size for name in ARTIFACTS if (path := run.directory / name).exists()},
     )
     for number, span in enumerate(spans):
         so_far = (*spans[:number], msgspec.structs.replace(span, ended_ms=None))
         yield msgspec.structs.replace(document, at_ms=span.began_ms, phase=span.name, phases=so_far)
     if verdict is not None:
-        ended_ms = _ended_ms(run, verdict, spans)
+        ended_ms = _choose_end_ms(run, verdict, spans)
         closed_spans = tuple(
             msgspec.structs.replace(phase, ended_ms=phase.ended_ms or ended_ms) for phase in spans
         )
         yield msgspec.structs.replace(
-            with_lesson(document, verdict),
+            add_verdict(document, verdict),
             at_ms=ended_ms,
             phase="Done",
             phases=closed_spans,
@@ -155,47 +157,47 @@ def _runs(run: Recorded) -> Iterator[Run]:
         )
 
 
-def _ended_ms(run: Recorded, verdict: VerdictDocument, spans: Sequence[PhaseSpan]) -> int:
+def _choose_end_ms(run: RecordedRun, verdict: VerdictDocument, spans: Sequence[PhaseSpan]) -> int:
     """Returns the time of the verdict if it came soon after the last phase, and otherwise that phase's end.
 
     A run may have been judged again days later, and a simulated run is judged by the real clock.
     """
     last_ms = max([run.began_ms, *(span.ended_ms or span.began_ms for span in spans)])
-    judged_ms = unix_ms(verdict.ended_at) or 0
+    judged_ms = parse_unix_ms(verdict.ended_at) or 0
     judged_within_ms = 2000 * run.record.check_deadline_s
     return judged_ms if last_ms <= judged_ms <= last_ms + judged_within_ms else last_ms
 
 
-def _load_id(run: Recorded) -> str:
+def _get_load_id(run: RecordedRun) -> str:
     spec = run.record.spec.get("load")
     if spec:
-        return id_of(Key("LoadTest", run.record.namespace, spec["system"]["name"]))
-    system = _writers(run)[1] or run.record.scenario
-    return id_of(Key("Clients", run.record.namespace, system.rpartition("/")[2]))
+        return format_id(Key("LoadTest", run.record.namespace, spec["system"]["name"]))
+    system = _find_history_writers(run)[1] or run.record.scenario
+    return format_id(Key("Clients", run.record.namespace, system.rpartition("/")[2]))
 
 
-def _loads(run: Recorded) -> Iterator[Load]:
+def _iter_load_documents(run: RecordedRun) -> Iterator[Load]:
     record = run.record
-    since_ms = unix_ms(record.load_started_at)
+    since_ms = parse_unix_ms(record.load_started_at)
     if since_ms is None:
         return
     spec: dict[str, Any] = record.spec.get("load") or {}
     if spec:
-        pods: tuple[str, ...] = (load_pod_name(spec["system"]["name"]),)
-        system: str | None = run.system_id(record.under_load)
+        pods: tuple[str, ...] = (get_load_pod_name(spec["system"]["name"]),)
+        system: str | None = run.get_system_id(record.under_load)
     else:
-        pods, system = _writers(run)
-    load = Load(since_ms, _load_id(run), system, pods, "running", spec.get("users") or 0)
+        pods, system = _find_history_writers(run)
+    load = Load(since_ms, _get_load_id(run), system, pods, "running", spec.get("users") or 0)
     yield load
     for run_phase, load_phase in (("FinalRead", "finishing"), ("Check", "finished")):
         for phase_record in record.phases:
             if phase_record.name == run_phase:
                 yield msgspec.structs.replace(
-                    load, at_ms=unix_ms(phase_record.started_at) or 0, phase=load_phase
+                    load, at_ms=parse_unix_ms(phase_record.started_at) or 0, phase=load_phase
                 )
 
 
-def _writers(run: Recorded) -> tuple[tuple[str, ...], str | None]:
+def _find_history_writers(run: RecordedRun) -> tuple[tuple[str, ...], str | None]:
     """Returns the pods that wrote the history of a run without a load, and the id of their system."""
     for name in run.record.members:
         kind = run.record.kinds_of_systems.get(name, "")
@@ -203,25 +205,25 @@ def _writers(run: Recorded) -> tuple[tuple[str, ...], str | None]:
         if histories is not None:
             short = name.rpartition("/")[2]
             manifest = {"kind": kind, "metadata": {"name": short}, "spec": run.record.settings_of(name)}
-            return histories(manifest), run.system_id(name)
+            return histories(manifest), run.get_system_id(name)
     return (), None
 
 
-def fault_steps(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
+def iter_fault_documents(run: RecordedRun, fault: FaultRecord) -> Iterator[Fault]:
     """Yields a document for each step of the fault's life, or a single one if it never began."""
-    parsed = parsed_fault(_fault_manifest(run.record, fault))
-    document = _fault_document(run, fault, parsed)
-    began_ms, injected_ms = unix_ms(fault.onset), unix_ms(fault.injected_at) or 0
+    parsed = parse_fault(_rebuild_fault_manifest(run.record, fault))
+    document = _build_base_fault_document(run, fault, parsed)
+    began_ms, injected_ms = parse_unix_ms(fault.onset), parse_unix_ms(fault.injected_at) or 0
     if began_ms is None:
         yield document
         return
     ends_ms = None if parsed is None else injected_ms + round(parsed.spec.lasts.ms)
     if fault.replacement is not None:  # It lasts until the successors are Ready.
-        ends_ms = unix_ms(fault.healed_at)
+        ends_ms = parse_unix_ms(fault.healed_at)
     fields: dict[str, Any] = {"began_ms": began_ms, "ends_ms": ends_ms, "phase": "standing"}
     yield msgspec.structs.replace(document, at_ms=began_ms, **fields)
-    for time, phase, time_field in _later_steps(fault):
-        at_ms = unix_ms(time)
+    for time, phase, time_field in _iter_later_steps(fault):
+        at_ms = parse_unix_ms(time)
         if at_ms is None:
             continue
         fields["phase"] = phase
@@ -230,7 +232,7 @@ def fault_steps(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
         yield msgspec.structs.replace(document, at_ms=max(at_ms, began_ms), **fields)
 
 
-def _later_steps(fault: FaultRecord) -> Iterator[tuple[str | None, str, str | None]]:
+def _iter_later_steps(fault: FaultRecord) -> Iterator[tuple[str | None, str, str | None]]:
     """Yields each step after the onset: its time if it happened, the new phase, and the time's field."""
     yield fault.observed_at, "standing", "observed_ms"
     for gap in fault.gaps:
@@ -240,7 +242,7 @@ def _later_steps(fault: FaultRecord) -> Iterator[tuple[str | None, str, str | No
     yield fault.heal_verified_at, "over", "verified_ms"
 
 
-def _fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, Any]:
+def _rebuild_fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, Any]:
     """Returns the fault's manifest, with the spec from the scenario's timeline if it comes from there."""
     spec = fault.spec
     for index, entry in enumerate(record.spec.get("timeline", ())):
@@ -252,38 +254,40 @@ def _fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, Any]:
     return {"kind": fault.kind, "metadata": {"name": fault.name, "namespace": "-"}, "spec": spec}
 
 
-def _fault_document(run: Recorded, fault: FaultRecord, parsed: FaultResource | None) -> Fault:
+def _build_base_fault_document(run: RecordedRun, fault: FaultRecord, parsed: FaultResource | None) -> Fault:
     """Returns the document of a fault that never began, on which each step builds."""
     record = run.record
     # Earlier releases named the pods only in the sentence.
     pods = re.split(r"[\s,;:()]+", fault.does) if fault.pods is None else fault.pods
-    touched = [(name, member) for member, name in homes(record).items() if member in pods]
-    onsets = tuple(Onset(member, unix_ms(at) or 0) for member, at in fault.onsets.items())
+    touched = [(name, member) for member, name in map_members_to_systems(record).items() if member in pods]
+    onsets = tuple(Onset(member, parse_unix_ms(at) or 0) for member, at in fault.onsets.items())
     return Fault(
         at_ms=run.began_ms,
-        id=id_of(Key(fault.kind, record.namespace, fault.name)),
+        id=format_id(Key(fault.kind, record.namespace, fault.name)),
         kind=fault.kind,
         phase="refused",
         does=fault.does,
-        system=run.system_id(touched[0][0] if touched else record.under_load),
+        system=run.get_system_id(touched[0][0] if touched else record.under_load),
         members=fault.cut_off or tuple(member for _, member in touched),
-        makes=None if parsed is None else makes_of(parsed),
-        edges=edge_documents(fault.cut_edges, fault.degraded_edges),
-        bundles=bundle_documents(fault.cut_edges, fault.degraded_edges),
+        makes=None if parsed is None else get_fault_effect(parsed),
+        edges=build_edge_documents(fault.cut_edges, fault.degraded_edges),
+        bundles=build_bundle_documents(fault.cut_edges, fault.degraded_edges),
         run=run.directory.name,
         message=fault.message,
         onsets=onsets if fault.when else None,
-        timing=at_moment(fault.when, fault.nth) if fault.when else "",
+        timing=describe_failpoint(fault.when, fault.nth) if fault.when else "",
     )
 
 
-def marks_of(run: Recorded, *, everything: bool = False) -> Iterator[Mark]:
+def iter_marks(run: RecordedRun, *, everything: bool = False) -> Iterator[Mark]:
     """Yields a timeline mark for each event of the members, the run and its load.
 
     With `everything`, events of faults and phases are included, although a replay has other documents for
     them.
     """
-    system_by_member = {member: run.system_id(name) for member, name in homes(run.record).items()}
+    system_by_member = {
+        member: run.get_system_id(name) for member, name in map_members_to_systems(run.record).items()
+    }
     for event in run.events:
         has_document = (
             event.source == "fault" and event.type not in POD_EVENTS
@@ -291,10 +295,10 @@ def marks_of(run: Recorded, *, everything: bool = False) -> Iterator[Mark]:
         if event.weight == "checkpoint" or (has_document and not everything):
             continue
         subject, is_member = event.subject or "", event.source == "member"
-        source_id = _load_id(run) if event.source == "load" else run.directory.name
+        source_id = _get_load_id(run) if event.source == "load" else run.directory.name
         system = SYSTEMS.get(system_by_member.get(subject, "").partition("/")[0]) if is_member else None
         yield Mark(
-            at_ms=unix_ms(event.wall_time) or 0,
+            at_ms=parse_unix_ms(event.wall_time) or 0,
             event=event.type,
             message=event.message,
             weight=event.weight or "news",
@@ -308,42 +312,46 @@ def marks_of(run: Recorded, *, everything: bool = False) -> Iterator[Mark]:
         )
 
 
-def _wrong_answers(run: Recorded) -> Iterator[Mark]:
+def _mark_wrong_answers(run: RecordedRun) -> Iterator[Mark]:
     """Yields a mark for each time at which a client got a provably wrong response."""
-    since_ms = unix_ms(run.record.load_started_at)
+    since_ms = parse_unix_ms(run.record.load_started_at)
     if run.verdict is None or since_ms is None:
         return
-    for proof in proofs_of(run.verdict.checks, since_ms):
+    for proof in extract_proofs(run.verdict.checks, since_ms):
         for operation in proof.operations:
             if operation.id == proof.misfit and operation.to_ms is not None:
                 key = proof.key or "the key"
                 text = f"client {operation.client} {operation.did} on {key}, which cannot be true"
                 yield Mark(
-                    round(operation.to_ms), "WrongAnswer", text, "alarm", _load_id(run), operation.member
+                    round(operation.to_ms), "WrongAnswer", text, "alarm", _get_load_id(run), operation.member
                 )
 
 
-def history_for_replay(directory: Path) -> Iterator[Event]:
+def read_history_for_replay(directory: Path) -> Iterator[Event]:
     """Yields the history's events. Consuming all of them caches the ticks for `build_replay`."""
-    run = Recorded(directory)
-    path, since_ms = directory / HISTORY_FILE, unix_ms(run.record.load_started_at)
+    run = RecordedRun(directory)
+    path, since_ms = directory / HISTORY_FILE, parse_unix_ms(run.record.load_started_at)
     if since_ms is None:
         return read_events(path)
-    return events_saving_ticks(path, since_ms, _load_id(run), _writers(run)[1], _requests(run))
+    return read_events_and_cache_ticks(
+        path, since_ms, _get_load_id(run), _find_history_writers(run)[1], _create_request_classifier(run)
+    )
 
 
-def _requests(run: Recorded) -> Requests | None:
+def _create_request_classifier(run: RecordedRun) -> Requests | None:
     return Requests((), run.record.scenario_spec) if run.record.of_requests else None
 
 
-def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
+def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator[Change]:
     """Yields the documents that come from the history: ticks, lock holders, and marks that systems add."""
-    path, since_ms = run.directory / HISTORY_FILE, unix_ms(run.record.load_started_at)
+    path, since_ms = run.directory / HISTORY_FILE, parse_unix_ms(run.record.load_started_at)
     if since_ms is None or not path.exists():
         return
-    load = _load_id(run)
+    load = _get_load_id(run)
     try:
-        yield from cached_ticks(path, since_ms, load, _writers(run)[1], _requests(run))
+        yield from load_ticks(
+            path, since_ms, load, _find_history_writers(run)[1], _create_request_classifier(run)
+        )
         for kind in dict.fromkeys(run.record.kinds_of_systems.values()):
             if kind in SYSTEMS:
                 yield from SYSTEMS[kind].display.missing_marks(marks, read_events(path), since_ms)
@@ -353,7 +361,7 @@ def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
 
 def main() -> int:
     try:
-        document = replay(Path(sys.argv[1]))
+        document = build_replay(Path(sys.argv[1]))
     except RecordError as error:
         print(error, file=sys.stderr)
         return 2

@@ -10,7 +10,7 @@ JOINED: Final = "PodJoined"
 LEFT: Final = "PodLeft"
 
 
-def homes(record: RunRecord) -> dict[str, str]:
+def map_members_to_systems(record: RunRecord) -> dict[str, str]:
     """Returns the name of the system of each member, and of each pod that was replaced."""
     system_by_pod: dict[str, str] = {}
     for name, members in record.members.items():
@@ -20,17 +20,17 @@ def homes(record: RunRecord) -> dict[str, str]:
     return system_by_pod
 
 
-def comings_and_goings(events: Iterable[RunEvent]) -> list[RunEvent]:
+def select_joins_and_leaves(events: Iterable[RunEvent]) -> list[RunEvent]:
     return [event for event in events if event.source == "scenario" and event.type in (JOINED, LEFT)]
 
 
-def absent_at(events: Iterable[RunEvent], wall_time: str = "") -> set[str]:
+def find_absent_pods(events: Iterable[RunEvent], wall_time: str = "") -> set[str]:
     """Returns the pods that had left by `wall_time`, or had not joined yet.
 
     The default is the run's start.
     """
     absent: dict[str, bool] = {}
-    for event in sorted(comings_and_goings(events), key=lambda event: event.wall_time):
+    for event in sorted(select_joins_and_leaves(events), key=lambda event: event.wall_time):
         if event.wall_time <= wall_time:
             absent[event.subject or ""] = event.type == LEFT
         else:

@@ -9,11 +9,11 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.observatory import TICK_MS, Slice
-from faultlab_operator.replay.view_model import unix_ms
+from faultlab_operator.replay.view_model import parse_unix_ms
 
-KNOWN: Final = 16
+MAX_SAMPLES: Final = 16
 """How many statuses of one load are kept."""
-WRONG_MS: Final = 5000
+MAX_CLOCK_SKEW_MS: Final = 5000
 """If a load's clock is off by more than this, the operator's clock dates its status instead."""
 
 
@@ -29,7 +29,7 @@ class Throughput:
     """Converts one load's totals into ticks."""
 
     def __init__(self) -> None:
-        self._samples: deque[_Sample] = deque(maxlen=KNOWN)
+        self._samples: deque[_Sample] = deque(maxlen=MAX_SAMPLES)
         self._emitted = (0, 0, 0)
         """The sum of all ticks emitted so far."""
         self._sampled_ns = -1
@@ -39,8 +39,8 @@ class Throughput:
         if status.monotonic_ns == self._sampled_ns:
             return
         self._sampled_ns = status.monotonic_ns
-        at_ms = unix_ms(status.wall_time) or now_ms
-        if abs(at_ms - now_ms) > WRONG_MS:
+        at_ms = parse_unix_ms(status.wall_time) or now_ms
+        if abs(at_ms - now_ms) > MAX_CLOCK_SKEW_MS:
             at_ms = now_ms
         totals = (status.ok, status.fail, status.info)
         if self._samples and (at_ms <= self._samples[-1].at_ms or totals < self._samples[-1].totals):
@@ -49,13 +49,13 @@ class Throughput:
             self._emitted = totals
         self._samples.append(_Sample(at_ms, totals, status.window.p50_ms, status.window.p99_ms))
 
-    def knows(self, end_ms: int) -> bool:
+    def has_data_until(self, end_ms: int) -> bool:
         """Returns whether the samples cover the whole tick that ends at `end_ms`."""
         return bool(self._samples) and self._samples[-1].at_ms >= end_ms
 
-    def slice(self, end_ms: int) -> Slice:
+    def take_slice(self, end_ms: int) -> Slice:
         """Returns the counts between the previous slice and `end_ms`."""
-        until = self._until(end_ms)
+        until = self._interpolate_totals(end_ms)
         ok, fail, info = (max(now - before, 0) for now, before in zip(until, self._emitted, strict=True))
         self._emitted = until
         window = next((sample for sample in self._samples if sample.at_ms >= end_ms), None)
@@ -63,13 +63,13 @@ class Throughput:
             return Slice(ok, fail, info)
         return Slice(ok, fail, info, window.p50_ms, window.p99_ms)
 
-    def _until(self, moment_ms: int) -> tuple[int, int, int]:
+    def _interpolate_totals(self, at_ms: int) -> tuple[int, int, int]:
         before: _Sample | None = None
         for sample in self._samples:
-            if sample.at_ms >= moment_ms:
+            if sample.at_ms >= at_ms:
                 if before is None:
                     return self._emitted
-                fraction = (moment_ms - before.at_ms) / (sample.at_ms - before.at_ms)
+                fraction = (at_ms - before.at_ms) / (sample.at_ms - before.at_ms)
                 ok, fail, info = (
                     start + round((end - start) * fraction)
                     for start, end in zip(before.totals, sample.totals, strict=True)
@@ -79,6 +79,6 @@ class Throughput:
         return self._emitted if before is None else before.totals
 
 
-def tick_before(now_ms: int) -> int:
+def get_last_tick_end(now_ms: int) -> int:
     """Returns the end of the last complete tick."""
     return now_ms - now_ms % TICK_MS

@@ -10,10 +10,10 @@ from pydantic import ValidationError
 from faultlab.contract.observatory import REPLICA_FIELDS, Bundle, CheckResult, Edge, Member, Run, System, Tile
 from faultlab.contract.observatory.drawing import Drawing
 from faultlab.contract.run import CutEdge, MemberView, VerdictDocument, find_leader
-from faultlab_operator.common.edges import MAX_LISTED, sources_by_target
-from faultlab_operator.common.formatting import quantity
-from faultlab_operator.common.presentation import check_state
-from faultlab_operator.common.times import NS_PER_MS, wall_ns
+from faultlab_operator.common.edges import MAX_LISTED, group_sources_by_target
+from faultlab_operator.common.formatting import format_quantity
+from faultlab_operator.common.presentation import get_check_state
+from faultlab_operator.common.times import NS_PER_MS, parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
@@ -27,21 +27,21 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS, Place
 
 
-def unix_ms(text: str | None) -> int | None:
+def parse_unix_ms(text: str | None) -> int | None:
     """Converts an RFC 3339 time to Unix milliseconds; returns None for a missing time."""
-    return wall_ns(text) // NS_PER_MS if text else None
+    return parse_wall_ns(text) // NS_PER_MS if text else None
 
 
-def id_of(key: Key) -> str:
+def format_id(key: Key) -> str:
     """Returns the id by which the web UI knows an object: `KIND/NAMESPACE/NAME`."""
     return "/".join(key)
 
 
-def system_document(
+def build_system_document(
     key: Key,
     at_ms: int,
     views: Mapping[str, MemberView],
-    places: Mapping[str, Place],
+    placements: Mapping[str, Place],
     *,
     ready: bool,
     message: str = "",
@@ -52,23 +52,26 @@ def system_document(
     terms = [view.status.term for view in views.values() if view.status is not None and view.status.term]
     return System(
         at_ms=at_ms,
-        id=id_of(key),
+        id=format_id(key),
         kind=key.kind,
         namespace=key.namespace,
         name=key.name,
         ready=ready,
         leader=find_leader(views),
         term=max(terms, default=None),
-        members=tuple(_member(view, places.get(name), workloads.get(name)) for name, view in views.items()),
+        members=tuple(
+            _build_member_document(view, placements.get(name), workloads.get(name))
+            for name, view in views.items()
+        ),
         message="" if ready else message,
         keys=keys,
         drawing=drawing,
     )
 
 
-def _member(view: MemberView, place: Place | None, workload: str | None) -> Member:
+def _build_member_document(view: MemberView, placement: Place | None, workload: str | None) -> Member:
     status = view.status
-    role, component = (None, None) if place is None else (place.role, place.part)
+    role, component = (None, None) if placement is None else (placement.role, placement.part)
     if status is None:
         return Member(view.name, view.reachable, place=role, part=component, workload=workload)
     return Member(
@@ -85,7 +88,7 @@ def _member(view: MemberView, place: Place | None, workload: str | None) -> Memb
     )
 
 
-def places_of(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
+def get_placements(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
     """Returns each member's role and component in its system; empty if the manifest is invalid."""
     try:
         return SYSTEMS[manifest["kind"]].topology.places(manifest)
@@ -93,13 +96,13 @@ def places_of(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
         return {}
 
 
-def workloads_of(manifest: Mapping[str, Any]) -> dict[str, str]:
+def get_workload_names(manifest: Mapping[str, Any]) -> dict[str, str]:
     """Returns the name of each member's workload; empty for the lab's own systems."""
     workloads = SYSTEMS[manifest["kind"]].topology.workloads(manifest)
     return {member: workload.name for member, workload in workloads.items()}
 
 
-def drawing_of(manifest: Mapping[str, Any]) -> Drawing | None:
+def get_drawing(manifest: Mapping[str, Any]) -> Drawing | None:
     """Returns how the web UI draws a system, with the settings that its diagram may read."""
     system = SYSTEMS.get(manifest["kind"])
     if system is None or (drawing := system.display.drawing) is None:
@@ -114,7 +117,7 @@ def drawing_of(manifest: Mapping[str, Any]) -> Drawing | None:
     return msgspec.structs.replace(drawing, settings=settings)
 
 
-def speaks_of(manifest: Mapping[str, Any]) -> str | None:
+def get_key_value_protocol(manifest: Mapping[str, Any]) -> str | None:
     """Returns a key-value system's client protocol; None for other systems, or if no member serves yet."""
     system = SYSTEMS[manifest["kind"]]
     try:
@@ -125,7 +128,7 @@ def speaks_of(manifest: Mapping[str, Any]) -> str | None:
     return speaks if speaks in KEY_VALUE_PROTOCOLS and system.clients.endpoints(parsed) else None
 
 
-def parsed_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
+def parse_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
     """Parses a fault's manifest; None if it is invalid."""
     try:
         fault: FaultResource = FAULTS[manifest["kind"]].resource.parse(manifest)
@@ -134,7 +137,7 @@ def parsed_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
     return fault
 
 
-def edge_documents(cut: Sequence[CutEdge], degraded: Sequence[CutEdge]) -> tuple[Edge, ...]:
+def build_edge_documents(cut: Sequence[CutEdge], degraded: Sequence[CutEdge]) -> tuple[Edge, ...]:
     """Returns a document for each edge; empty if there are so many that `build_bundle_documents` applies."""
     if len(cut) + len(degraded) > MAX_LISTED:
         return ()
@@ -144,35 +147,35 @@ def edge_documents(cut: Sequence[CutEdge], degraded: Sequence[CutEdge]) -> tuple
     )
 
 
-def bundle_documents(cut: Sequence[CutEdge], degraded: Sequence[CutEdge]) -> tuple[Bundle, ...]:
+def build_bundle_documents(cut: Sequence[CutEdge], degraded: Sequence[CutEdge]) -> tuple[Bundle, ...]:
     """Returns the edges grouped into bundles; empty if they are few enough for `build_edge_documents`."""
     if len(cut) + len(degraded) <= MAX_LISTED:
         return ()
-    return (*_bundles(cut, "cut"), *_bundles(degraded, "slow"))
+    return (*_group_into_bundles(cut, "cut"), *_group_into_bundles(degraded, "slow"))
 
 
-def _bundles(edges: Sequence[CutEdge], state: Literal["cut", "slow"]) -> list[Bundle]:
+def _group_into_bundles(edges: Sequence[CutEdge], state: Literal["cut", "slow"]) -> list[Bundle]:
     targets: dict[frozenset[str], list[str]] = {}
-    for target, sources in sources_by_target(edges).items():
+    for target, sources in group_sources_by_target(edges).items():
         targets.setdefault(sources, []).append(target)
     return [Bundle(tuple(sorted(sources)), tuple(sorted(group)), state) for sources, group in targets.items()]
 
 
-def makes_of(fault: FaultResource) -> str | None:
+def get_fault_effect(fault: FaultResource) -> str | None:
     """Returns the fault's effect on a member, from `FaultKind.makes`."""
     effect: str | None = FAULTS[fault.kind_name].makes(fault)
     return effect
 
 
-def with_lesson(run: Run, verdict: VerdictDocument) -> Run:
+def add_verdict(run: Run, verdict: VerdictDocument) -> Run:
     """Returns a run's document with the verdict's summary, figures, checks and story added."""
     summary = lesson_of(verdict)
     tiles = tuple(
-        Tile(figure.label, quantity(figure.value, figure.unit), figure.harm and figure.value > 0)
+        Tile(figure.label, format_quantity(figure.value, figure.unit), figure.harm and figure.value > 0)
         for figure in summary.figures
     )
     checks = tuple(
-        CheckResult(check.name, check.result, check.message, shown=check_state(check) == "shown")
+        CheckResult(check.name, check.result, check.message, shown=get_check_state(check) == "shown")
         for check in upgraded(verdict).checks
     )
     return msgspec.structs.replace(
@@ -180,17 +183,17 @@ def with_lesson(run: Run, verdict: VerdictDocument) -> Run:
     )
 
 
-def meanings(expect: Sequence[ExpectEntry], checks: Iterable[str]) -> dict[str, str]:
+def describe_expectations(expect: Sequence[ExpectEntry], checks: Iterable[str]) -> dict[str, str]:
     """Maps expectations and checks to their descriptions, for `Run.meanings`."""
     descriptions: dict[str, str] = {}
     for entry in expect:
         meaning = EXPECTED_ANOMALY if entry.anomaly else declaration(entry.check or "").question
-        descriptions[expectation(entry)] = descriptions[record_name(entry)] = meaning
+        descriptions[format_expectation(entry)] = descriptions[record_name(entry)] = meaning
     # The rest are invariants that nobody asked for, which are shown by their declared names.
     return {name: declaration(name).question for name in checks} | descriptions
 
 
-def intended(expect: Sequence[ExpectEntry]) -> dict[str, str]:
+def describe_intended_anomalies(expect: Sequence[ExpectEntry]) -> dict[str, str]:
     """Describes the anomalies that a scenario is meant to show, by expectation, for `Run.intended`."""
     descriptions: dict[str, str] = {}
     for entry in expect:
@@ -198,20 +201,20 @@ def intended(expect: Sequence[ExpectEntry]) -> dict[str, str]:
             clause = declaration(check_of_anomaly(entry.anomaly)).violated
             scope = [entry.part, entry.during]
             description = f"{clause} ({', '.join(filter(None, scope))})" if any(scope) else clause
-            descriptions[expectation(entry)] = descriptions[record_name(entry)] = description
+            descriptions[format_expectation(entry)] = descriptions[record_name(entry)] = description
     return descriptions
 
 
-def expectation(each: ExpectEntry) -> str:
+def format_expectation(entry: ExpectEntry) -> str:
     """Formats one entry of a scenario's `expect` as a line of text."""
-    subject = each.check or f"anomaly {each.anomaly}"
-    target = f" of {each.of}" if each.of else ""
-    during = f" during {each.during}" if each.during else ""
-    relative = f" times that during {each.relative_to}" if each.relative_to else ""
-    return f"{subject}{target}{during} {describe_bounds(each)}{relative}".rstrip()
+    subject = entry.check or f"anomaly {entry.anomaly}"
+    target = f" of {entry.of}" if entry.of else ""
+    during = f" during {entry.during}" if entry.during else ""
+    relative = f" times that during {entry.relative_to}" if entry.relative_to else ""
+    return f"{subject}{target}{during} {describe_bounds(entry)}{relative}".rstrip()
 
 
-def replica_counts(fields: Mapping[str, Any]) -> dict[str, Any]:
+def pick_replica_fields(fields: Mapping[str, Any]) -> dict[str, Any]:
     """Picks the fields of `LogEnds` from a hosted protocol's own status."""
     picked: dict[str, Any] = {
         name: fields[name] for name in REPLICA_FIELDS if isinstance(fields.get(name), int)

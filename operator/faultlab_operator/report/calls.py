@@ -8,10 +8,10 @@ from markupsafe import Markup
 
 from faultlab.contract.http_calls import CallReading, CallsRecord
 from faultlab.history.table import select_started_between
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report.series import MAX_BUCKETS
-from faultlab_operator.report.svg import Linear, area, polyline, ticks
+from faultlab_operator.report.svg import Linear, area, compute_ticks, polyline
 from faultlab_operator.report.templating import render
 from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
 
@@ -41,7 +41,7 @@ def _columns(calls: CallsRecord, run: RecordedRun, time_axis: TimeAxis) -> Itera
     """Yields the chart's columns. Each runs between two readings, so both rates cover the same time."""
     if run.record.load_started_at is None:
         return
-    zero_ns = wall_ns(run.record.load_started_at)
+    zero_ns = parse_wall_ns(run.record.load_started_at)
     width_ns = max(SHORTEST_COLUMN_S, (time_axis.end_s - time_axis.start_s) / MAX_BUCKETS) * NS_PER_S
     edges: list[CallReading] = []
     for reading in calls.readings:
@@ -69,5 +69,7 @@ def _chart(time_axis: TimeAxis, columns: list[_Column]) -> Markup:
         area(requests, [(requests[0][0], y(0)), (requests[-1][0], y(0))], "reads"),
         polyline(calls, "refused"),
     ]
-    axis = value_axis(time_axis, [(y(value), f"{value:g}") for value in ticks(0, y.high, 4)], "per second")
+    axis = value_axis(
+        time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 4)], "per second"
+    )
     return chart(time_axis, HEIGHT, "Calls and requests per second over time", axis, body, named=False)

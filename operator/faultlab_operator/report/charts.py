@@ -6,7 +6,7 @@ from itertools import chain
 from markupsafe import Markup
 
 from faultlab_operator.report.series import Bucket, Buckets, Stretch
-from faultlab_operator.report.svg import Linear, area, element, polyline, ticks
+from faultlab_operator.report.svg import Linear, area, compute_ticks, element, polyline
 from faultlab_operator.report.templating import render
 from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
 
@@ -47,7 +47,9 @@ def throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None = No
     ground = line([0] * len(columns))
     reads = line([bucket.reads for bucket in columns])
     both = line([bucket.reads + bucket.writes for bucket in columns])
-    axis = value_axis(time_axis, [(y(value), f"{value:g}") for value in ticks(0, y.high, 5)], "operations/s")
+    axis = value_axis(
+        time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 5)], "operations/s"
+    )
     body = [
         area(reads, ground, "reads"),
         area(both, reads, "writes"),

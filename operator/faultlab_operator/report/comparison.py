@@ -10,8 +10,13 @@ from typing import Any, Final, NamedTuple
 from faultlab.contract.lesson import Summary
 from faultlab.contract.observatory import Change
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.common.formatting import format_duration, milliseconds, number, percent
-from faultlab_operator.common.presentation import recovery
+from faultlab_operator.common.formatting import (
+    format_duration,
+    format_milliseconds,
+    format_number,
+    format_percent,
+)
+from faultlab_operator.common.presentation import format_recovery
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import write_gaps
 from faultlab_operator.judge.lesson.stored import lesson_of
@@ -115,28 +120,28 @@ def _general_numbers(judged: Judged) -> dict[str, str]:
     """Returns the run's general numbers as text, by label. Those that were not measured are left out."""
     verdict, operations = judged.verdict, judged.verdict.operations
     if verdict.service is not None:
-        return {} if verdict.service.recovered is None else {"recovery": recovery(verdict.service)}
+        return {} if verdict.service.recovered is None else {"recovery": format_recovery(verdict.service)}
     texts: dict[str, str] = {}
     if verdict.failover_ms is not None:
-        texts["failover"] = milliseconds(verdict.failover_ms)
+        texts["failover"] = format_milliseconds(verdict.failover_ms)
     if verdict.unavailability_ms is not None:
-        texts["unavailability"] = milliseconds(verdict.unavailability_ms)
+        texts["unavailability"] = format_milliseconds(verdict.unavailability_ms)
     lengths = (gap.length_ns for gap in write_gaps(judged.run.operations))
     stalled_ns = sum(length for length in lengths if length >= OUTAGE_MS * NS_PER_MS)
     texts["total time without a successful write"] = format_duration(stalled_ns)
-    texts["acknowledged writes lost"] = number(verdict.lost_writes)
+    texts["acknowledged writes lost"] = format_number(verdict.lost_writes)
     if verdict.leader_before or verdict.leader_after:
         texts[verdict.leader_title] = f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"
     if verdict.terms:
-        texts["elections"] = number(len(verdict.terms))
-    texts["operations that succeeded"] = number(operations.ok)
-    texts["refused"] = number(operations.fail)
-    texts["unknown"] = number(operations.info)
+        texts["elections"] = format_number(len(verdict.terms))
+    texts["operations that succeeded"] = format_number(operations.ok)
+    texts["refused"] = format_number(operations.fail)
+    texts["unknown"] = format_number(operations.info)
     return texts
 
 
 def _served(share: float | None) -> str:
-    return "there was capacity for all" if share is None else percent(share)
+    return "there was capacity for all" if share is None else format_percent(share)
 
 
 def _table_cells(verdicts: Sequence[VerdictDocument]) -> list[Row]:

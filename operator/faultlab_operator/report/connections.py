@@ -13,7 +13,7 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.endpoints import Level
 from faultlab_operator.judge.steady.new_connections import Attempt, NewConnections
 from faultlab_operator.report.series import MAX_BUCKETS
-from faultlab_operator.report.svg import Linear, element, ticks
+from faultlab_operator.report.svg import Linear, compute_ticks, element
 from faultlab_operator.report.templating import render
 from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
 
@@ -73,7 +73,7 @@ def _endpoints_chart(time_axis: TimeAxis, levels: Sequence[Level]) -> Markup:
         right = max(left + 1, round(time_axis.x(level.window.end_ns / NS_PER_S)))
         top = y(level.ready) if level.ready else y(0) - NONE_READY_HEIGHT
         shapes["reads" if level.ready else "gone"][_box(left, right, y(0), top)] = None
-    labels = [(y(count), f"{count:g}") for count in ticks(0, highest, 3) if count == int(count)]
+    labels = [(y(count), f"{count:g}") for count in compute_ticks(0, highest, 3) if count == int(count)]
     body = _paths({colour: list(boxes) for colour, boxes in shapes.items()})
     axis = value_axis(time_axis, labels, "pods")
     return chart(time_axis, HEIGHT, "Ready endpoints over time", axis, body, named=False)

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from markupsafe import Markup
 
 from faultlab_operator.common.formatting import format_count
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.diagnosis.findings import Findings
 from faultlab_operator.judge.diagnosis.messages import Severity
 from faultlab_operator.judge.diagnosis.new_errors import MAX_ERRORS
@@ -44,7 +44,7 @@ class DiagnosticSections(NamedTuple):
 
 def render_diagnostics(run: RecordedRun, findings: Findings, time_axis: TimeAxis) -> DiagnosticSections:
     """Renders the findings. Times count from the start of the load, or of the run if it had none."""
-    zero_ns = wall_ns(run.record.load_started_at or run.record.started_at)
+    zero_ns = parse_wall_ns(run.record.load_started_at or run.record.started_at)
     errors: list[tuple[LoggedError, Markup]] = []
     room = MAX_TOTAL_TRACE_BYTES
     for error in findings.errors:

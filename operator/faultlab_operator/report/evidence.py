@@ -7,7 +7,7 @@ from markupsafe import Markup
 
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.steady.evidence import evidence_tables
-from faultlab_operator.replay.values import in_words
+from faultlab_operator.replay.values import format_value
 from faultlab_operator.report.templating import render
 
 
@@ -47,13 +47,13 @@ def describe_operation(op: Mapping[str, Any]) -> str:
     """Describes a serialized operation, such as `read → 17`, `write 17` or `cas 16 → 17 (unknown)`."""
     argument = op.get("value")
     if op["f"] in ("read", "get", "dequeue"):
-        text = f"{op['f']} → {in_words(op.get('result'))}"
+        text = f"{op['f']} → {format_value(op.get('result'))}"
     elif op["f"] == "cas" and isinstance(argument, Sequence) and len(argument) == 2:
-        text = f"cas {in_words(argument[0])} → {in_words(argument[1])}"
+        text = f"cas {format_value(argument[0])} → {format_value(argument[1])}"
     elif op["f"] == "incr":
         text = "incr" if op.get("result") is None else f"incr → {op['result']}"
     else:
-        text = op["f"] if argument is None else f"{op['f']} {in_words(argument, of=op['f'])}"
+        text = op["f"] if argument is None else f"{op['f']} {format_value(argument, function=op['f'])}"
     if op["outcome"] == "ok":
         return text
     return f"{text} ({'unknown' if op['outcome'] == 'info' else 'failed'})"

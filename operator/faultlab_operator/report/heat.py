@@ -13,7 +13,7 @@ from markupsafe import Markup
 
 from faultlab.contract.heat import EVEN_LOAD_RATIO, LEVELS, MAX_LOAD_RATIO, NODES, node_levels
 from faultlab.contract.run import HeatMap, HeatMark
-from faultlab_operator.common.formatting import seconds
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.report.svg import element
 from faultlab_operator.report.templating import render
@@ -93,7 +93,7 @@ def heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
     values = _values(heat, row_tops, time_axis)
     drawn = chart(time_axis, round(y + BOTTOM), heat.title, [], body, named=True, data_heat=values)
     zero_ns = round(time_axis.zero_s * NS_PER_S)
-    marks = [(seconds(mark.time_ns - zero_ns), mark.message) for mark in visible]
+    marks = [(format_history_time(mark.time_ns - zero_ns), mark.message) for mark in visible]
     return render("heat_map.html", chart=drawn, marks=marks)
 
 

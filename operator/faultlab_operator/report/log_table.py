@@ -9,7 +9,7 @@ from typing import Final, Literal, NamedTuple
 from markupsafe import Markup, escape
 
 from faultlab.contract.run import RunEvent
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.diagnosis.findings import Findings
 from faultlab_operator.judge.diagnosis.messages import Severity
 from faultlab_operator.judge.diagnosis.records import LogRecord
@@ -54,7 +54,7 @@ def build_log_table(findings: Findings, events: Sequence[RunEvent]) -> LogTable:
     If not all records fit, errors are kept first, and then the lines closest to a fault's start or end.
     """
     faults = [
-        Row(wall_ns(event.wall_time), "fault", "event", event.message)
+        Row(parse_wall_ns(event.wall_time), "fault", "event", event.message)
         for event in events
         if event.source == "fault" and event.type in ("Injected", "Healed")
     ]

@@ -8,7 +8,7 @@ from markupsafe import Markup
 from faultlab.contract.lesson import Tone
 from faultlab.contract.run import TableRecord, Verdict, VerdictDocument
 from faultlab.history import Operation
-from faultlab_operator.common.presentation import TILES, check_state, harm_of
+from faultlab_operator.common.presentation import MAX_TILES, classify_harm, get_check_state
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.report import charts
 from faultlab_operator.report.latency import latency_charts
@@ -63,7 +63,7 @@ def render_report(
     clipped_bands = tuple(Band(band.start_s, min(band.end_s, end_s), band.label) for band in bands)
     time_axis = TimeAxis(buckets.start_s, end_s, clipped_bands, (), zero="the nodes were started")
     checks = [
-        CheckView(check, check_state(check), questions[check.name], "", Markup(), False)
+        CheckView(check, get_check_state(check), questions[check.name], "", Markup(), False)
         for check in verdict.checks
     ]
     return page(
@@ -71,7 +71,7 @@ def render_report(
         verdict=verdict,
         lesson=summary,
         warnings=[],
-        tiles=[(figure, harm_of(figure, summary)) for figure in summary.figures[:TILES]],
+        tiles=[(figure, classify_harm(figure, summary)) for figure in summary.figures[:MAX_TILES]],
         throughput=charts.throughput(time_axis, buckets) if operations else "",
         latencies=list(latency_charts(time_axis, operations)),
         proof=proof,

@@ -13,8 +13,8 @@ from markupsafe import Markup
 
 from faultlab.contract.observatory import Change
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
-from faultlab_operator.common.formatting import in_term, seconds
-from faultlab_operator.common.presentation import REMEDIES_HEADING, TILES, harm_of, statistics
+from faultlab_operator.common.formatting import format_history_time, format_term_suffix
+from faultlab_operator.common.presentation import MAX_TILES, REMEDIES_HEADING, classify_harm, list_statistics
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.diagnosis.findings import Findings
@@ -26,8 +26,8 @@ from faultlab_operator.judge.released import upgraded
 from faultlab_operator.judge.story import topology
 from faultlab_operator.judge.story.faults import describe_restarts, fenced_members
 from faultlab_operator.judge.windows import history_ns
-from faultlab_operator.replay.proofs import proofs_of
-from faultlab_operator.replay.view_model import unix_ms
+from faultlab_operator.replay.proofs import extract_proofs
+from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.report import charts, pods, reproduce, sections
 from faultlab_operator.report.calls import call_charts
 from faultlab_operator.report.connections import connection_charts
@@ -93,13 +93,13 @@ def render_reports(
         "lesson": summary,
         "warnings": [*restarts, *verdict.substitutions],
         "remedies_heading": REMEDIES_HEADING,
-        "tiles": [(figure, harm_of(figure, summary)) for figure in summary.figures[:TILES]],
-        "further_figures": summary.figures[TILES:],
+        "tiles": [(figure, classify_harm(figure, summary)) for figure in summary.figures[:MAX_TILES]],
+        "further_figures": summary.figures[MAX_TILES:],
         "proof": proof,
         "diagnostics": render_diagnostics(run, findings, time_axis),
         **_load_charts(run, time_axis, buckets),
         "description": description,
-        "statistics": statistics(verdict, summary),
+        "statistics": list_statistics(verdict, summary),
         "glossary": _glossary(run, verdict, description),
         "parts": [(part.name, part.expected, part.why, part.happened) for part in verdict.parts],
         "lanes": "" if run.record.of_requests else lanes_of(run, time_axis),
@@ -150,7 +150,7 @@ def _load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -> dic
 def _glossary(run: RecordedRun, verdict: VerdictDocument, description: str) -> Markup:
     summary = lesson_of(verdict)
     texts = [summary.happened, summary.cause, *summary.remarks, *(figure.label for figure in summary.figures)]
-    texts += [description, *verdict.story, *(name for name, _ in statistics(verdict, summary))]
+    texts += [description, *verdict.story, *(name for name, _ in list_statistics(verdict, summary))]
     texts += [check.name for check in verdict.checks]
     for table in verdict.tables:
         if not table.folded:
@@ -164,7 +164,7 @@ def _replay(
     """Encodes the members' changes and the checks' proofs for the page's script, in `limit` characters."""
     if not changes:
         return None
-    proofs = tuple(proofs_of(verdict.checks, unix_ms(run.record.load_started_at) or 0))
+    proofs = tuple(extract_proofs(verdict.checks, parse_unix_ms(run.record.load_started_at) or 0))
     embedded = embed_replay(changes, proofs, limit)
     if embedded is None:
         return None
@@ -195,18 +195,18 @@ def time_axis_of(run: RecordedRun, buckets: Buckets) -> TimeAxis:
     zero = TimeAxis.zero
     if run.operations:
         # Clients need a while to start, on a busy machine many seconds.
-        zero += f"; their first operation was at {seconds(run.operations[0].start)}"
+        zero += f"; their first operation was at {format_history_time(run.operations[0].start)}"
     return TimeAxis(start, end, tuple(bands), tuple(marks[:MAX_MARKS]), zero=zero, left=left)
 
 
 def _elected(event: RunEvent, record: RunRecord) -> str:
     system = next((name for name, members in record.members.items() if event.subject in members), "")
-    return f"{event.subject} becomes {leader_title(record, system)}{in_term(event.term, ', ')}"
+    return f"{event.subject} becomes {leader_title(record, system)}{format_term_suffix(event.term, ', ')}"
 
 
 def _label(fault: FaultRecord, record: RunRecord) -> str:
     reachability = reachability_during(fault, record)
-    return (fault.does or fault.name) if reachability.whole else topology.label(reachability)
+    return (fault.does or fault.name) if reachability.is_fully_connected else topology.label(reachability)
 
 
 def lanes_of(run: RecordedRun, time_axis: TimeAxis) -> Markup:

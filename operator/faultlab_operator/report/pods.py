@@ -6,11 +6,17 @@ from itertools import chain
 from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.run import FaultRecord, RunEvent
-from faultlab_operator.common.edges import Sources, ends, sources_by_target
-from faultlab_operator.common.formatting import format_count, seconds
-from faultlab_operator.common.times import wall_ns
-from faultlab_operator.common.workloads import MAX_NAMED, NO_WORKLOAD, by_workload
-from faultlab_operator.replay.pods import JOINED, LEFT, absent_at, comings_and_goings, homes
+from faultlab_operator.common.edges import SourcesByTarget, collect_endpoints, group_sources_by_target
+from faultlab_operator.common.formatting import format_count, format_history_time
+from faultlab_operator.common.times import parse_wall_ns
+from faultlab_operator.common.workloads import MAX_NAMED, NO_WORKLOAD, group_by_workload
+from faultlab_operator.replay.pods import (
+    JOINED,
+    LEFT,
+    find_absent_pods,
+    map_members_to_systems,
+    select_joins_and_leaves,
+)
 from faultlab_operator.report.series import Stretch
 from faultlab_operator.runs.record import RunRecord
 
@@ -35,11 +41,11 @@ class Matrix(NamedTuple):
 
 def matrix(fault: FaultRecord, members: Sequence[str], workloads: Mapping[str, str]) -> Matrix | None:
     """Returns the matrix of a fault's links, or None if it has none. `members` are those at its time."""
-    affected = sources_by_target(fault.cut_edges or fault.degraded_edges)
+    affected = group_sources_by_target(fault.cut_edges or fault.degraded_edges)
     if not affected:
         return None
-    others = sorted(ends(affected) - set(members))
-    pods = [*chain.from_iterable(by_workload(members, workloads).values()), *others]
+    others = sorted(collect_endpoints(affected) - set(members))
+    pods = [*chain.from_iterable(group_by_workload(members, workloads).values()), *others]
     grouped = len(pods) > MAX_NAMED and any(pod in workloads for pod in pods)
     groups = _groups(pods, workloads, fault.cut_off) if grouped else {pod: [pod] for pod in pods}
     # A pod's column is headed by its ordinal, or its last word.
@@ -62,12 +68,12 @@ def _groups(
     groups: dict[str, list[str]] = {}
     for side, inside in ((", cut off", True), ("", False)):
         on_side = (pod for pod in in_workloads if (pod in cut_off) == inside)
-        for name, group in by_workload(on_side, kept).items():
+        for name, group in group_by_workload(on_side, kept).items():
             groups[f"{name}: {format_count(len(group), 'pod')}{side}"] = group
     return groups | {pod: [pod] for pod in pods if pod not in workloads}
 
 
-def _share(affected: Sources, senders: Sequence[str], receivers: Sequence[str]) -> Share:
+def _share(affected: SourcesByTarget, senders: Sequence[str], receivers: Sequence[str]) -> Share:
     possible = len(senders) * len(receivers) - (len(senders) if senders is receivers else 0)
     count = sum(len(affected.get(pod, frozenset()).intersection(senders)) for pod in receivers)
     if not possible:
@@ -88,7 +94,7 @@ def alike(
     led keeps its own lane.
     """
     representatives: dict[str, str] = {}
-    for pods in by_workload(lanes, workloads).values():
+    for pods in group_by_workload(lanes, workloads).values():
         groups: dict[object, list[str]] = {}
         for pod in pods:
             led = pod if any(span.leads for span in lanes[pod]) else ""
@@ -100,8 +106,8 @@ def alike(
 
 
 def members_during(fault: FaultRecord, record: RunRecord, events: Sequence[RunEvent]) -> list[str]:
-    absent = absent_at(events, fault.onset or "")
-    return [member for member in homes(record) if member not in absent]
+    absent = find_absent_pods(events, fault.onset or "")
+    return [member for member in map_members_to_systems(record) if member not in absent]
 
 
 def workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[tuple[str, ...]]:
@@ -111,10 +117,10 @@ def workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[tuple[s
     for fault in record.faults:
         if fault.injected_at:
             hit.update(fault.cut_off or fault.pods or ())
-    late = absent_at(events)
-    moves = Counter((event.subject, event.type) for event in comings_and_goings(events))
+    late = find_absent_pods(events)
+    moves = Counter((event.subject, event.type) for event in select_joins_and_leaves(events))
     rows: list[tuple[str, ...]] = []
-    for name, pods in by_workload(homes(record), record.workloads).items():
+    for name, pods in group_by_workload(map_members_to_systems(record), record.workloads).items():
         if name != NO_WORKLOAD:
             counts = (
                 len(set(pods) - late),
@@ -145,9 +151,9 @@ def _outcome(moments: Sequence[str | None], state: str, began: str) -> str:
 
     `wall_times` says when each pod reached the state, with None for one that did not.
     """
-    reached = [wall_ns(wall_time) for wall_time in moments if wall_time is not None]
+    reached = [parse_wall_ns(wall_time) for wall_time in moments if wall_time is not None]
     if not moments:
         return "none"
     if len(reached) < len(moments):
         return f"{len(moments) - len(reached)} of {len(moments)} not {state}"
-    return f"{len(moments)} {state} after {seconds(max(0, max(reached) - wall_ns(began)))}"
+    return f"{len(moments)} {state} after {format_history_time(max(0, max(reached) - parse_wall_ns(began)))}"

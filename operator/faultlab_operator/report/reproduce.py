@@ -11,7 +11,7 @@ import yaml
 
 from faultlab.contract.run import SIMULATION, VerdictDocument
 from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import placeholder_problem
+from faultlab_operator.common.masking import describe_placeholder_problem
 from faultlab_operator.resources.base import API_VERSION
 
 MAX_LETTERS: Final = 200_000
@@ -59,7 +59,7 @@ def manifest(verdict: VerdictDocument) -> dict[str, Any]:
 
 def secrets_to_supply(verdict: VerdictDocument) -> str:
     """Says which values the manifest lacks, and how to supply them; empty if it lacks none."""
-    problem = placeholder_problem(verdict.settings or {}, from_secrets=())
+    problem = describe_placeholder_problem(verdict.settings or {}, from_secrets=())
     return problem and f"{problem[0].upper()}{problem[1:]}."
 
 

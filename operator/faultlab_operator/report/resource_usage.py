@@ -9,12 +9,12 @@ from typing import Final
 
 from markupsafe import Markup
 
-from faultlab_operator.common.formatting import quantity
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.formatting import format_quantity
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.leaks.growth import measure_level
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.report.svg import Linear, element, ticks
+from faultlab_operator.report.svg import Linear, compute_ticks, element
 from faultlab_operator.report.templating import render
 from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
 from faultlab_operator.runs.resource_usage import ContainerUsage, Resource, UsageRecord
@@ -45,7 +45,7 @@ def render_usage_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     """Returns the report's section on resource usage; empty for a run without samples."""
     if run.record.load_started_at is None:
         return Markup()
-    zero_ns = wall_ns(run.record.load_started_at)
+    zero_ns = parse_wall_ns(run.record.load_started_at)
     lines = {
         resource: _build_lines(run.resource_usage, resource, time_axis, zero_ns) for resource in Resource
     }
@@ -100,7 +100,7 @@ def _rank_containers(lines: dict[Resource, dict[str, _Line]]) -> list[str]:
 
 
 def _describe(line: _Line, resource: Resource) -> str:
-    text = f"{line.label}: {quantity(line.before, resource.unit)} → {quantity(line.after, resource.unit)}"
+    text = f"{line.label}: {format_quantity(line.before, resource.unit)} → {format_quantity(line.after, resource.unit)}"
     return f"{text} (restarted)" if len(line.segments) > 1 else text
 
 
@@ -126,5 +126,5 @@ def _draw(lines: Sequence[_Line], resource: Resource, colours: dict[str, str], t
                 stroke_linecap="round",
             )
         )
-    axis = value_axis(time_axis, [(y(value), f"{value:,.0f}") for value in ticks(0, y.high, 4)], unit)
+    axis = value_axis(time_axis, [(y(value), f"{value:,.0f}") for value in compute_ticks(0, y.high, 4)], unit)
     return chart(time_axis, HEIGHT, f"{resource.label.capitalize()} over time", axis, paths, named=False)

@@ -8,9 +8,9 @@ from markupsafe import Markup
 
 from faultlab.contract.run import CheckRecord, FaultRecord, PhaseRecord, RunEvent, TableRecord
 from faultlab_operator.common.edges import MAX_FULLY_PROBED
-from faultlab_operator.common.formatting import milliseconds
-from faultlab_operator.common.presentation import CheckState, check_state
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.formatting import format_milliseconds
+from faultlab_operator.common.presentation import CheckState, get_check_state
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.declared import meaning_of
 from faultlab_operator.report import pods
 from faultlab_operator.report.evidence import evidence
@@ -47,8 +47,8 @@ def checks(records: Sequence[CheckRecord]) -> tuple[CheckView | None, list[Check
         repeats = of_requests and any(record.evidence == earlier.evidence for earlier in records[:index])
         effort = [f"{record.operations:,} checked"] if record.operations else []
         if record.time_ms >= 1:
-            effort.append(milliseconds(record.time_ms))
-        state = check_state(record)
+            effort.append(format_milliseconds(record.time_ms))
+        state = get_check_state(record)
         views.append(CheckView(record, state, meaning_of(record), ", ".join(effort), proof, repeats))
     proven = [view for view in views if view.evidence]
     return min(proven, key=lambda view: view.state != "fail", default=None), views
@@ -101,7 +101,7 @@ def _steps(record: FaultRecord, members: int) -> list[tuple[str, str, str, str]]
 def _after(first: str | None, moment: str | None) -> str:
     if first is None or moment is None:
         return ""
-    return f"{(wall_ns(moment) - wall_ns(first)) / NS_PER_S:.3f} s"
+    return f"{(parse_wall_ns(moment) - parse_wall_ns(first)) / NS_PER_S:.3f} s"
 
 
 class _EventRow(NamedTuple):

@@ -6,7 +6,7 @@ from typing import Final
 
 from markupsafe import Markup
 
-from faultlab_operator.common.formatting import quantity
+from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -14,7 +14,7 @@ from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.requests import Requests
 from faultlab_operator.judge.windows import fault_windows, load_changes
 from faultlab_operator.report.series import MAX_BUCKETS
-from faultlab_operator.report.svg import Linear, area, polyline, ticks
+from faultlab_operator.report.svg import Linear, area, compute_ticks, polyline
 from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
 
 HEIGHT: Final = 230
@@ -85,7 +85,7 @@ class RequestCharts:
             polyline(self._steps(time_axis, y, hanging), "unknown") if any(hanging) else "",
         ]
         axis = value_axis(
-            time_axis, [(y(value), f"{value:g}") for value in ticks(0, y.high, 5)], "requests/s"
+            time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 5)], "requests/s"
         )
         return chart(time_axis, HEIGHT, "Requests per second over time", axis, body, named=True)
 
@@ -100,7 +100,7 @@ class RequestCharts:
             self._area(time_axis, y, list(map(_decades, values)), class_)
             for values, class_ in ((slowest, "reads"), (medians, "writes"))
         ]
-        labels = [quantity(10**power, "ms") for power in range(decades + 1)]
+        labels = [format_quantity(10**power, "ms") for power in range(decades + 1)]
         axis = value_axis(time_axis, [(y(power), label) for power, label in enumerate(labels)], "")
         return chart(time_axis, LATENCY_HEIGHT, "Latency over time", axis, body, named=False)
 

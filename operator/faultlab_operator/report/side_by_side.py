@@ -11,9 +11,9 @@ from pydantic import ValidationError
 
 from faultlab.contract.lesson import Summary
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.common.formatting import quantity
-from faultlab_operator.common.masking import masked
-from faultlab_operator.common.presentation import Harm, check_state, harm_of
+from faultlab_operator.common.formatting import format_quantity
+from faultlab_operator.common.masking import mask_manifest
+from faultlab_operator.common.presentation import Harm, classify_harm, get_check_state
 from faultlab_operator.judge.released import upgraded
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems import SYSTEMS
@@ -82,7 +82,7 @@ def figure_rows(lessons: Sequence[Summary]) -> list[Row]:
         for figure in summary.figures:
             labels.setdefault(figure.name, figure.label)
             row = cells.setdefault(figure.name, [Cell(MISSING)] * len(lessons))
-            row[column] = Cell(quantity(figure.value, figure.unit), harm_of(figure, summary))
+            row[column] = Cell(format_quantity(figure.value, figure.unit), classify_harm(figure, summary))
     return [Row(label, tuple(cells[name])) for name, label in labels.items()]
 
 
@@ -94,7 +94,7 @@ def check_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
     """
     columns: list[dict[str, str]] = []
     for verdict in map(upgraded, verdicts):
-        states = {f"check {check.name}": _CHECK_WORDS[check_state(check)] for check in verdict.checks}
+        states = {f"check {check.name}": _CHECK_WORDS[get_check_state(check)] for check in verdict.checks}
         columns.append(states)
     return [row for row in rows_of(columns) if row.differs]
 
@@ -131,7 +131,7 @@ def differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], list[Ro
 
 
 def _settings(spec: Any) -> Iterator[tuple[str, Any]]:
-    spec = _whole(masked(spec, declared=()))  # An earlier release stored the secrets.
+    spec = _whole(mask_manifest(spec, declared=()))  # An earlier release stored the secrets.
     if isinstance(spec, Mapping):
         spec = {field: value for field, value in spec.items() if field not in WORDS}
     return ((path, value) for path, value in _leaves(spec) if not path.endswith(_FILLED_IN))

@@ -43,7 +43,7 @@ class Linear:
         return self.start + (value - self.low) / span * (self.end - self.start)
 
 
-def ticks(low: float, high: float, about: int) -> list[float]:
+def compute_ticks(low: float, high: float, about: int) -> list[float]:
     """Returns roughly `approximate_count` round numbers within the range."""
     span = high - low
     if span <= 0:

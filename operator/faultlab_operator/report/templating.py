@@ -20,10 +20,10 @@ def environment(package: str) -> Environment:
         auto_reload=False,
     )
     jinja.filters.update(
-        byte_size=formatting.byte_size,
-        milliseconds=formatting.milliseconds,
-        number=formatting.number,
-        quantity=formatting.quantity,
+        byte_size=formatting.format_bytes,
+        milliseconds=formatting.format_milliseconds,
+        number=formatting.format_number,
+        quantity=formatting.format_quantity,
     )
     return jinja
 

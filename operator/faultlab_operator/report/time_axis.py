@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
-from faultlab_operator.report.svg import Linear, element, ticks
+from faultlab_operator.report.svg import Linear, compute_ticks, element
 from faultlab_operator.report.templating import render
 
 WIDTH = 1120
@@ -116,7 +116,7 @@ def value_axis(time_axis: TimeAxis, places: Sequence[tuple[float, str]], unit: s
 
 def _time_axis(time_axis: TimeAxis, below: float) -> list[Markup]:
     elements = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=below, y2=below)]
-    for value in ticks(time_axis.start_s - time_axis.zero_s, time_axis.end_s - time_axis.zero_s, 12):
+    for value in compute_ticks(time_axis.start_s - time_axis.zero_s, time_axis.end_s - time_axis.zero_s, 12):
         x = time_axis.x(value + time_axis.zero_s)
         elements.append(element("line", class_="axis", x1=x, x2=x, y1=below, y2=below + 5))
         elements.append(element("text", f"{value:g}", class_="tick", x=x, y=below + 18, text_anchor="middle"))

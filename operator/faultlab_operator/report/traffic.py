@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic
 from faultlab.contract.run import TableRecord, VerdictDocument
-from faultlab_operator.common.formatting import percent
+from faultlab_operator.common.formatting import format_percent
 from faultlab_operator.common.workloads import MAX_NAMED
 
 MOST_TABLES: Final = 8
@@ -34,6 +34,6 @@ def traffic_tables(verdict: VerdictDocument) -> Iterator[TableRecord]:
 def _row(pod: PodTraffic, traffic: FaultTraffic) -> tuple[str, ...]:
     mark = "on its links" if traffic.on_links else "target"
     name = f"{pod.pod} ({mark})" if pod.is_target else pod.pod
-    share = "none" if pod.share is None else f"{percent(pod.share)} of {pod.group}"
+    share = "none" if pod.share is None else f"{format_percent(pod.share)} of {pod.group}"
     counts = (pod.work_before, pod.work_during, pod.unclear, pod.chatter)
     return (name, share, *(f"{count:,}" for count in counts))

@@ -16,7 +16,7 @@ CATEGORY: Final = "faultlab"
 DNS_LABEL: Final = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
 
 
-def worded(pattern: str, message: str, max_length: int) -> Any:
+def pattern_field(pattern: str, message: str, max_length: int) -> Any:
     """Returns the settings of a string field that must match `pattern`.
 
     The schema enforces the pattern with a CEL rule that has a readable message, because the error for a
@@ -32,7 +32,8 @@ def worded(pattern: str, message: str, max_length: int) -> Any:
 
 
 Name = Annotated[
-    str, worded(DNS_LABEL, "write a name of lowercase letters, digits and '-', such as demo or demo-2", 52)
+    str,
+    pattern_field(DNS_LABEL, "write a name of lowercase letters, digits and '-', such as demo or demo-2", 52),
 ]
 """A namespace's name, or another short one that Kubernetes puts into labels."""
 
@@ -41,15 +42,18 @@ SYSTEM_NAME_ADVICE: Final = (
     "a system's name is also its Service's name: write lowercase letters, digits and '-', beginning with a "
     "letter, such as demo or demo-2"
 )
-SystemName = Annotated[str, worded(SYSTEM_NAME, SYSTEM_NAME_ADVICE, 52)]
+SystemName = Annotated[str, pattern_field(SYSTEM_NAME, SYSTEM_NAME_ADVICE, 52)]
 """Short enough that the names of pods and labels that are derived from it fit."""
 
 MemberName = Annotated[
-    str, worded(DNS_LABEL, "write a member's name: the system's name, '-' and an index, such as demo-0", 63)
+    str,
+    pattern_field(
+        DNS_LABEL, "write a member's name: the system's name, '-' and an index, such as demo-0", 63
+    ),
 ]
 """A member pod's name, `SYSTEM-INDEX`."""
 
-ShownName = Annotated[str, Field(max_length=63)]
+StatusName = Annotated[str, Field(max_length=63)]
 """A name in a status. The operator writes it, so it needs no pattern."""
 
 Text = Annotated[str, Field(max_length=1024)]
@@ -70,19 +74,19 @@ class Rule:
     transition: bool = False
 
 
-def system_name_rules(most: int, derived: str = "member") -> tuple[Rule, ...]:
+def build_system_name_rules(max_length: int, derived: str = "member") -> tuple[Rule, ...]:
     """Returns the rules for the name of a resource whose pods are named after it."""
     return (
         Rule(
-            f"size(self.metadata.name) <= {most}",
-            f"metadata.name is too long for {derived} names to be derived from it: write at most {most} "
+            f"size(self.metadata.name) <= {max_length}",
+            f"metadata.name is too long for {derived} names to be derived from it: write at most {max_length} "
             "characters",
         ),
         Rule(f"self.metadata.name.matches('{SYSTEM_NAME}')", SYSTEM_NAME_ADVICE),
     )
 
 
-NOT_A_LOADS_NAME: Final = Rule(
+NO_LOAD_SUFFIX_RULE: Final = Rule(
     "!self.metadata.name.endsWith('-load')",
     "a name that ends in -load would collide with a LoadTest's load: write another metadata.name",
 )
@@ -147,14 +151,14 @@ class OneOf:
     def __get_pydantic_core_schema__(
         self, source: Any, handler: GetCoreSchemaHandler
     ) -> core_schema.CoreSchema:
-        return core_schema.no_info_after_validator_function(self._known, handler(source))
+        return core_schema.no_info_after_validator_function(self._validate_name, handler(source))
 
     def __get_pydantic_json_schema__(
         self, _schema: core_schema.CoreSchema, handler: GetJsonSchemaHandler
     ) -> dict[str, Any]:
         return handler(core_schema.literal_schema(list(self.names())))
 
-    def _known(self, name: str) -> str:
+    def _validate_name(self, name: str) -> str:
         known = list(self.names())
         if name not in known:
             raise ValueError(f"{name!r} is not known: write one of {', '.join(known)}")

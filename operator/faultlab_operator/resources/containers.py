@@ -4,25 +4,27 @@ from typing import Annotated
 
 from pydantic import Field
 
-from faultlab_operator.resources.base import Model, worded
+from faultlab_operator.resources.base import Model, pattern_field
 from faultlab_operator.resources.quantity import Quantity
 
-_PART = "[a-z0-9]+([._-]+[a-z0-9]+)*"
+_PATH_COMPONENT = "[a-z0-9]+([._-]+[a-z0-9]+)*"
 _IMAGE = (
-    rf"^([a-zA-Z0-9.-]+(:[0-9]+)?/)?{_PART}(/{_PART})*"
+    rf"^([a-zA-Z0-9.-]+(:[0-9]+)?/)?{_PATH_COMPONENT}(/{_PATH_COMPONENT})*"
     r"(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$"
 )
 
 Image = Annotated[
     str,
-    worded(_IMAGE, "write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0", 512),
+    pattern_field(
+        _IMAGE, "write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0", 512
+    ),
 ]
 """A container image's name; Kubernetes itself takes almost anything here and fails at the pull."""
 
 
 SecretName = Annotated[
     str,
-    worded(
+    pattern_field(
         r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$",
         "write the name of a Secret in this namespace, such as demo-users",
         253,

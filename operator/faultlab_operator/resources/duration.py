@@ -6,13 +6,13 @@ from typing import Any, Final, Self
 from pydantic import GetCoreSchemaHandler, GetJsonSchemaHandler
 from pydantic_core import core_schema
 
-_PART: Final = r"[0-9]{1,7}(\.[0-9]{1,3})?(ms|s|m|h)"
-PATTERN: Final = f"^({_PART})+$"
+_TERM: Final = r"[0-9]{1,7}(\.[0-9]{1,3})?(ms|s|m|h)"
+PATTERN: Final = f"^({_TERM})+$"
 ADVICE: Final = "write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s"
 
 _UNIT_MS: Final = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000}
 _match = re.compile(PATTERN).fullmatch
-_parts = re.compile(_PART).finditer
+_find_terms = re.compile(_TERM).finditer
 
 
 class Duration(str):
@@ -29,7 +29,7 @@ class Duration(str):
         if _match(text) is None:
             raise ValueError(f"{text!r} is not a duration: {ADVICE}")
         self = super().__new__(cls, text)
-        self.ms = sum(float(term[0].removesuffix(term[2])) * _UNIT_MS[term[2]] for term in _parts(text))
+        self.ms = sum(float(term[0].removesuffix(term[2])) * _UNIT_MS[term[2]] for term in _find_terms(text))
         return self
 
     @property
@@ -49,10 +49,10 @@ class Duration(str):
         return {
             "type": "string",
             "maxLength": 16,
-            "x-kubernetes-validations": [{"rule": f"self.matches('{cel_pattern()}')", "message": ADVICE}],
+            "x-kubernetes-validations": [{"rule": f"self.matches('{get_cel_pattern()}')", "message": ADVICE}],
         }
 
 
-def cel_pattern() -> str:
+def get_cel_pattern() -> str:
     """Returns `PATTERN`, escaped for a CEL string literal."""
     return PATTERN.replace("\\", "\\\\")

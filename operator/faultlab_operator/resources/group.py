@@ -6,20 +6,20 @@ from pydantic import Field
 
 from faultlab_operator.resources.base import (
     AGE,
-    NOT_A_LOADS_NAME,
+    NO_LOAD_SUFFIX_RULE,
     Column,
     Model,
     Resource,
     Rule,
-    ShownName,
     Status,
+    StatusName,
     Text,
-    system_name_rules,
+    build_system_name_rules,
 )
 from faultlab_operator.resources.containers import Image, Resources
-from faultlab_operator.resources.duration import cel_pattern
+from faultlab_operator.resources.duration import get_cel_pattern
 
-MOST_MEMBERS: Final = 32
+MAX_MEMBERS: Final = 32
 
 LogicalClocks = Annotated[
     bool | None,
@@ -30,11 +30,11 @@ LogicalClocks = Annotated[
 ]
 
 
-def between(field: str, minimum: str, maximum: str) -> Rule:
+def require_duration_between(field: str, minimum: str, maximum: str) -> Rule:
     """Returns the rule that the duration in `field`, if it is given, is within a range."""
     value = f"duration(self.{field})"
     return Rule(
-        f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
+        f"!has(self.{field}) || !self.{field}.matches('{get_cel_pattern()}') || "
         f"({value} >= duration('{minimum}') && {value} <= duration('{maximum}'))",
         f"{field} is out of range: write {minimum} to {maximum}",
     )
@@ -62,7 +62,7 @@ class GroupSpec(Model):
 class Member(Model):
     """One member as the operator last saw it."""
 
-    name: ShownName = Field(description="The member's pod.")
+    name: StatusName = Field(description="The member's pod.")
     role: str | None = Field(default=None, max_length=32, description="The role that it reports.")
     reachable: bool = Field(description="Whether the operator reached its admin port at the last poll.")
     ready: bool = Field(default=False, description="Whether it reports that it can serve clients.")
@@ -83,7 +83,7 @@ class GroupStatus(Status):
     term: int | None = Field(default=None, ge=0, description="The leader's term.")
     members: list[Member] = Field(
         default_factory=list,
-        max_length=MOST_MEMBERS,
+        max_length=MAX_MEMBERS,
         description="The members as the operator last saw them.",
     )
 
@@ -99,8 +99,8 @@ class Group(Resource):
         AGE,
     )
     root_rules: ClassVar[tuple[Rule, ...]] = (
-        *system_name_rules(48),
-        NOT_A_LOADS_NAME,
+        *build_system_name_rules(48),
+        NO_LOAD_SUFFIX_RULE,
     )
 
     spec: GroupSpec = Field(default_factory=GroupSpec)

@@ -4,9 +4,9 @@ from typing import Annotated, Any, Final
 
 from pydantic import BeforeValidator, Field
 
-from faultlab_operator.resources.base import worded
+from faultlab_operator.resources.base import pattern_field
 
-Size = Annotated[str, worded("^[1-9][0-9]{0,5}[MG]i?$", "write a size such as 256Mi or 1Gi", 8)]
+Size = Annotated[str, pattern_field("^[1-9][0-9]{0,5}[MG]i?$", "write a size such as 256Mi or 1Gi", 8)]
 """An amount of memory, in whole megabytes or gigabytes."""
 
 _UNITS: Final = {
@@ -18,11 +18,11 @@ _MAX_LENGTH: Final = 20
 _ADVICE: Final = "write an amount that is not negative, such as 256Mi, 50m or 2"
 
 
-def _as_text(value: Any) -> Any:
+def _int_to_text(value: Any) -> Any:
     return str(value) if isinstance(value, int) and not isinstance(value, bool) else value
 
 
-def _in_schema(schema: dict[str, Any]) -> None:
+def _adjust_schema(schema: dict[str, Any]) -> None:
     """Makes the schema accept both `cpu: 1` and `cpu: "1"`, like Kubernetes' own quantities.
 
     The API server assumes that such a string may be as long as a request, whatever maxLength says. So only a
@@ -38,13 +38,13 @@ def _in_schema(schema: dict[str, Any]) -> None:
 
 Quantity = Annotated[
     str,
-    BeforeValidator(_as_text),
-    Field(max_length=_MAX_LENGTH, pattern=_PATTERN, json_schema_extra=_in_schema),
+    BeforeValidator(_int_to_text),
+    Field(max_length=_MAX_LENGTH, pattern=_PATTERN, json_schema_extra=_adjust_schema),
 ]
 """A Kubernetes quantity such as `256Mi` or `50m`. An integer in the manifest becomes a string."""
 
 
-def quantity(text: str) -> float:
+def parse_quantity(text: str) -> float:
     """Returns the value of a Kubernetes quantity that has passed the CRD's rule."""
     digits = text.rstrip("kKMGTim")
     return float(digits) * _UNITS[text[len(digits) :]]

@@ -18,19 +18,19 @@ _DROPPED = ("title", "$defs", "discriminator")
 _TRANSITION = "oldSelf"
 
 
-def structural(model: type[Model]) -> Schema:
+def build_structural_schema(model: type[Model]) -> Schema:
     """Returns a model's structural schema, which has no references."""
     raw = model.model_json_schema(by_alias=True, mode="validation")
-    return _clean(raw, raw.get("$defs", {}), in_list=False)
+    return _convert_node(raw, raw.get("$defs", {}), in_list=False)
 
 
-def validations(rules: tuple[Rule, ...]) -> list[dict[str, str]]:
+def to_validations(rules: tuple[Rule, ...]) -> list[dict[str, str]]:
     """Converts rules to the entries of `x-kubernetes-validations`."""
     return [{"rule": rule.rule, "message": rule.message} for rule in rules]
 
 
-def _clean(node: Schema, definitions: dict[str, Schema], *, in_list: bool) -> Schema:
-    node = _resolved(node, definitions)
+def _convert_node(node: Schema, definitions: dict[str, Schema], *, in_list: bool) -> Schema:
+    node = _resolve_node(node, definitions)
     clean: Schema = {}
     for key, value in node.items():
         if key in _DROPPED or (key == "default" and value is None):
@@ -38,9 +38,11 @@ def _clean(node: Schema, definitions: dict[str, Schema], *, in_list: bool) -> Sc
         if key == "const":
             clean["enum"] = [value]
         elif key == "properties":
-            clean[key] = {name: _clean(inner, definitions, in_list=in_list) for name, inner in value.items()}
+            clean[key] = {
+                name: _convert_node(inner, definitions, in_list=in_list) for name, inner in value.items()
+            }
         elif key == "items" or (key == "additionalProperties" and isinstance(value, dict)):
-            clean[key] = _clean(value, definitions, in_list=True)
+            clean[key] = _convert_node(value, definitions, in_list=True)
         elif key == "x-kubernetes-validations":
             kept = [rule for rule in value if not (in_list and _TRANSITION in rule["rule"])]
             if kept:
@@ -53,7 +55,7 @@ def _clean(node: Schema, definitions: dict[str, Schema], *, in_list: bool) -> Sc
     return clean
 
 
-def _resolved(node: Schema, definitions: dict[str, Schema]) -> Schema:
+def _resolve_node(node: Schema, definitions: dict[str, Schema]) -> Schema:
     """Returns the node without `$ref` and `anyOf`.
 
     Sibling keywords (description, default) take precedence.

@@ -19,8 +19,8 @@ from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDocument
 from faultlab.contract.run_files import CONTAINERS_FILE
 from faultlab.contract.wording import add_missing_weight
-from faultlab_operator.common.masking import Secrets
-from faultlab_operator.common.pod_problems import Crash, Unready
+from faultlab_operator.common.masking import ManifestSecrets
+from faultlab_operator.common.pod_problems import Crash, UnreadyContainer
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.merge_patch import merged
@@ -153,7 +153,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """The members behind the loaded Service at the end, if it keeps each client on one of them."""
     crashes: tuple[Crash, ...] = ()
     """The members' containers that had crashed, and were not ready again at the end."""
-    unready: tuple[Unready, ...] = ()
+    unready: tuple[UnreadyContainer, ...] = ()
     """The containers of the user's own pods that the faults left unready at the end."""
     not_serving: dict[str, str] = {}
     """Why a member of the store did not serve at the end of the settling, by its name."""
@@ -272,11 +272,11 @@ def write_record(directory: Path, record: RunRecord) -> None:
     replace_file(directory / RUN_FILE, msgspec.json.format(msgspec.json.encode(record), indent=2))
 
 
-def without_secrets(record: RunRecord, secrets: Secrets) -> RunRecord:
+def without_secrets(record: RunRecord, secrets: ManifestSecrets) -> RunRecord:
     """Returns the record with its specs, reasons and names of files masked."""
     return msgspec.structs.replace(
         record,
-        spec=secrets.masked(record.spec),
+        spec=secrets.mask(record.spec),
         faults=tuple(_fault_without_secrets(fault, secrets) for fault in record.faults),
         calls=tuple(
             msgspec.structs.replace(calls_record, calls=secrets.masker.mask(calls_record.calls))
@@ -287,9 +287,9 @@ def without_secrets(record: RunRecord, secrets: Secrets) -> RunRecord:
     )
 
 
-def _fault_without_secrets(fault: FaultRecord, secrets: Secrets) -> FaultRecord:
+def _fault_without_secrets(fault: FaultRecord, secrets: ManifestSecrets) -> FaultRecord:
     replace, mask = msgspec.structs.replace, secrets.masker.mask
-    fault = replace(fault, spec=secrets.masked(fault.spec))
+    fault = replace(fault, spec=secrets.mask(fault.spec))
     if fault.http is not None:
         fault = replace(fault, does=mask(fault.does))  # It has the path that was matched.
     if not any(failure.unfollowed for failure in fault.power_failures):

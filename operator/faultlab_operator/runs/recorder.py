@@ -17,7 +17,7 @@ import msgspec
 from faultlab.contract.member import MemberEvent, Weight
 from faultlab.contract.run import RunEvent
 from faultlab.masking import Masker
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.errors import StorageError
 from faultlab_operator.runs.record import EVENTS_FILE, read_run_events, replace_file
 
@@ -91,7 +91,7 @@ class Recorder:
             source=source,
             type=type_,
             message=self.masker.mask(message),
-            time_ns=None if start is None else wall_ns(wall_time) - start,
+            time_ns=None if start is None else parse_wall_ns(wall_time) - start,
             weight=weight,
             **fields,
         )
@@ -157,11 +157,14 @@ class Recorder:
     def place(self) -> None:
         """Rewrites the file sorted by wall time, and gives each event its time on the history's clock."""
         directory = self._path.parent
-        events = sorted(read_run_events(directory), key=lambda event: (wall_ns(event.wall_time), event.id))
+        events = sorted(
+            read_run_events(directory), key=lambda event: (parse_wall_ns(event.wall_time), event.id)
+        )
         start = self.load_start_ns
         if start is not None:
             events = [
-                msgspec.structs.replace(event, time_ns=wall_ns(event.wall_time) - start) for event in events
+                msgspec.structs.replace(event, time_ns=parse_wall_ns(event.wall_time) - start)
+                for event in events
             ]
         replace_file(self._path, _lines(events))
         if self._file is not None:
@@ -170,7 +173,7 @@ class Recorder:
 
     def _give_up(self, error: OSError) -> None:
         """Stops recording after a write error, such as a full disk."""
-        self.trouble = str(StorageError.after(error, "the run's events could not be written"))
+        self.trouble = str(StorageError.from_os_error(error, "the run's events could not be written"))
         log.warning("%s: %s", self._path, self.trouble)
         self.close()
 

@@ -59,7 +59,7 @@ class RunStore:
                 _make(path)
                 _write_summary(path, begun)
         except OSError as error:
-            raise StorageError.after(error, "the run's directory could not be made") from error
+            raise StorageError.from_os_error(error, "the run's directory could not be made") from error
         return path
 
     def find(self, namespace: str, name: str, uid: str | None) -> StoredRun | None:

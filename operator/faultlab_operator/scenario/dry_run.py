@@ -11,7 +11,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from faultlab_operator.common.masking import placeholder_problem
+from faultlab_operator.common.masking import describe_placeholder_problem
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.errors import NotFound, Refused
 from faultlab_operator.faults.errors import Refusal
@@ -19,7 +19,7 @@ from faultlab_operator.faults.scope import check_namespace
 from faultlab_operator.judge import expectations
 from faultlab_operator.judge.figures.bounds import period_errors
 from faultlab_operator.loads.own_code import CannotStart
-from faultlab_operator.loads.secrets import supplied_variables
+from faultlab_operator.loads.secrets import list_supplied_variables
 from faultlab_operator.scenario.collection.capacity import will_not_fit
 from faultlab_operator.scenario.manifests import (
     everything,
@@ -69,8 +69,10 @@ async def _masked_values(services: Services, scenario: Scenario) -> str:
     load, supplied = scenario.spec.load, None
     if load is not None and (own_code := load.own_code) is not None and own_code.secrets:
         with suppress(CannotStart):  # The load reports what is wrong with a Secret.
-            supplied = await supplied_variables(services.kube, scenario.metadata.namespace, own_code.secrets)
-    return await asyncio.to_thread(placeholder_problem, scenario.spec.wire(), from_secrets=supplied)
+            supplied = await list_supplied_variables(
+                services.kube, scenario.metadata.namespace, own_code.secrets
+            )
+    return await asyncio.to_thread(describe_placeholder_problem, scenario.spec.wire(), from_secrets=supplied)
 
 
 def unsupported_expectations(scenario: Scenario, cache: Cache | None = None) -> list[str]:
@@ -140,7 +142,7 @@ def _not_allowed(services: Services, scenario: Scenario) -> list[str]:
 async def _tried(services: Services, manifest: Mapping[str, Any]) -> str:
     """Sends the manifest as a dry run, and returns why it was refused or an empty string."""
     try:
-        await services.kube.try_out(manifest)
+        await services.kube.validate(manifest)
     except (Refused, NotFound) as error:
         return describe_refusal(manifest, error.server_message)
     return ""

@@ -18,8 +18,8 @@ from faultlab_operator.judge.steady.catalog import (
     STEADY,
     WITH_ANOMALY,
 )
-from faultlab_operator.resources.base import Model, OneOf, Rule, worded
-from faultlab_operator.resources.duration import ADVICE, Duration, cel_pattern
+from faultlab_operator.resources.base import Model, OneOf, Rule, pattern_field
+from faultlab_operator.resources.duration import ADVICE, Duration, get_cel_pattern
 from faultlab_operator.resources.quantity import Size
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
 from faultlab_operator.systems import SYSTEMS
@@ -55,7 +55,7 @@ _OVER_PERIODS: Final = [*_FIGURES, *OF_PODS, AMPLIFICATION.name]
 
 PeriodName = Annotated[
     str,
-    worded(
+    pattern_field(
         "^(before|fault|after|warmUp|settle|timeline[.][0-9]{1,2})$",
         "write before, fault or after; or warmUp, settle or one fault: timeline.0",
         16,
@@ -183,11 +183,11 @@ class Expectation(Model):
             f"atMost belongs to {_BOUNDED}, and to figures: leave it out here",
         ),
         Rule(
-            f"!has(self.atMost) || !{_IN_TIME} || self.atMost.matches('{cel_pattern()}')",
+            f"!has(self.atMost) || !{_IN_TIME} || self.atMost.matches('{get_cel_pattern()}')",
             f"atMost is a time here: {ADVICE}",
         ),
         Rule(
-            f"!has(self.atLeast) || !{_IN_TIME} || self.atLeast.matches('{cel_pattern()}')",
+            f"!has(self.atLeast) || !{_IN_TIME} || self.atLeast.matches('{get_cel_pattern()}')",
             f"atLeast is a time here: {ADVICE}",
         ),
         Rule(

@@ -12,7 +12,7 @@ from typing import Any
 
 from faultlab.contract.labels import SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.load import LoadOffer
-from faultlab_operator.core import Key, rfc3339
+from faultlab_operator.core import Key, format_rfc3339
 from faultlab_operator.errors import KubeError, NotFound, StorageError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
@@ -181,7 +181,7 @@ class KubernetesWorld:
                 if duration := self._run.fault_durations.setdefault(name, duration):
                     manifest["spec"]["duration"] = duration
                 if begins_at is not None:
-                    manifest["metadata"]["annotations"] = {BEGIN_AT: rfc3339(begins_at)}
+                    manifest["metadata"]["annotations"] = {BEGIN_AT: format_rfc3339(begins_at)}
                 await self._apply_ours(manifest["kind"], manifest)
             case CheckRecovery(index):
                 await self._check_recovery(index)
@@ -212,7 +212,7 @@ class KubernetesWorld:
     def _see_load(self) -> LoadSeen:
         if self._scenario.spec.load is None:
             return self._run.writers.refresh(writers(self._scenario, self._services.cache))
-        status = self._services.loads.status(self._namespace, load_name(self._scenario))
+        status = self._services.loads.get_status(self._namespace, load_name(self._scenario))
         return observation.see_load(self._scenario, self._services.cache, status)
 
     def _observe_members(self, load: LoadSeen, faults: list[FaultSeen]) -> bool:
@@ -222,7 +222,9 @@ class KubernetesWorld:
             return False
         system = self._services.cache.get(*key)
         members = () if system is None else SYSTEMS[key.kind].topology.members(system)
-        views = {name: view for name, view in self._services.members.statuses(key).items() if name in members}
+        views = {
+            name: view for name, view in self._services.members.get_views(key).items() if name in members
+        }
         self._run.serving.observe(views, load.status, faults, self._services.clock.now())
         return self._run.check_members(self._scenario, progress, [fault.record for fault in faults])
 
@@ -336,16 +338,16 @@ class KubernetesWorld:
         size = operations * BYTES_PER_OPERATION
         await asyncio.to_thread(make_room, RunStore(settings.data_dir), settings, size)
         with contextlib.suppress(KubeError):
-            run.kubernetes = await self._services.kube.version()
+            run.kubernetes = await self._services.kube.get_version()
         await run.programs.query(run.listening.found)
         try:
             if self._scenario.spec.load is None:
-                size, start_ns = await run.writers.fetch(path, timeout_s=timeout_s, longest=max_bytes)
+                size, start_ns = await run.writers.fetch(path, timeout_s=timeout_s, max_bytes=max_bytes)
                 run.load_started(start_ns)
             else:
                 name, hub = load_name(self._scenario), self._services.loads
                 size = await hub.fetch_history(
-                    self._namespace, name, path, timeout_s=timeout_s, longest=max_bytes
+                    self._namespace, name, path, timeout_s=timeout_s, max_bytes=max_bytes
                 )
         except StorageError as error:
             run.history_refused = str(error)
@@ -370,7 +372,9 @@ class KubernetesWorld:
             self._run.recorder.place()
             self._write_record(progress)
         except OSError as error:
-            self._run.unjudged = str(StorageError.after(error, "the run's record could not be written"))
+            self._run.unjudged = str(
+                StorageError.from_os_error(error, "the run's record could not be written")
+            )
             return
         self._run.start_judge()
 

@@ -12,10 +12,10 @@ from faultlab.contract.locustfile.masking import ENDPOINTS, SYSTEM_SECRETS
 from faultlab.contract.responses import NO_RESPONSE_BODIES
 from faultlab.contract.timeouts import TIMEOUTS
 from faultlab_operator.children.common import build_owner_reference
-from faultlab_operator.common.masking import Secrets
+from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.loads.locustfile import LONGEST_VALUE, MOST_VARIABLES
+from faultlab_operator.loads.locustfile import MAX_VALUE_LENGTH, MAX_VARIABLES
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.base import API_VERSION, Model, Resource
 from faultlab_operator.runs.record import sends_requests
@@ -143,12 +143,12 @@ def load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
 def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:
     """Lets the load mask the secrets of the scenario's systems, as many as fit into one variable."""
     systems = [system.wire() for system in scenario.spec.systems]
-    secrets, fitting = Secrets(systems), list[str]()
+    secrets, fitting = ManifestSecrets(systems), list[str]()
     for value in secrets.values[:MOST_SYSTEM_SECRETS]:
-        if secrets.masker.mask(value) != value and len(json.dumps([*fitting, value])) <= LONGEST_VALUE:
+        if secrets.masker.mask(value) != value and len(json.dumps([*fitting, value])) <= MAX_VALUE_LENGTH:
             fitting.append(value)
     variables = locustfile.get("env") or {}
-    if fitting and len(variables) < MOST_VARIABLES:
+    if fitting and len(variables) < MAX_VARIABLES:
         locustfile["env"] = variables | {SYSTEM_SECRETS: json.dumps(fitting)}
 
 
@@ -157,10 +157,10 @@ def _add_endpoints(locustfile: dict[str, Any], scenario: Scenario) -> None:
     named = [expectation.endpoint for expectation in scenario.spec.expectations if expectation.endpoint]
     named += [entry.endpoint for entry in scenario.spec.endpoint_timeouts or ()]
     endpoints = list(dict.fromkeys(named))
-    while len(json.dumps(endpoints)) > LONGEST_VALUE:
+    while len(json.dumps(endpoints)) > MAX_VALUE_LENGTH:
         endpoints.pop()
     variables = locustfile.get("env") or {}
-    if endpoints and len(variables) < MOST_VARIABLES:
+    if endpoints and len(variables) < MAX_VARIABLES:
         locustfile["env"] = variables | {ENDPOINTS: json.dumps(endpoints)}
 
 

@@ -8,7 +8,7 @@ from itertools import chain
 from typing import Final
 
 from faultlab_operator.common.controllers import Pod
-from faultlab_operator.common.pod_problems import first_problem, hopeless
+from faultlab_operator.common.pod_problems import find_first_problem, find_permanent_problems
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.scenario.observation import Plain
@@ -27,9 +27,12 @@ def with_obstacles(
     now: datetime,
 ) -> dict[Key, SystemSeen]:
     """Returns the systems with a complaint for each that is held up by more than a normal start."""
-    pods = {key: _pods(key, cache, plain) for key, state in systems.items() if state.exists}
+    pods = {key: _list_pods(key, cache, plain) for key, state in systems.items() if state.exists}
     by_name = {pod["metadata"]["name"]: pod for pod in chain.from_iterable(pods.values())}
-    lost = {problem.pod: problem for problem in hopeless(list(by_name.values()), waiting_since, now)}
+    lost = {
+        problem.pod: problem
+        for problem in find_permanent_problems(list(by_name.values()), waiting_since, now)
+    }
     may_give_up = now - waiting_since >= LEAST_WAIT
     # Until the scenario's own workloads are up, a system may only be missing their pods.
     deployed = all(systems[key].ready for key in plain)
@@ -38,7 +41,7 @@ def with_obstacles(
         if state.ready or not state.exists:
             continue
         names = [pod["metadata"]["name"] for pod in pods[key]]
-        problem = next((lost[name] for name in names if name in lost), None) or first_problem(pods[key])
+        problem = next((lost[name] for name in names if name in lost), None) or find_first_problem(pods[key])
         if problem is not None:
             is_mentioned = problem.message in state.message
             result[key] = replace(
@@ -73,7 +76,7 @@ def _describe_failing_probe(pods: list[Pod]) -> str:
     return ""
 
 
-def _pods(key: Key, cache: Cache, plain: Mapping[Key, Plain]) -> list[Pod]:
+def _list_pods(key: Key, cache: Cache, plain: Mapping[Key, Plain]) -> list[Pod]:
     if key in plain:
         return [pod for pod in plain[key].pods if pod["metadata"]["name"].startswith(f"{key.name}-")]
     names: tuple[str, ...] = ()

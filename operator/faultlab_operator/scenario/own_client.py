@@ -6,7 +6,7 @@ from typing import Any
 from faultlab.contract.own_client import SPEAKS
 from faultlab_operator.judge.checks.contents import misfit
 from faultlab_operator.judge.declared import ANOMALIES
-from faultlab_operator.loads.own_code import protocol_mismatch
+from faultlab_operator.loads.own_code import describe_protocol_mismatch
 from faultlab_operator.scenario.resource import ScenarioSpec
 
 
@@ -32,7 +32,7 @@ def client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> Itera
     if spec.load is None:
         return
     if system is not None and (
-        problem := protocol_mismatch(has_client(spec), system.get("speaks") == SPEAKS)
+        problem := describe_protocol_mismatch(has_client(spec), system.get("speaks") == SPEAKS)
     ):
         yield problem
         return

@@ -13,9 +13,9 @@ from pydantic import ValidationError
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.masking import Masker
-from faultlab_operator.children.validation_messages import model_problem
-from faultlab_operator.common.masking import Secrets
-from faultlab_operator.core import Key, rfc3339
+from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.masking import ManifestSecrets
+from faultlab_operator.core import Key, format_rfc3339
 from faultlab_operator.errors import BadSpec, OperatorError, StorageError
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.kube.conditions import set_condition
@@ -69,7 +69,7 @@ class ScenarioReconciler:
         try:
             scenario = Scenario.parse(obj)
         except ValidationError as error:
-            raise BadSpec(f"{key}: {model_problem(error)}") from error
+            raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
         self._uids[key] = scenario.metadata.uid
         if scenario.status.phase == "Done":
             await self._close_run(scenario.metadata.uid)
@@ -94,7 +94,7 @@ class ScenarioReconciler:
         step = plan(scenario.metadata.name, scenario.spec, before, observed, self._services.clock.now())
         problem = await self._perform(environment, step)
         step = replace(step, progress=_masked(step.progress, run.secrets.masker))
-        now = rfc3339(self._services.clock.now())
+        now = format_rfc3339(self._services.clock.now())
         record_step(run.recorder, scenario, before, step.progress, observed, now)
         if step.progress.phase == "Fault" and (new := record_warnings(run.recorder, scenario, observed, now)):
             status.warnings = list(dict.fromkeys([*(status.warnings or ()), *new]))[:MAX_WARNINGS]
@@ -209,7 +209,7 @@ class ScenarioReconciler:
     async def _run(self, scenario: Scenario) -> OngoingRun:
         uid = scenario.metadata.uid
         if uid not in self._runs:
-            secrets = await asyncio.to_thread(Secrets, scenario.spec.wire())
+            secrets = await asyncio.to_thread(ManifestSecrets, scenario.spec.wire())
             directory = self._store.open(begun(scenario, self._services.clock.now(), secrets.masker))
             self._runs[uid] = OngoingRun(self._services, scenario, directory, secrets, self._agents)
         return self._runs[uid]

@@ -18,19 +18,19 @@ from faultlab_operator.resources.base import (
     OpenModel,
     Resource,
     Rule,
-    ShownName,
     Status,
+    StatusName,
     SystemName,
     Text,
     Time,
 )
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.scenario.alternatives.spec import MAX_ALTERNATIVES, Alternative, Invocation
 from faultlab_operator.scenario.expectation import Expectation, default_expectations
 from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.steady.spec import FAILURES, AbortWhen, EndpointTimeout, Failure
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.reference import SystemReference, kinds_of_systems
+from faultlab_operator.systems.reference import SystemReference, list_system_kinds
 
 PhaseName = Literal[
     "Pending", "Deploy", "Healthy", "Setup", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done"
@@ -58,7 +58,7 @@ PLAIN_KINDS: Final = {
 
 
 def _kinds_of_manifests() -> Iterable[str]:
-    return [*kinds_of_systems(), *PLAIN_KINDS]
+    return [*list_system_kinds(), *PLAIN_KINDS]
 
 
 def _kinds_of_faults() -> Iterable[str]:
@@ -216,7 +216,7 @@ class TimelineEntry(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
-            f"!has(self.extendUpTo) || !self.extendUpTo.matches('{cel_pattern()}') || "
+            f"!has(self.extendUpTo) || !self.extendUpTo.matches('{get_cel_pattern()}') || "
             f"duration(self.extendUpTo) <= duration('{MAX_EXTENDED}')",
             f"extendUpTo must be at most {MAX_EXTENDED}: write for example extendUpTo: 1m",
         ),
@@ -390,23 +390,23 @@ class ScenarioSpec(Model):
             "two systems have the same kind and name: write a different metadata.name in each of systems",
         ),
         Rule(
-            f"!self.timeout.matches('{cel_pattern()}') || "
+            f"!self.timeout.matches('{get_cel_pattern()}') || "
             "(duration(self.timeout) >= duration('10s') && duration(self.timeout) <= duration('24h'))",
             "timeout must be at least 10s and at most 24h: write for example timeout: 3m",
         ),
         Rule(
-            f"!has(self.checkTimeout) || !self.checkTimeout.matches('{cel_pattern()}') || "
+            f"!has(self.checkTimeout) || !self.checkTimeout.matches('{get_cel_pattern()}') || "
             "(duration(self.checkTimeout) >= duration('10s') && "
             "duration(self.checkTimeout) <= duration('24h'))",
             "checkTimeout must be at least 10s and at most 24h: write for example checkTimeout: 10m",
         ),
         Rule(
-            f"!has(self.requestTimeout) || !self.requestTimeout.matches('{cel_pattern()}') || "
+            f"!has(self.requestTimeout) || !self.requestTimeout.matches('{get_cel_pattern()}') || "
             "duration(self.requestTimeout) >= duration('1ms')",
             "every request would time out: write for example requestTimeout: 2s",
         ),
         Rule(
-            f"!has(self.auditTimeout) || !self.auditTimeout.matches('{cel_pattern()}') || "
+            f"!has(self.auditTimeout) || !self.auditTimeout.matches('{get_cel_pattern()}') || "
             "(duration(self.auditTimeout) >= duration('1s') && "
             "duration(self.auditTimeout) <= duration('1h'))",
             "auditTimeout must be at least 1s and at most 1h: write for example auditTimeout: 2m",
@@ -419,9 +419,9 @@ class ScenarioSpec(Model):
             "such as 2 of 5",
         ),
         Rule(
-            f"!self.timeout.matches('{cel_pattern()}') || self.timeline.all(e, "
-            f"!e.at.matches('{cel_pattern()}') || !has(e.fault.spec.duration) || "
-            f"!e.fault.spec.duration.matches('{cel_pattern()}') || "
+            f"!self.timeout.matches('{get_cel_pattern()}') || self.timeline.all(e, "
+            f"!e.at.matches('{get_cel_pattern()}') || !has(e.fault.spec.duration) || "
+            f"!e.fault.spec.duration.matches('{get_cel_pattern()}') || "
             "duration(e.at) + duration(e.fault.spec.duration) < duration(self.timeout))",
             "the timeline is longer than timeout: write a longer timeout, or faults that begin sooner or end "
             "earlier",
@@ -473,13 +473,13 @@ class ScenarioPhase(Model):
 class ScenarioFault(Model):
     """One fault of the timeline and the resource that it became."""
 
-    name: ShownName = Field(description="The name of the fault's resource.")
+    name: StatusName = Field(description="The name of the fault's resource.")
     kind: str = Field(max_length=63, description="The fault's kind.")
     injected_at: Time | None = Field(default=None, description="All nodes had applied it.")
     observed_at: Time | None = Field(default=None, description="Its effect was measured.")
     healed_at: Time | None = Field(default=None, description="All nodes had removed it.")
     heal_verified_at: Time | None = Field(default=None, description="Measurements confirmed the heal.")
-    cut_off: list[ShownName] = Field(
+    cut_off: list[StatusName] = Field(
         default_factory=list, max_length=250, description="Members on the cut-off side."
     )
 

@@ -16,14 +16,25 @@ from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord, VerdictDocument
-from faultlab_operator.common.masking import Secrets
-from faultlab_operator.common.pod_problems import Unready, crashes, ready_pods, unready_since
-from faultlab_operator.common.times import format_time, from_wall_ns, load_start_wall_ns, parse_time, wall_ns
+from faultlab_operator.common.masking import ManifestSecrets
+from faultlab_operator.common.pod_problems import (
+    UnreadyContainer,
+    find_crashes,
+    find_newly_unready,
+    find_ready_pods,
+)
+from faultlab_operator.common.times import (
+    compute_load_start_ns,
+    format_time,
+    format_wall_ns,
+    parse_time,
+    parse_wall_ns,
+)
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.judge.unrecovered import describe_members, select_required
-from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import check_timeout_s
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
@@ -79,7 +90,7 @@ class OngoingRun:
         services: Services,
         scenario: Scenario,
         directory: Path,
-        secrets: Secrets,
+        secrets: ManifestSecrets,
         agents: Agents | None = None,
     ) -> None:
         self.directory = directory
@@ -149,12 +160,12 @@ class OngoingRun:
         self._earlier_calls: tuple[CallsRecord, ...] = ()
         self._restore()
         for key in systems_of(scenario):
-            self._fast_polling.enter_context(services.members.hurried(key))
+            self._fast_polling.enter_context(services.members.fast_polling(key))
 
     async def find_secrets(self) -> None:
         """Brings `secrets` up to date. Await this before anything of the run is stored."""
         if self._secrets_outdated:
-            self.secrets = await asyncio.to_thread(Secrets, self._spec, self._secret_settings)
+            self.secrets = await asyncio.to_thread(ManifestSecrets, self._spec, self._secret_settings)
             self.recorder.masker, self._secrets_outdated = self.secrets.masker, False
 
     def note_load(self, name: str, status: LoadStatus | None) -> None:
@@ -165,14 +176,14 @@ class OngoingRun:
         if status is None:
             return
         if name and not self._load_hurried:
-            self._fast_polling.enter_context(self._services.loads.hurried(self._namespace, name))
+            self._fast_polling.enter_context(self._services.loads.fast_polling(self._namespace, name))
             self._load_hurried = True
         if self._secret_settings is None and status.secret_settings is not None:
             self._secret_settings, self._secrets_outdated = status.secret_settings, True
         self.missed = max(self.missed, status.missed)
         self._shaped = self._shaped or bool(status.shaped_by)
         if self.load_started_at is None and status.phase not in ("starting", "failed"):
-            self.load_started(load_start_wall_ns(status))
+            self.load_started(compute_load_start_ns(status))
 
     def note_faults(self, faults: Iterable[FaultRecord]) -> None:
         for fault in faults:
@@ -210,7 +221,7 @@ class OngoingRun:
 
     def _pods(self, scenario: Scenario) -> Iterator[Object]:
         """Yields the pods of the run's systems and of its load, and those that its faults are removing."""
-        keys = [(self._namespace, load_pod_name(load_name(scenario)))]
+        keys = [(self._namespace, get_load_pod_name(load_name(scenario)))]
         for fault in see_faults(scenario, self._services.cache).values():
             removed = fault.record.replacement.removed if fault.record.replacement else ()
             keys += [(self._namespace, pod.name) for pod in removed]
@@ -218,13 +229,13 @@ class OngoingRun:
             keys += [(key.namespace, name) for name in SYSTEMS[key.kind].topology.members(manifest)]
         return filter(None, (self._services.cache.get("Pod", *pod_key) for pod_key in dict.fromkeys(keys)))
 
-    def find_unready(self, progress: Progress, faults: Iterable[FaultRecord]) -> tuple[Unready, ...]:
+    def find_unready(self, progress: Progress, faults: Iterable[FaultRecord]) -> tuple[UnreadyContainer, ...]:
         """Returns the user's own containers that the faults have left unready. Empty before the settling."""
         healed = progress.started_at("Settle")
         if healed is None or not (onsets := [parse_time(fault.onset) for fault in faults if fault.onset]):
             return ()
         now = self._services.clock.now()
-        return unready_since(self._existing_pods(), min(onsets), healed, now, self._standbys)
+        return find_newly_unready(self._existing_pods(), min(onsets), healed, now, self._standbys)
 
     def find_serving_problems(self) -> dict[str, str]:
         """Returns why each member of the system under load does not serve, by name."""
@@ -252,7 +263,7 @@ class OngoingRun:
 
     def note_standbys(self) -> None:
         pods = self._existing_pods()
-        self._standbys = {pod["metadata"]["name"] for pod in pods} - ready_pods(pods)
+        self._standbys = {pod["metadata"]["name"] for pod in pods} - find_ready_pods(pods)
 
     def _list_workload_pods(self) -> Iterator[tuple[str, Object]]:
         """Yields the pods of the run's systems, as (name of the workload or else the system, pod)."""
@@ -349,7 +360,7 @@ class OngoingRun:
             cpu=self._earlier_cpu + self.cpu.records(),
             traffic=self.traffic.records(faults) or self._earlier_traffic,
             calls=self._earlier_calls or self.relays.records(),
-            crashes=crashes([pod for pod in self._pods(scenario) if pod["metadata"]["name"] in members]),
+            crashes=find_crashes([pod for pod in self._pods(scenario) if pod["metadata"]["name"] in members]),
             unready=self.find_unready(progress, faults),
             not_serving=self.not_serving,
             endpoints=self.endpoints.record() or self._earlier_endpoints,
@@ -384,8 +395,8 @@ class OngoingRun:
 
     def load_started(self, moment_ns: int) -> None:
         """Records the origin of the history, in wall-clock nanoseconds."""
-        self.load_started_at = from_wall_ns(moment_ns)
-        self.recorder.load_start_ns = wall_ns(self.load_started_at)
+        self.load_started_at = format_wall_ns(moment_ns)
+        self.recorder.load_start_ns = parse_wall_ns(self.load_started_at)
 
     def _restore(self) -> None:
         """Restores the state that a previous operator process saved."""
@@ -394,7 +405,7 @@ class OngoingRun:
         with contextlib.suppress(RecordError):
             record = read_record(self.directory)
             if record.load_started_at is not None:
-                self.load_started(wall_ns(record.load_started_at))
+                self.load_started(parse_wall_ns(record.load_started_at))
             self.history_complete, self._earlier_cpu = record.history_complete, record.cpu
             self._earlier_traffic, self._earlier_calls = record.traffic, record.calls
             self._earlier_endpoints, self._earlier_restarts = record.endpoints, record.restarts

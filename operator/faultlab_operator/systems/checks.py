@@ -63,11 +63,11 @@ class Measurement(NamedTuple):
     figures: tuple[Figure, ...] = ()
 
 
-Returned = CheckOutcome | tuple[int, tuple[str, Sequence[Any]] | None]
+CheckReturn = CheckOutcome | tuple[int, tuple[str, Sequence[Any]] | None]
 """A `CheckOutcome`, or a plain tuple of its first two fields."""
 
 
-def outcome_of(returned: Returned) -> CheckOutcome:
+def to_check_outcome(returned: CheckReturn) -> CheckOutcome:
     """Converts a check function's plain tuple to a `CheckOutcome`. A `CheckOutcome` is returned as it is."""
     if isinstance(returned, CheckOutcome):
         return returned
@@ -81,7 +81,7 @@ class Invariant(NamedTuple):
     A violation is proof, even in a run that is otherwise invalid.
     """
 
-    run: Callable[[Sequence[RunEvent]], Returned]
+    run: Callable[[Sequence[RunEvent]], CheckReturn]
     """The pure function that decides the check."""
     again: Callable[[Sequence[Event], Judge], CheckRecord] | None = None
     """A second function that decides the same question from the history that the members wrote.
@@ -103,7 +103,7 @@ class OfHistory(NamedTuple):
     A violation is proof, even in a run that is otherwise invalid.
     """
 
-    run: Callable[[SystemRun], Returned]
+    run: Callable[[SystemRun], CheckReturn]
     """The pure function that decides the check."""
 
 
@@ -150,11 +150,11 @@ class Check(Generic[ByT]):
         """Whether it is checked in every run, even if the scenario does not ask for it."""
         return isinstance(self.by, Invariant)
 
-    def decided(self, by: OtherT) -> "Check[OtherT]":
+    def with_decider(self, by: OtherT) -> "Check[OtherT]":
         """Returns the same check, decided in another way."""
         return Check(**{**vars(self), "by": by})
 
 
-def plain_phrases(name: str) -> tuple[str, str]:
+def make_default_phrases(name: str) -> tuple[str, str]:
     """Returns the texts (`held`, `violated`) for a check of which only the name is known."""
     return f"{name} held", f"{name} was violated"

@@ -17,7 +17,7 @@ from faultlab_operator.common.controllers import Workload as Workload
 from faultlab_operator.resources.base import Resource
 from faultlab_operator.systems.checks import Check
 from faultlab_operator.systems.checks import Judge as Judge
-from faultlab_operator.systems.released import KINDS_BY_KEYWORD, as_checks
+from faultlab_operator.systems.released import KINDS_BY_KEYWORD, convert_legacy_checks
 from faultlab_operator.systems.released import HistoryCheck as HistoryCheck
 from faultlab_operator.systems.released import MembersCheck as MembersCheck
 from faultlab_operator.systems.released import MembersMeasure as MembersMeasure
@@ -294,10 +294,10 @@ _GROUPS: Final[Mapping[str, Any]] = {
     "checks": Checks,
     "display": Display,
 }
-_GROUP_OF: Final[dict[str, str]] = {}
+_GROUP_BY_FIELD: Final[dict[str, str]] = {}
 """The name of the group that has each field."""
 for _group_name, _group in _GROUPS.items():
-    _GROUP_OF.update(dict.fromkeys(_group._fields, _group_name))
+    _GROUP_BY_FIELD.update(dict.fromkeys(_group._fields, _group_name))
 _RENAMED: Final = {"doors": "endpoints", "shows": "live_views", "showed": "replay_view"}
 """The current names of fields that had other names in earlier releases."""
 
@@ -338,15 +338,15 @@ class System(Generic[ResourceT]):
             self.clients = Clients(endpoints)
         elif "clients" not in fields:
             raise TypeError("a System needs clients=Clients(endpoints, ...)")
-        self._set(fields)
+        self._set_fields(fields)
 
     def _replace(self, **fields: Any) -> "System[ResourceT]":
         """Returns a copy with other groups, or other fields of groups. Raises TypeError for unknown ones."""
         changed = copy(self)
-        changed._set(fields)
+        changed._set_fields(fields)
         return changed
 
-    def _set(self, fields: dict[str, Any]) -> None:
+    def _set_fields(self, fields: dict[str, Any]) -> None:
         # Whole groups come first, so that they do not undo a single field.
         for name in ("resource", "reconciler", *_GROUPS):
             if name in fields and not isinstance(fields[name], Mapping):
@@ -359,19 +359,19 @@ class System(Generic[ResourceT]):
                     for check in self.checks.declared
                     if not isinstance(check.by, KINDS_BY_KEYWORD[name])
                 ]
-                self.checks = self.checks._replace(declared=(*kept, *as_checks(value)))
-            elif name in _GROUP_OF:
-                group = _GROUP_OF[name]
+                self.checks = self.checks._replace(declared=(*kept, *convert_legacy_checks(value)))
+            elif name in _GROUP_BY_FIELD:
+                group = _GROUP_BY_FIELD[name]
                 setattr(self, group, getattr(self, group)._replace(**{name: value}))
             else:
                 raise TypeError(
-                    f"a System has no field {name}: write one of {', '.join([*_GROUPS, *_GROUP_OF])}"
+                    f"a System has no field {name}: write one of {', '.join([*_GROUPS, *_GROUP_BY_FIELD])}"
                 )
 
     if not TYPE_CHECKING:  # The lab's own code names the group, and so keeps its types.
 
         def __getattr__(self, name: str) -> Any:
             name = _RENAMED.get(name, name)
-            if name not in _GROUP_OF:
+            if name not in _GROUP_BY_FIELD:
                 raise AttributeError(f"a System has no field {name}")
-            return getattr(getattr(self, _GROUP_OF[name]), name)
+            return getattr(getattr(self, _GROUP_BY_FIELD[name]), name)

@@ -19,11 +19,11 @@ from faultlab_operator.systems.contract import System
 
 CLIENTS = "clients"
 """The name of the load in a step's diagram."""
-HEAL_NS = 500_000_000
+HEAL_LAG_NS = 500_000_000
 """A heal is recorded once every agent has confirmed it, so links work again up to this much earlier."""
 
 
-class Injected(NamedTuple):
+class InjectedFault(NamedTuple):
     """A fault that took effect."""
 
     record: FaultRecord
@@ -45,9 +45,9 @@ class FinishedRun(NamedTuple):
     fault: tuple[int, int] | None
     """The interval from the start of the first fault to the last heal; None if there was no fault."""
     verdict: VerdictDocument
-    faults: Sequence[Injected] = ()
+    faults: Sequence[InjectedFault] = ()
 
-    def figure(self, name: str) -> float | None:
+    def get_figure(self, name: str) -> float | None:
         """Returns the value of one of the verdict's figures, such as `writesLost`; None if it has no such
         figure.
         """
@@ -65,7 +65,7 @@ class FinishedRun(NamedTuple):
         return any(record.damage is not None for record in records) if records else None
 
 
-class Moment(NamedTuple):
+class Cue(NamedTuple):
     """Something in a run that becomes a step of a lesson. It names members by their full names."""
 
     at_ns: int
@@ -85,7 +85,7 @@ class Teaching(NamedTuple):
 
     They replace general facts of the same name.
     """
-    moments: Callable[[FinishedRun], Iterable[Moment]] = lambda _: ()
+    moments: Callable[[FinishedRun], Iterable[Cue]] = lambda _: ()
     """Returns up to twelve cues, in addition to those for faults, members' events and replies to clients."""
     caption: Callable[[FinishedRun, str, int], str] = lambda *_: ""
     """Returns the essence of a member's state at a time, in at most 16 characters."""
@@ -105,11 +105,11 @@ class Teaching(NamedTuple):
     """The names that a student sees for roles, where they differ."""
     term: str = "term"
     """The protocol's own word for a term, such as `view` or `ballot`."""
-    retold: Collection[str] = ()
+    covered_events: Collection[str] = ()
     """The types of events that get no step of their own, because `cues` has better ones."""
 
 
-def teaching_of(system: System[Any]) -> Teaching:
+def load_teaching(system: System[Any]) -> Teaching:
     """Imports the `TEACHING` of the system's folder. Returns one that adds nothing if the folder has none."""
     name = f"{system.resource.__module__.rpartition('.')[0]}.course"
     if importlib.util.find_spec(name) is None:
@@ -118,9 +118,9 @@ def teaching_of(system: System[Any]) -> Teaching:
     return teaching
 
 
-def partition_facts(run: FinishedRun) -> dict[str, Value]:
+def compute_partition_facts(run: FinishedRun) -> dict[str, Value]:
     """Compares the two sides of the run's partition; empty if it had none."""
     cut_off = next((fault.record.cut_off for fault in run.faults if fault.record.cut_off), ())
     if run.fault is None or not cut_off:
         return {}
-    return side_facts(run.operations, (run.fault[0], run.fault[1] - HEAL_NS), cut_off)
+    return side_facts(run.operations, (run.fault[0], run.fault[1] - HEAL_LAG_NS), cut_off)

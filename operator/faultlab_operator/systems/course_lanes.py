@@ -9,37 +9,37 @@ from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.course import FinishedRun
 
-_SHORTEST_GAP_NS: Final = NS_PER_S // 2
+_MIN_GAP_NS: Final = NS_PER_S // 2
 """Requests that end closer together than this are drawn as one span."""
 
 
-def ended_ns(request: Operation) -> int:
+def get_end_ns(request: Operation) -> int:
     """Returns when the request's reply came, or when it was sent if it got none."""
     return request.completed or request.start
 
 
-def end_of(run: FinishedRun) -> int:
+def find_last_end_ns(run: FinishedRun) -> int:
     """Returns when the run's last request ended, and so the outcome was known."""
-    return max(map(ended_ns, run.operations), default=0)
+    return max(map(get_end_ns, run.operations), default=0)
 
 
-def span(from_ns: int, until_ns: int) -> Span:
+def make_span(from_ns: int, until_ns: int) -> Span:
     return Span(start=round(from_ns / NS_PER_S, 2), end=round(until_ns / NS_PER_S, 2))
 
 
-def spans_of(requests: Iterable[Operation]) -> tuple[Span, ...]:
+def merge_into_spans(requests: Iterable[Operation]) -> tuple[Span, ...]:
     """Returns the spans of time in which these requests ended."""
     intervals: list[list[int]] = []
-    for at_ns in sorted(map(ended_ns, requests)):
-        if intervals and at_ns - intervals[-1][1] < _SHORTEST_GAP_NS:
+    for at_ns in sorted(map(get_end_ns, requests)):
+        if intervals and at_ns - intervals[-1][1] < _MIN_GAP_NS:
             intervals[-1][1] = at_ns
         else:
             intervals.append([at_ns, at_ns])
-    return tuple(span(from_ns, until_ns) for from_ns, until_ns in intervals)
+    return tuple(make_span(from_ns, until_ns) for from_ns, until_ns in intervals)
 
 
 def timeline(title: str, run: FinishedRun, at_ns: int, lanes: Iterable[Lane]) -> Timeline:
     """Puts the lanes on an axis from the load's start to the run's last step."""
-    last_ns = max([end_of(run), *(fault.end_ns for fault in run.faults)])
-    now = span(0, min(at_ns, last_ns)).end
+    last_ns = max([find_last_end_ns(run), *(fault.end_ns for fault in run.faults)])
+    now = make_span(0, min(at_ns, last_ns)).end
     return Timeline(title=title, seconds=math.ceil(last_ns / NS_PER_S), now=now, lanes=tuple(lanes))

@@ -13,12 +13,12 @@ EXTERNAL_SYSTEM_KIND: Final = next(
 """The kind of resource that makes members of such pods."""
 
 
-def is_kept(obj: Object, cache: Cache) -> bool:
+def should_cache(obj: Object, cache: Cache) -> bool:
     """Returns whether the cache keeps the object: it is the lab's own, or a system selects it."""
-    return is_ours(obj["kind"], obj["metadata"].get("labels")) or bool(systems_of(obj, cache))
+    return is_ours(obj["kind"], obj["metadata"].get("labels")) or bool(find_selecting_systems(obj, cache))
 
 
-def systems_of(obj: Object, cache: Cache) -> set[Key]:
+def find_selecting_systems(obj: Object, cache: Cache) -> set[Key]:
     """Returns the keys of the systems that select this Pod or StatefulSet, which the lab did not create."""
     if obj["kind"] not in ("Pod", "StatefulSet"):
         return set()

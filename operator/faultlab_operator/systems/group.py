@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from pydantic import ValidationError
 
 from faultlab.contract.member import PeerAddress
-from faultlab_operator.children.group import Plan, group_addresses, group_members, roles_by_member
+from faultlab_operator.children.group import Plan, group_addresses, group_members, map_members_to_roles
 from faultlab_operator.resources.group import Group
 from faultlab_operator.systems.contract import (
     Clients,
@@ -45,7 +45,7 @@ def group_system(resource: type[GroupT], plan: Callable[[Any], Plan], *, endpoin
         return group_members(manifest["metadata"]["name"], plan_from_raw_spec(manifest.get("spec")).roles)
 
     def placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
-        member_roles = roles_by_member(
+        member_roles = map_members_to_roles(
             manifest["metadata"]["name"], plan_from_raw_spec(manifest.get("spec")).roles
         )
         return {name: Place(role) for name, role in member_roles.items() if targetable}

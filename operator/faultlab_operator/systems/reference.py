@@ -9,12 +9,12 @@ from faultlab_operator.resources.base import Model, OneOf, SystemName
 from faultlab_operator.systems import SYSTEMS
 
 
-def kinds_of_systems() -> Iterable[str]:
+def list_system_kinds() -> Iterable[str]:
     """Returns the kind of every system that the lab knows."""
     return SYSTEMS
 
 
-SystemKind = Annotated[str, OneOf(kinds_of_systems)]
+SystemKind = Annotated[str, OneOf(list_system_kinds)]
 """The kind of a system that the lab knows."""
 
 

@@ -7,12 +7,12 @@ from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event
 from faultlab_operator.systems.checks import (
     Check,
+    CheckReturn,
     Invariant,
     Judge,
     Measure,
     OfHistory,
-    Returned,
-    plain_phrases,
+    make_default_phrases,
 )
 from faultlab_operator.systems.system_run import SystemRun
 
@@ -24,7 +24,7 @@ class MembersCheck(NamedTuple):
     """See `Invariant`."""
 
     meaning: str
-    run: Callable[[Sequence[RunEvent]], Returned]
+    run: Callable[[Sequence[RunEvent]], CheckReturn]
     anomaly: str | None = None
     again: Callable[[Sequence[Event], Judge], CheckRecord] | None = None
     idle: str = ""
@@ -34,7 +34,7 @@ class HistoryCheck(NamedTuple):
     """See `OfHistory`."""
 
     meaning: str
-    run: Callable[[SystemRun], Returned]
+    run: Callable[[SystemRun], CheckReturn]
     anomaly: str | None = None
 
 
@@ -46,7 +46,9 @@ class MembersMeasure(NamedTuple):
     of_load: bool = True
 
 
-def as_checks(by_name: Mapping[str, MembersCheck | HistoryCheck | MembersMeasure]) -> list[Check[Any]]:
+def convert_legacy_checks(
+    by_name: Mapping[str, MembersCheck | HistoryCheck | MembersMeasure],
+) -> list[Check[Any]]:
     """Converts old declarations to `Check`s. They have no phrases, so a summary calls them by their names."""
     checks: list[Check[Any]] = []
     for name, old in by_name.items():
@@ -57,7 +59,7 @@ def as_checks(by_name: Mapping[str, MembersCheck | HistoryCheck | MembersMeasure
             by, anomaly = OfHistory(old.run), old.anomaly
         else:
             by, anomaly = Measure(old.take, old.of_load), None
-        held, violated = plain_phrases(name)
+        held, violated = make_default_phrases(name)
         question = old.meaning or f"Did {name} hold?"
         checks.append(
             Check(name=name, question=question, held=held, violated=violated, by=by, anomaly=anomaly)

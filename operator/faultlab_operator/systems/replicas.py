@@ -7,11 +7,11 @@ from typing import NamedTuple
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab_operator.common.formatting import format_count
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.systems.contract import SystemRun
 
 
-def is_about(run: SystemRun, check: str, anomaly: str) -> bool:
+def is_expected(run: SystemRun, check: str, anomaly: str) -> bool:
     """Returns whether the scenario expects this check to pass, or its anomaly to occur."""
     return any(
         expectation.get("check") == check or expectation.get("anomaly") == anomaly
@@ -19,7 +19,7 @@ def is_about(run: SystemRun, check: str, anomaly: str) -> bool:
     )
 
 
-def partition_remark(run: SystemRun) -> Iterator[str]:
+def describe_partition_writes(run: SystemRun) -> Iterator[str]:
     """Yields a sentence on whether both sides took writes, in the first partition with two sides that had
     clients.
     """
@@ -28,7 +28,7 @@ def partition_remark(run: SystemRun) -> Iterator[str]:
             continue
         requests_by_member: Counter[str] = Counter()
         writes_by_member: Counter[str] = Counter()
-        served, complete_ns = 0, start_ns + _ns_until_complete(fault)
+        served, complete_ns = 0, start_ns + _compute_injection_delay_ns(fault)
         for op in run.operations:
             if op.last_member is None or not start_ns <= op.start < end_ns:
                 continue
@@ -38,7 +38,7 @@ def partition_remark(run: SystemRun) -> Iterator[str]:
             is_alone = op.start >= complete_ns and (op.completed or 0) < end_ns
             if op.is_write and op.outcome == "ok" and is_alone:
                 writes_by_member[op.last_member] += 1
-        sides = _sides(requests_by_member, fault.cut_edges)
+        sides = _find_sides(requests_by_member, fault.cut_edges)
         if len(sides) != 2:
             continue
         writes_by_side: list[int] = []
@@ -55,12 +55,16 @@ def partition_remark(run: SystemRun) -> Iterator[str]:
         return
 
 
-def _ns_until_complete(fault: FaultRecord) -> int:
+def _compute_injection_delay_ns(fault: FaultRecord) -> int:
     """Returns the time from a fault's onset until every agent had confirmed it."""
-    return wall_ns(fault.injected_at) - wall_ns(fault.onset) if fault.injected_at and fault.onset else 0
+    return (
+        parse_wall_ns(fault.injected_at) - parse_wall_ns(fault.onset)
+        if fault.injected_at and fault.onset
+        else 0
+    )
 
 
-def _sides(members: Iterable[str], edges: Iterable[CutEdge]) -> list[set[str]]:
+def _find_sides(members: Iterable[str], edges: Iterable[CutEdge]) -> list[set[str]]:
     """Groups the members between which anything can pass, be it one way or through others."""
     cut = {(edge.source, edge.target) for edge in edges}
     sides: list[set[str]] = []
@@ -75,11 +79,11 @@ def _sides(members: Iterable[str], edges: Iterable[CutEdge]) -> list[set[str]]:
     return sides
 
 
-class Siblings(NamedTuple):
+class SiblingReads(NamedTuple):
     """Counts of the reads that returned concurrent values."""
 
     reads: int
-    most: int
+    max_values: int
     """The most values in one read."""
 
     @property
@@ -88,7 +92,7 @@ class Siblings(NamedTuple):
             return ()
         return (
             f"Concurrent writes were kept as siblings: {format_count(self.reads, 'read')} returned several "
-            f"values, up to {self.most:,}, for the client to merge.",
+            f"values, up to {self.max_values:,}, for the client to merge.",
         )
 
     @property
@@ -96,7 +100,7 @@ class Siblings(NamedTuple):
         return (Figure("readsWithSiblings", "Reads with siblings", self.reads),) if self.reads else ()
 
 
-def siblings(run: SystemRun) -> Siblings:
+def count_sibling_reads(run: SystemRun) -> SiblingReads:
     """Counts the reads that returned several values.
 
     Only a load with `update` reads all siblings, as a list.
@@ -105,4 +109,4 @@ def siblings(run: SystemRun) -> Siblings:
     for op in run.operations:
         if op.f == "read" and isinstance(op.result, list) and len(op.result) > 1:
             reads, max_values = reads + 1, max(max_values, len(op.result))
-    return Siblings(reads, max_values)
+    return SiblingReads(reads, max_values)

@@ -6,7 +6,7 @@ from typing import Any
 import yaml
 
 from faultlab_cli.lab_manifests import IMAGE
-from faultlab_operator.overrides import vary
+from faultlab_operator.overrides import apply_overrides
 
 from tests.support import ROOT
 from tests.support.programs import REDIS
@@ -175,6 +175,6 @@ def _spec(
 def of_example(name: str, *settings: str) -> Document:
     """The spec of a scenario in examples/audits with its Locust file. `settings` are as for `--set`."""
     folder = ROOT / "examples" / "audits"
-    spec: Document = vary(yaml.safe_load((folder / f"{name}.yaml").read_text()), settings)["spec"]
+    spec: Document = apply_overrides(yaml.safe_load((folder / f"{name}.yaml").read_text()), settings)["spec"]
     spec["load"]["locustfile"] = {"inline": (folder / f"{name}.py").read_text()}
     return spec

@@ -140,10 +140,10 @@ def test_dashboards_are_config_maps_for_the_sidecar_when_wanted() -> None:
 
 def test_pod_monitor_finds_members_by_the_port_and_labels_that_they_have() -> None:
     from faultlab_operator.api import RaftCluster
-    from faultlab_operator.systems.raft.children import raft_children
+    from faultlab_operator.systems.raft.children import build_raft_children
 
     cluster = RaftCluster.parse({"metadata": {"name": "c", "namespace": "n", "uid": "u"}, "spec": {}})
-    template = one(raft_children(cluster, "image"), "StatefulSet", "c")["spec"]["template"]
+    template = one(build_raft_children(cluster, "image"), "StatefulSet", "c")["spec"]["template"]
     spec = one(render({"podMonitor": {"enabled": True}}), "PodMonitor", "faultlab-members")["spec"]
     assert template["metadata"]["labels"].items() >= spec["selector"]["matchLabels"].items()
     ports = {port["name"] for port in template["spec"]["containers"][0]["ports"]}

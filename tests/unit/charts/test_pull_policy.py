@@ -37,7 +37,7 @@ def policy(values: Object) -> str:
 )
 def test_chart_and_operator_agree_on_which_repository_is_not_pulled(repository: str, wanted: str) -> None:
     assert policy({"image": {"repository": repository}}) == wanted
-    assert PullPolicies().of(f"{repository}:1") == wanted
+    assert PullPolicies().for_image(f"{repository}:1") == wanted
 
 
 def test_the_default_repository_is_not_pulled_by_digest_either() -> None:

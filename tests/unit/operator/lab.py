@@ -20,13 +20,13 @@ from faultlab_operator.api.generate import load_crds
 from faultlab_operator.core import Cache, Key, Settings, SystemClock, WorkQueue
 from faultlab_operator.kinds import CUSTOM_RESOURCES, RESOURCES
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.connection import Connection
+from faultlab_operator.kube.connection import KubeConnection
 from faultlab_operator.kube.resources import WATCHED_BUILT_IN
 from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.external_pods import is_kept
+from faultlab_operator.systems.external_pods import should_cache
 from faultlab_operator.watch import keys_to_wake
 
 TOKEN = "tests-only"
@@ -99,7 +99,7 @@ async def serving(kinds: Collection[str] | None = None) -> AsyncIterator[tuple[R
 
 def client(address: str, cache: Cache) -> KubeClient:
     chosen = Chosen("tests", "", cluster={"server": address}, user={"token": TOKEN}, user_now=dict)
-    return KubeClient(Connection(chosen), cache, custom_resources=CUSTOM_RESOURCES)
+    return KubeClient(KubeConnection(chosen), cache, custom_resources=CUSTOM_RESOURCES)
 
 
 @dataclass
@@ -227,7 +227,7 @@ async def _pump(registry: Registry, kind: str, cache: Cache) -> None:
     """What kopf's watches do."""
     async for change, obj in registry.watch(resource_of(kind)):
         whole = {"apiVersion": RESOURCES[kind].api_version, **obj, "kind": kind}
-        if change == "DELETED" or not is_kept(whole, cache):
+        if change == "DELETED" or not should_cache(whole, cache):
             cache.drop(whole)
         else:
             cache.put(whole)

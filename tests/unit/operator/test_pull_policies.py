@@ -7,7 +7,7 @@ import pytest
 from faultlab_operator.api import LoadTest
 from faultlab_operator.core import Settings
 from faultlab_operator.core.images import DEFAULT_IMAGE, PullPolicies
-from faultlab_operator.loads.pod import load_children
+from faultlab_operator.loads.pod import build_load_children
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support.polling import until
@@ -41,7 +41,7 @@ SETTINGS = {
 def test_a_configured_policy_holds_for_the_labs_image_alone(
     lab_image: str, configured: str, image: str, policy: str
 ) -> None:
-    assert PullPolicies(lab_image, configured).of(image) == policy
+    assert PullPolicies(lab_image, configured).for_image(image) == policy
 
 
 def containers(lab: Lab) -> list[dict[str, Any]]:
@@ -81,7 +81,7 @@ def test_a_load_gets_the_policy_unless_it_has_an_image_of_its_own(policy: str) -
         metadata = {"name": "demo", "namespace": NAMESPACE, "uid": "1"}
         system = {"kind": "RaftCluster", "name": "demo"}
         load = LoadTest.parse({"metadata": metadata, "spec": {"system": system, **spec}})
-        _, pod = load_children(load, (), 1, settings.image, pulls=settings.pulls)
+        _, pod = build_load_children(load, (), 1, settings.image, pulls=settings.pull_policies)
         return pod["spec"]["containers"][0]["imagePullPolicy"]
 
     assert policy_of() == policy

@@ -12,10 +12,10 @@ from faultlab.contract.run import MemberView
 from faultlab_embedded.store.patches.merge import merge as apply
 from faultlab_operator.api import RaftCluster
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.kube.merge import merge_patch
-from faultlab_operator.resources.quantity import quantity
+from faultlab_operator.kube.merge import compute_merge_patch
+from faultlab_operator.resources.quantity import parse_quantity
 from faultlab_operator.systems.raft.summary import summarise
-from faultlab_operator.systems.raft.validation import cluster_problem
+from faultlab_operator.systems.raft.validation import find_spec_problem
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 LATER = datetime(2026, 1, 2, tzinfo=UTC)
@@ -32,13 +32,13 @@ objects = st.dictionaries(st.sampled_from("abcd"), documents, max_size=4)
 @settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(objects, objects)
 def test_a_merge_patch_leads_from_one_document_to_the_other(before: Any, after: Any) -> None:
-    assert apply(before, merge_patch(before, after)) == after
+    assert apply(before, compute_merge_patch(before, after)) == after
 
 
 @settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(objects)
 def test_equal_documents_need_no_patch(document: Any) -> None:
-    assert merge_patch(document, document) == {}
+    assert compute_merge_patch(document, document) == {}
 
 
 def test_a_condition_keeps_its_time_until_its_status_changes() -> None:
@@ -129,7 +129,7 @@ def test_members_are_listed_by_index_not_by_spelling() -> None:
     ("text", "value"), [("50m", 0.05), ("256Mi", 256 * 2**20), ("1G", 1e9), ("2", 2), ("1.5Gi", 1.5 * 2**30)]
 )
 def test_quantities_are_understood(text: str, value: float) -> None:
-    assert quantity(text) == pytest.approx(value)
+    assert parse_quantity(text) == pytest.approx(value)
 
 
 @pytest.mark.parametrize(
@@ -146,7 +146,7 @@ def test_quantities_are_understood(text: str, value: float) -> None:
 )
 def test_errors_that_the_crd_cannot_catch_are_reported_with_a_remedy(spec: dict[str, Any], says: str) -> None:
     cluster = RaftCluster.parse({"metadata": {"name": "demo"}, "spec": spec})
-    problem = cluster_problem(cluster)
+    problem = find_spec_problem(cluster)
     assert problem is not None
     assert says in problem
-    assert cluster_problem(RaftCluster.parse({"metadata": {"name": "demo"}})) is None
+    assert find_spec_problem(RaftCluster.parse({"metadata": {"name": "demo"}})) is None

@@ -5,7 +5,7 @@ from typing import Any
 from faultlab_operator.api import KINDS
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.kinds import WATCHED
-from faultlab_operator.watch import fill, keys_to_wake
+from faultlab_operator.watch import keys_to_wake, relist
 
 
 def obj(kind: str, name: str, version: int = 1, uid: str = "u", **more: Any) -> dict[str, Any]:
@@ -113,14 +113,14 @@ async def test_a_list_reports_a_deletion_that_no_watch_reported() -> None:
     cache.put(gone)
     received: list[Key] = []
     cache.listen(lambda key, _before, now: received.append(key) if now is None else None)
-    await fill(cache, Lists([stays]), (), "")  # type: ignore[arg-type]
+    await relist(cache, Lists([stays]), (), "")  # type: ignore[arg-type]
     assert received == [Key("RaftCluster", "ns", "gone")]
     assert cache.keys("RaftCluster") == {Key("RaftCluster", "ns", "stays")}
 
 
 async def test_with_named_namespaces_only_agents_are_searched_for_elsewhere() -> None:
     lists = Lists([])
-    await fill(Cache(), lists, ("a", "b"), "home")  # type: ignore[arg-type]
+    await relist(Cache(), lists, ("a", "b"), "home")  # type: ignore[arg-type]
     assert all(lists.asked[kind] == ["a", "b"] for kind in KINDS)
     assert lists.asked["Pod"] == ["a", "b", "home"]
     assert lists.asked["Namespace"] == [None]
@@ -128,7 +128,7 @@ async def test_with_named_namespaces_only_agents_are_searched_for_elsewhere() ->
 
 async def test_what_comes_during_a_list_is_not_lost() -> None:
     cache = Cache()
-    await fill(cache, Lists([], meanwhile=lambda: cache.put(obj("RaftCluster", "new"))), (), "")  # type: ignore[arg-type]
+    await relist(cache, Lists([], meanwhile=lambda: cache.put(obj("RaftCluster", "new"))), (), "")  # type: ignore[arg-type]
     assert cache.keys("RaftCluster") == {Key("RaftCluster", "ns", "new")}
 
 
@@ -137,7 +137,7 @@ async def test_the_addresses_of_foreign_pods_are_known_while_they_have_them() ->
     cache.pod_addresses[Key("Pod", "ns", "gone")] = ("10.0.0.1",)
     runs = obj("Pod", "runs", status={"podIP": "10.0.0.2"})
     done = obj("Pod", "done", status={"podIP": "10.0.0.3", "phase": "Succeeded"})
-    await fill(cache, Lists([runs, done]), (), "")  # type: ignore[arg-type]
+    await relist(cache, Lists([runs, done]), (), "")  # type: ignore[arg-type]
     assert cache.pod_addresses == {Key("Pod", "ns", "runs"): ("10.0.0.2",)}
 
 
@@ -145,5 +145,5 @@ async def test_foreign_pods_are_not_kept() -> None:
     cache = Cache()
     ours = obj("Pod", "ours", metadata={"labels": {"app.kubernetes.io/managed-by": "faultlab"}})
     agent = obj("Pod", "agent", metadata={"labels": {"app.kubernetes.io/name": "faultlab-agent"}})
-    await fill(cache, Lists([ours, agent, obj("Pod", "foreign")]), (), "")  # type: ignore[arg-type]
+    await relist(cache, Lists([ours, agent, obj("Pod", "foreign")]), (), "")  # type: ignore[arg-type]
     assert {key.name for key in cache.keys("Pod")} == {"ours", "agent"}

@@ -93,11 +93,11 @@ class _Listing:
     def __init__(self, parcel: Parcel, file: Path, whole: Sequence[Path], flat: Sequence[Path]) -> None:
         self._parcel = parcel
         self._flat = flat
-        self._waiting = deque(dict.fromkeys([*whole, *flat]))
-        self._seen = set(self._waiting)
+        self._queue = deque(dict.fromkeys([*whole, *flat]))
+        self._seen = set(self._queue)
         self._ancestors: set[Path] = set()
         """The folders above the Locust file or above a listed folder."""
-        for path in (file, *self._waiting):
+        for path in (file, *self._queue):
             self._ancestors.update(path.parents)
         self.files: dict[Path, Reason] = {}
         """The files that are not sent, with the reason."""
@@ -105,8 +105,8 @@ class _Listing:
         """The folders whose files are not all in `files`, with the reason."""
 
     def run(self) -> None:
-        while self._waiting:
-            self._list(self._waiting.popleft())
+        while self._queue:
+            self._list(self._queue.popleft())
 
     def _list(self, folder: Path) -> None:
         """Records the unsent files of one folder, and queues its subfolders."""
@@ -140,7 +140,7 @@ class _Listing:
         if reason is None and parent in self._flat:
             self.folders[path] = Reason.UNNAMED
         elif reason is None:
-            self._waiting.append(path)
+            self._queue.append(path)
         elif reason not in OF_NO_LOAD:
             self.folders[path] = reason
 

@@ -21,7 +21,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.folders import TooMany, is_general, is_pattern, matches, normal, start_of
 from faultlab_cli.runs.load_files.search import Found
 from faultlab_cli.runs.load_files.withheld import Gate, Request
-from faultlab_operator.common.formatting import byte_size, format_count
+from faultlab_operator.common.formatting import format_bytes, format_count
 
 READABLE_BYTES: Final = 64 * 1024
 """How much is sent as plain text, which a run's manifest and a comparison of two runs can show."""
@@ -192,8 +192,8 @@ class Parcel:
         largest = sorted(paths, key=_size, reverse=True)[:MOST_NAMED]
         return (
             f"{self.shown(self._file)} needs {format_count(len(paths), 'file')} of "
-            f"{byte_size(sum(map(_size, paths)))}, and a load may have {LIMITS}. The largest: "
-            f"{', '.join(f'{self.shown(path)} ({byte_size(_size(path))})' for path in largest)}. Leave files "
+            f"{format_bytes(sum(map(_size, paths)))}, and a load may have {LIMITS}. The largest: "
+            f"{', '.join(f'{self.shown(path)} ({format_bytes(_size(path))})' for path in largest)}. Leave files "
             "out with --exclude PATTERN, shorten them, or build them into locustfile.image"
         )
 

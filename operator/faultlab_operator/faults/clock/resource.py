@@ -10,7 +10,7 @@ from faultlab_operator.faults.resource import (
     FaultResource,
 )
 from faultlab_operator.faults.traced.moments import TriggeredSpec
-from faultlab_operator.resources.base import Column, Rule, worded
+from faultlab_operator.resources.base import Column, Rule, pattern_field
 from faultlab_operator.resources.duration import PATTERN, Duration
 
 MIN_PPM: Final = 1000
@@ -21,7 +21,7 @@ FROZEN_PPM: Final = -1_000_000
 ClockName = Literal["wall", "monotonic"]
 Jump = Annotated[
     str,
-    worded(PATTERN.replace("^", "^-?"), "write how far it jumps, such as 1h, or -30s for back", 16),
+    pattern_field(PATTERN.replace("^", "^-?"), "write how far it jumps, such as 1h, or -30s for back", 16),
 ]
 _JUMP_CEL: Final = PATTERN.replace("^", "^-?").replace("\\", "\\\\")
 

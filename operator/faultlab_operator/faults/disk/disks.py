@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from faultlab_chaos.contract.wire import AnyInjection, DiskInjection, PodRef
-from faultlab_operator.common.formatting import format_count, with_containers
+from faultlab_operator.common.formatting import format_count, label_with_containers
 from faultlab_operator.faults.contract import LEASE_MS, Scope, Verb
 from faultlab_operator.faults.disk.resource import DiskFault
 from faultlab_operator.faults.errors import Refusal
@@ -22,7 +22,7 @@ def choose(fault: DiskFault, scope: Scope, _others: tuple[DiskFault, ...]) -> No
     for name in fault.status.targets if spec.action.flip_bits else ():
         if name in scope.pods and not _find_matching_volumes(fault, scope.pods[name]):
             volumes = ", ".join(scope.pods[name].volumes) or "it has none"
-            (target_name,) = with_containers([name], fault.status.container_names)
+            (target_name,) = label_with_containers([name], fault.status.container_names)
             raise Refusal(
                 "NotOnVolume",
                 f"bits are only flipped on a pod's own volumes, and {spec.path} is on none of "

@@ -12,22 +12,23 @@ from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
 from faultlab_operator.faults.traced.moments import TriggeredSpec
-from faultlab_operator.resources.base import Column, Model, Rule, ShownName, worded
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.base import Column, Model, Rule, StatusName, pattern_field
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 TOLERANCE_MS: Final = 2
 MAX_LISTED_FILES: Final = 128
 
 CallName = Literal["fsync", "write", "read"]
 FilePattern = Annotated[
-    str, worded("^/[ -~]*$", "write an absolute path in the container, such as /data or /data/*.log", 255)
+    str,
+    pattern_field("^/[ -~]*$", "write an absolute path in the container, such as /data or /data/*.log", 255),
 ]
 
 
 def _make_duration_rule(field: str, minimum: str) -> Rule:
     """Returns the CEL rule that a duration field is between `minimum` and one hour."""
     return Rule(
-        f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
+        f"!has(self.{field}) || !self.{field}.matches('{get_cel_pattern()}') || "
         f"(duration(self.{field}) >= duration('{minimum}') && duration(self.{field}) <= duration('1h'))",
         f"{field} must be from {minimum} to 1h: write for example {field}: 200ms",
     )
@@ -123,7 +124,7 @@ class DiskFaultSpec(TriggeredSpec):
 class FileDamage(Model):
     """A flipped bit, or the writes that one file lost at one crash."""
 
-    member: ShownName = Field(description="The member whose file it is.")
+    member: StatusName = Field(description="The member whose file it is.")
     series: int = Field(description="The measurement that it belongs to.")
     path: str = Field(max_length=255, description="The file's path.")
     offset: int = Field(description="The first affected byte.")
@@ -134,7 +135,7 @@ class FileDamage(Model):
 class UnfollowedFile(Model):
     """A file that loseUnsynced left alone, because the lab cannot see its writes or its syncs."""
 
-    member: ShownName = Field(description="The member whose file it is.")
+    member: StatusName = Field(description="The member whose file it is.")
     path: str = Field(max_length=255, description="The file's path.")
     reason: UnfollowedReason = Field(
         description="The file has a writable shared mapping, io_uring may write or sync it, or the agent "

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from faultlab.contract.http_calls import HttpCounts
 from faultlab_chaos.contract.wire import RelayReport
-from faultlab_operator.common.formatting import byte_size, format_count
+from faultlab_operator.common.formatting import format_bytes, format_count
 
 
 def sum_reports(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
@@ -42,7 +42,7 @@ def describe_requests(counts: HttpCounts) -> str:
     if counts.tls_connections:
         clauses.append(f"{format_count(counts.tls_connections, 'connection')} with TLS passed unchanged")
     if counts.bypassed_bytes:
-        clauses.append(f"{byte_size(counts.bypassed_bytes)} bypassed the fault on older connections")
+        clauses.append(f"{format_bytes(counts.bypassed_bytes)} bypassed the fault on older connections")
     if counts.broken_connections:
         clauses.append(f"the relay could not carry {format_count(counts.broken_connections, 'connection')}")
     return "; ".join(clauses)
@@ -59,5 +59,5 @@ def describe_open_connections(counts: HttpCounts) -> str:
     if counts.direct_connections:
         clauses.append(f"left {format_count(counts.direct_connections, 'older connection')} open")
     if counts.bypassed_bytes:
-        clauses.append(f"{byte_size(counts.bypassed_bytes)} reached the server on them unaffected")
+        clauses.append(f"{format_bytes(counts.bypassed_bytes)} reached the server on them unaffected")
     return "; ".join(clauses) or "none had to be ended"

@@ -4,7 +4,7 @@ import random
 
 from faultlab_chaos.contract.http import HttpEffects, HttpRule
 from faultlab_chaos.contract.wire import HttpInjection
-from faultlab_operator.common.workloads import pods_in_words
+from faultlab_operator.common.workloads import summarize_pods
 from faultlab_operator.faults.contract import RelayPlan, Scope
 from faultlab_operator.faults.http.resource import HttpFault
 from faultlab_operator.faults.http.rules import describe_match, make_match
@@ -28,7 +28,7 @@ def plan_relays(fault: HttpFault, scope: Scope, lease_ms: int) -> RelayPlan:
         for node, pods in group_relayed_pods(spec, members, scope.pods).items()
     }
     return RelayPlan(
-        injections, f"{describe_match(spec)} to {pods_in_words(members, scope.workloads)}", ends_connections
+        injections, f"{describe_match(spec)} to {summarize_pods(members, scope.workloads)}", ends_connections
     )
 
 

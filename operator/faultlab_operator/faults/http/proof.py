@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from faultlab_chaos.contract.wire import InjectionState
-from faultlab_operator.common.http_calls import why_none_affected
+from faultlab_operator.common.http_calls import explain_none_affected
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.http.counts import describe_open_connections, describe_requests
 from faultlab_operator.faults.http.resource import (
@@ -49,7 +49,7 @@ async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) 
     if not counts.affected:
         is_unreadable = not counts.seen and bool(counts.tls_connections or counts.other_connections)
         cannot_act = is_unreadable or bool(counts.skipped) or not counts.listening
-        reason = why_none_affected(counts, fault.spec.match.path if fault.spec.match else None)
+        reason = explain_none_affected(counts, fault.spec.match.path if fault.spec.match else None)
         return Proof(False, f"no request was affected: {reason}", pending=not cannot_act)
     return Proof(True, describe_requests(counts))
 

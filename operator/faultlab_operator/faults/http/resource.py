@@ -8,8 +8,8 @@ from pydantic import Field, WithJsonSchema
 from faultlab.contract.http_calls import HttpCounts
 from faultlab_chaos.contract.http import MAX_BODY
 from faultlab_chaos.contract.wire import RelayReport
-from faultlab_operator.common.formatting import names
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.http.counts import sum_reports
 from faultlab_operator.faults.resource import (
     CHOSEN,
@@ -21,8 +21,8 @@ from faultlab_operator.faults.resource import (
     TargetedStatus,
 )
 from faultlab_operator.faults.selectors import LabelValue
-from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Text, worded
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Text, pattern_field
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 MAX_RELAYS: Final = 64
 MAX_ADDRESSES: Final = 2 * MAX_TRACKED
@@ -71,8 +71,8 @@ GrpcStatus = Annotated[
         f"write a gRPC status from 1 to {len(GRPC_STATUSES) - 1}, or its name, such as 14 or UNAVAILABLE",
     ),
 ]
-Method = Annotated[str, worded("^[A-Z][-A-Z]*$", "write a method in capitals, such as POST", 32)]
-Path = Annotated[str, worded("^[/*][^ ]*$", "write a path that begins with /, such as /charge*", 1024)]
+Method = Annotated[str, pattern_field("^[A-Z][-A-Z]*$", "write a method in capitals, such as POST", 32)]
+Path = Annotated[str, pattern_field("^[/*][^ ]*$", "write a path that begins with /, such as /charge*", 1024)]
 HeaderValue = Annotated[str, Field(max_length=4096)]
 Body = Annotated[str, Field(max_length=MAX_BODY)]
 Address = Annotated[str, Field(max_length=45)]
@@ -125,13 +125,13 @@ class HttpDelay(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
-            f"!self.time.matches('{cel_pattern()}') || "
+            f"!self.time.matches('{get_cel_pattern()}') || "
             "(duration(self.time) >= duration('1ms') && duration(self.time) <= duration('1h'))",
             "time must be between 1ms and 1h: write for example time: 2s",
         ),
         Rule(
-            f"!has(self.jitter) || !self.jitter.matches('{cel_pattern()}') || "
-            f"!self.time.matches('{cel_pattern()}') || duration(self.jitter) <= duration(self.time)",
+            f"!has(self.jitter) || !self.jitter.matches('{get_cel_pattern()}') || "
+            f"!self.time.matches('{get_cel_pattern()}') || duration(self.jitter) <= duration(self.time)",
             "a delay cannot be negative: write a jitter that is at most the time",
         ),
     )
@@ -230,7 +230,7 @@ class HttpFaultSpec(TargetedSpec):
 class RelayCount(Model):
     """What one relay counted for this fault."""
 
-    pod: ShownName = Field(description="The pod in whose network the relay runs.")
+    pod: StatusName = Field(description="The pod in whose network the relay runs.")
     node: str = Field(max_length=253, description="The pod's node.")
     series: int = Field(description="Changes when counting starts again from zero, as after a pause.")
     final: bool = Field(default=False, description="Whether these figures will not change any more.")
@@ -290,7 +290,7 @@ class HttpFaultStatus(TargetedStatus):
 
     @property
     def shown(self) -> str:
-        return names(few(self.targets)) if self.targets else ""
+        return join_names(abbreviate_names(self.targets)) if self.targets else ""
 
     @property
     def http_counts(self) -> HttpCounts | None:
@@ -320,6 +320,6 @@ class HttpFault(FaultResource):
             return None
         return Interruption(
             "RelayLost",
-            f"the relay in {names(counts.lost)} or its agent ended, and new connections went straight to "
+            f"the relay in {join_names(counts.lost)} or its agent ended, and new connections went straight to "
             "the server",
         )

@@ -6,7 +6,7 @@ import msgspec
 
 from faultlab.masking import Masker
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, HttpRule
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.faults.contract import Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.http.resource import GRPC_STATUSES, HttpFault, HttpFaultSpec, Match
@@ -88,12 +88,12 @@ def describe_match(spec: HttpFaultSpec) -> str:
     if path and not match.method:
         description = f"requests for {path}"
     if match.headers:
-        description += f" with {names(sorted(match.headers))}"[:_MAX_DISPLAYED_PATH]
+        description += f" with {join_names(sorted(match.headers))}"[:_MAX_DISPLAYED_PATH]
     if callers is not None:
         caller_names = [*(callers.members or ()), *(["the load"] if callers.load else [])]
         if callers.labels:
             caller_names.insert(0, ",".join(f"{name}={value}" for name, value in callers.labels.items()))
-        description += f" from {names(caller_names)}"
+        description += f" from {join_names(caller_names)}"
     return description
 
 

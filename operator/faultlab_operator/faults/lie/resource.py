@@ -4,7 +4,7 @@ from typing import ClassVar, Literal
 
 from pydantic import Field
 
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, TargetedSpec, TargetedStatus
 from faultlab_operator.resources.base import Column
 
@@ -26,7 +26,7 @@ class LieStatus(TargetedStatus):
     @property
     def shown(self) -> str:
         # The names are in the middle of a sentence: "makes a and b stay silent".
-        return names(self.targets) if self.targets else ""
+        return join_names(self.targets) if self.targets else ""
 
 
 class LieFault(FaultResource):

@@ -7,21 +7,22 @@ from pydantic import Field
 
 from faultlab_chaos.contract import effects
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.resources.base import Model, Rule, worded
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.base import Model, Rule, pattern_field
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 Percent = Annotated[
     str,
-    worded(
+    pattern_field(
         r"^(100(\.0+)?|[1-9][0-9]?(\.[0-9]+)?|0\.0*[1-9][0-9]*)$",
         'write a percentage above 0 and up to 100 in quotes, such as "10" or "0.5"',
         8,
     ),
 ]
 _RATE: Final = r"^([0-9]{1,7}(\.[0-9]{1,3})?)([kKmMgG])bit$"
-BitRate = Annotated[str, worded(_RATE, "write bits per second, such as 512kbit, 10Mbit or 1Gbit", 16)]
+BitRate = Annotated[str, pattern_field(_RATE, "write bits per second, such as 512kbit, 10Mbit or 1Gbit", 16)]
 NamePattern = Annotated[
-    str, worded(r"^[-A-Za-z0-9_.*?]+$", 'write a name or a pattern, such as db or "*.example.com"', 253)
+    str,
+    pattern_field(r"^[-A-Za-z0-9_.*?]+$", 'write a name or a pattern, such as db or "*.example.com"', 253),
 ]
 
 
@@ -29,7 +30,7 @@ def make_delay_rule(field: str, example: str) -> Rule:
     """Returns the CEL rule that limits a duration field to the time for which an agent can delay packets."""
     value, max_s = f"duration(self.{field})", effects.MAX_DELAY_MS // 1000
     return Rule(
-        f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
+        f"!has(self.{field}) || !self.{field}.matches('{get_cel_pattern()}') || "
         f"({value} >= duration('1ms') && {value} <= duration('{max_s}s'))",
         f"{field} must be between 1ms and {max_s}s: write for example {field}: {example}",
     )
@@ -60,8 +61,8 @@ class Delay(Share):
     rules: ClassVar[tuple[Rule, ...]] = (
         make_delay_rule("time", "100ms"),
         Rule(
-            f"!has(self.jitter) || !self.jitter.matches('{cel_pattern()}') || "
-            f"!self.time.matches('{cel_pattern()}') || duration(self.jitter) <= duration(self.time)",
+            f"!has(self.jitter) || !self.jitter.matches('{get_cel_pattern()}') || "
+            f"!self.time.matches('{get_cel_pattern()}') || duration(self.jitter) <= duration(self.time)",
             "a packet cannot arrive before it is sent: write a jitter that is at most the time",
         ),
     )

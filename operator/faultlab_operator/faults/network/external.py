@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.address_set import NEVER_EXTERNAL, AddressSet
 from faultlab_chaos.contract.wire import MAX_EXEMPT, PER_POD_MS
-from faultlab_operator.common.formatting import format_count, names
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.formatting import format_count, join_names
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.contract import AgentClient, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
 from faultlab_operator.faults.network import cluster_addresses
@@ -89,9 +89,9 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
         return await _prove_heal(agents, fault, targets)
     states = await agents.states(fault.id, targets.values())
     if missing := [name for name, pod in targets.items() if pod.is_running and name not in states]:
-        return Proof(False, f"its rule is missing in {names(few(missing))}")
+        return Proof(False, f"its rule is missing in {join_names(abbreviate_names(missing))}")
     await measure(agents, fault, scope)
-    hosts = names(few(fault.spec.external_hosts or []))
+    hosts = join_names(abbreviate_names(fault.spec.external_hosts or []))
     preposition = {"out": "to", "in": "from", "both": "to or from"}[fault.spec.flow]
     if not fault.status.matched_traffic:
         return Proof(
@@ -122,7 +122,7 @@ async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[st
         )
         remaining += found.pods
     if remaining:
-        return Proof(False, f"its rule is still in {names(few(sorted(set(remaining))))}")
+        return Proof(False, f"its rule is still in {join_names(abbreviate_names(sorted(set(remaining))))}")
     return Proof(True, f"its rule is gone from {format_count(len(targets), 'pod')}")
 
 
@@ -191,13 +191,17 @@ def _make_unresolved_error(
             return NotYet("NameNotFound", f"{host} does not resolve in pod {pod.ref.name}: {why}")
     return Refusal(
         "NameNotFound",
-        f"{host} does not resolve in {names(few([pod.ref.name for pod in pods]))}: write the name that the "
+        f"{host} does not resolve in {join_names(abbreviate_names([pod.ref.name for pod in pods]))}: write the name that the "
         "program uses, or an address",
     )
 
 
 def _refuse_internal_host(host: str, addresses: Sequence[str], cluster: ClusterAddresses) -> Refusal:
-    subject = host if normalize_network(host) else f"{host} resolves to {names(few(addresses))}, which"
+    subject = (
+        host
+        if normalize_network(host)
+        else f"{host} resolves to {join_names(abbreviate_names(addresses))}, which"
+    )
     if owner := cluster.find_owner(AddressSet.of(addresses)):
         return Refusal(
             "InsideCluster",

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from faultlab_chaos.contract import effects
 from faultlab_chaos.contract.wire import Counter, Counters, ReadCounters
-from faultlab_operator.common.formatting import format_count, names
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.formatting import format_count, join_names
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.network.resource import MAX_COUNTS, EffectCount, NetworkFault
 from faultlab_operator.faults.network.selection import injections
@@ -82,7 +82,7 @@ def compute_figures(fault: NetworkFault) -> Iterator[Figure]:
         yield Figure("no matching traffic")
     for external in fault.status.external_hosts:
         if external.host not in external.addresses:
-            yield Figure(f"{external.host} was {names(few(external.addresses))}")
+            yield Figure(f"{external.host} was {join_names(abbreviate_names(external.addresses))}")
     if overflow := sum(count.overflow or 0 for count in counts):
         yield Figure(f"{format_count(overflow, 'packet')} lost because a node could not keep up", False)
     if len({(count.node, count.epoch) for count in counts}) > len({count.node for count in counts}):

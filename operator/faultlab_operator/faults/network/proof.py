@@ -15,9 +15,16 @@ from typing import TYPE_CHECKING, Final
 from faultlab_chaos.contract import effects, traffic
 from faultlab_chaos.contract.traffic import Arrival
 from faultlab_chaos.contract.wire import PER_POD_MS, PodRef
-from faultlab_operator.common.edges import Sources, among, count_edges, covering, ends, pairs
-from faultlab_operator.common.formatting import format_count, names
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.edges import (
+    SourcesByTarget,
+    choose_covering_sample,
+    collect_endpoints,
+    count_edges,
+    restrict_edges,
+    to_pairs,
+)
+from faultlab_operator.common.formatting import format_count, join_names
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.cluster_ips import prove_with_services
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import AgentError
@@ -79,9 +86,11 @@ async def _prove_among(
 ) -> Proof:
     if fault.spec.dns is not None:
         return await _prove_dns(agents, fault, pods, fault.spec.dns.failure if active else "ok")
-    fault_edges = among(fault.status.sources, pods)
+    fault_edges = restrict_edges(fault.status.sources, pods)
     control_edges = (
-        _find_neighbouring_edges(fault_edges, ends(fault.status.sources), pods) if active else fault_edges
+        _find_neighbouring_edges(fault_edges, collect_endpoints(fault.status.sources), pods)
+        if active
+        else fault_edges
     )
     hit, spared = _sample_paths(fault_edges, pods) if active else [], _sample_paths(control_edges, pods)
     arrivals = await _send_probes(agents, fault, hit, spared)
@@ -145,12 +154,12 @@ def _describe_effects(fault: NetworkFault, hit: Sequence[Path], arrivals: _Arriv
         if arrivals.get((path, "delay"))
     ]
     timed = f" ({statistics.median(delays):.1f} ms late)" if delays else ""
-    return (
-        f"{names([effect.name for effect in fault.spec.wire_effects()])} on {_format_edge_count(hit)}{timed}"
-    )
+    return f"{join_names([effect.name for effect in fault.spec.wire_effects()])} on {_format_edge_count(hit)}{timed}"
 
 
-def _describe_unprobed(fault_edges: Sources, control_edges: Sources, silent: set[Path], active: bool) -> str:
+def _describe_unprobed(
+    fault_edges: SourcesByTarget, control_edges: SourcesByTarget, silent: set[Path], active: bool
+) -> str:
     """Returns the clauses about edges that the proof leaves out, each after a semicolon."""
     skipped = f"; {_format_edge_count(list(silent))} cut by another fault" if silent else ""
     if max(count_edges(fault_edges), count_edges(control_edges)) > _MAX_PROBED_EDGES:
@@ -163,8 +172,8 @@ def _describe_unprobed(fault_edges: Sources, control_edges: Sources, silent: set
 
 
 def _find_neighbouring_edges(
-    fault_edges: Sources, affected: frozenset[str], pods: Mapping[str, PodLocation]
-) -> Sources:
+    fault_edges: SourcesByTarget, affected: frozenset[str], pods: Mapping[str, PodLocation]
+) -> SourcesByTarget:
     """Returns the edges that the fault does not cover, but that have an affected pod at one end."""
     running = frozenset(pods)
     return {
@@ -175,13 +184,13 @@ def _find_neighbouring_edges(
     }
 
 
-def _sample_paths(edges: Sources, pods: Mapping[str, PodLocation]) -> list[Path]:
+def _sample_paths(edges: SourcesByTarget, pods: Mapping[str, PodLocation]) -> list[Path]:
     """Returns the paths of all edges or, of too many, enough to reach every pod, filled up with an even
     sample.
     """
-    sample = covering(edges) if count_edges(edges) > _MAX_PROBED_EDGES else []
+    sample = choose_covering_sample(edges) if count_edges(edges) > _MAX_PROBED_EDGES else []
     if (room := _MAX_PROBED_EDGES - len(sample)) > 0:
-        all_pairs = pairs(edges)
+        all_pairs = to_pairs(edges)
         sample = sorted({*sample, *all_pairs[:: math.ceil(len(all_pairs) / room) or 1]})
     paths: list[Path] = []
     for source, target in sample:
@@ -324,5 +333,6 @@ async def _prove_dns(
     if expected == "ok":
         return Proof(True, "test lookups succeed again")
     return Proof(
-        True, f"test lookups end in {expected} in {names(few(targets))}, and succeed in the other pods"
+        True,
+        f"test lookups end in {expected} in {join_names(abbreviate_names(targets))}, and succeed in the other pods",
     )

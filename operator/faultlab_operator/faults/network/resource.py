@@ -8,11 +8,11 @@ from pydantic import Field
 from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract import effects as wire
 from faultlab_chaos.contract.wire import MAX_EXEMPT, MAX_EXTERNAL
-from faultlab_operator.common.edges import MAX_LISTED, Sources, sources_by_target
+from faultlab_operator.common.edges import MAX_LISTED, SourcesByTarget, group_sources_by_target
 from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.network import effects
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, FaultSpec, Side, TargetedStatus
-from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Text, worded
+from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Text, pattern_field
 from faultlab_operator.resources.duration import Duration
 
 MAX_COUNTS: Final = 256
@@ -22,7 +22,7 @@ MAX_HOST_ADDRESSES: Final = MAX_EXTERNAL // MAX_HOSTS
 
 Host = Annotated[
     str,
-    worded(
+    pattern_field(
         r"^[-A-Za-z0-9_.:]+(/[0-9]{1,3})?$",
         "write a name, an address or a range, such as db.example.com or 10.8.0.0/16, without wildcards",
         253,
@@ -182,8 +182,8 @@ class NetworkFaultSpec(FaultSpec):
 class DegradedEdge(Model):
     """The packets from `source` to `target`."""
 
-    source: ShownName = Field(description="The pod that sends.")
-    target: ShownName = Field(description="The pod that receives.")
+    source: StatusName = Field(description="The pod that sends.")
+    target: StatusName = Field(description="The pod that receives.")
 
 
 class ExternalHost(Model):
@@ -213,7 +213,7 @@ class NetworkFaultStatus(TargetedStatus):
     """The chosen links, and what happened to their packets."""
 
     links: Text | None = Field(default=None, description="The edges in words.")
-    towards: list[ShownName] = Field(
+    towards: list[StatusName] = Field(
         default_factory=list, max_length=MAX_LISTED, description="The pods at the other end."
     )
     edges: list[DegradedEdge] = Field(
@@ -254,9 +254,11 @@ class NetworkFaultStatus(TargetedStatus):
         return tuple(CutEdge(edge.source, edge.target) for edge in self.edges)
 
     @property
-    def sources(self) -> Sources:
+    def sources(self) -> SourcesByTarget:
         """The degraded edges, as the pods whose packets arrive degraded at each pod."""
-        return sources_by_target(self.degraded) if self.edge_matrix is None else self.edge_matrix.sources
+        return (
+            group_sources_by_target(self.degraded) if self.edge_matrix is None else self.edge_matrix.sources
+        )
 
     @property
     def external_networks(self) -> tuple[str, ...]:

@@ -7,9 +7,9 @@ from itertools import product
 
 from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract.wire import AnyInjection, ExternalHosts, NetworkInjection, ShapedPod
-from faultlab_operator.common.edges import MAX_LISTED, sources_by_target
-from faultlab_operator.common.formatting import names
-from faultlab_operator.common.workloads import few, pods_in_words
+from faultlab_operator.common.edges import MAX_LISTED, group_sources_by_target
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.common.workloads import abbreviate_names, summarize_pods
 from faultlab_operator.faults.cluster_ips import find_covered_services
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.edge_matrix import EdgeMatrix
@@ -33,10 +33,13 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
     check_member_limit(spec, len(status.targets))
     status.remarks = list(_iter_remarks(spec))
     if spec.dns is not None:
-        status.links = f"the name lookups of {pods_in_words(status.targets, scope.workloads)}"[:512]
+        status.links = f"the name lookups of {summarize_pods(status.targets, scope.workloads)}"[:512]
         return
     if spec.external_hosts:
-        pods, hosts = pods_in_words(status.targets, scope.workloads), names(few(spec.external_hosts))
+        pods, hosts = (
+            summarize_pods(status.targets, scope.workloads),
+            join_names(abbreviate_names(spec.external_hosts)),
+        )
         ends = {"out": f"from {pods} to", "in": f"to {pods} from", "both": f"between {pods} and"}[spec.flow]
         status.links = f"the traffic {ends} {hosts} outside the cluster"[:512]
         return
@@ -50,12 +53,12 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
     if not edges:
         raise Refusal(
             "NoEdges",
-            f"{names(status.targets)} is at both ends of the link: write another member for the other end, "
+            f"{join_names(status.targets)} is at both ends of the link: write another member for the other end, "
             "or peers: clients",
         )
     if len(edges) > MAX_LISTED:
         status.edges = []
-        status.edge_matrix = EdgeMatrix.of(sources_by_target(CutEdge(*edge) for edge in edges))
+        status.edge_matrix = EdgeMatrix.of(group_sources_by_target(CutEdge(*edge) for edge in edges))
     else:
         status.edges = [DegradedEdge(source=source, target=target) for source, target in sorted(edges)]
         status.edge_matrix = None
@@ -125,11 +128,11 @@ def _choose_far_side(spec: NetworkFaultSpec, targets: list[str], scope: Scope, s
 
 def _describe(targets: list[str], towards: list[str], direction: str, scope: Scope) -> str:
     members = scope.members
-    near, far = pods_in_words(targets, scope.workloads), pods_in_words(towards, scope.workloads)
+    near, far = summarize_pods(targets, scope.workloads), summarize_pods(towards, scope.workloads)
     if set(targets) == set(towards):
         return f"all links among {near}"
     if set(members) <= set(towards):
-        far = names(["all other members", *(name for name in towards if name not in members)])
+        far = join_names(["all other members", *(name for name in towards if name not in members)])
     is_single_link = len(targets) == len(towards) == 1
     if direction == "both":
         return f"the link between {near} and {far}" if is_single_link else f"the links of {near} with {far}"

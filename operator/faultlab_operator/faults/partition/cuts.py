@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from itertools import chain
 
 from faultlab_chaos.contract.wire import AnyInjection, DropRule, PartitionInjection
-from faultlab_operator.common.edges import ends
+from faultlab_operator.common.edges import collect_endpoints
 from faultlab_operator.faults.cluster_ips import find_covered_services
 from faultlab_operator.faults.contract import LEASE_MS
 from faultlab_operator.faults.partition.resource import NetworkPartition
@@ -13,7 +13,7 @@ from faultlab_operator.faults.pods import PodLocation, get_family
 
 def get_affected_pods(partition: NetworkPartition) -> frozenset[str]:
     """Returns the pods at the ends of the partition's cut edges."""
-    return ends(partition.status.unheard)
+    return collect_endpoints(partition.status.unheard)
 
 
 def injections(partition: NetworkPartition, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:

@@ -13,7 +13,14 @@ each.
 from typing import TYPE_CHECKING
 
 from faultlab_chaos.contract.grudges import Edge
-from faultlab_operator.common.edges import MAX_FULLY_PROBED, Sources, among, count_edges, covering, pairs
+from faultlab_operator.common.edges import (
+    MAX_FULLY_PROBED,
+    SourcesByTarget,
+    choose_covering_sample,
+    count_edges,
+    restrict_edges,
+    to_pairs,
+)
 from faultlab_operator.faults.cluster_ips import prove_with_services
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.datagram_probes import probe
@@ -38,10 +45,10 @@ async def prove(agents: "Agents", partition: NetworkPartition, scope: Scope, act
 async def _prove_between_pods(
     agents: "Agents", partition: NetworkPartition, scope: Scope, active: bool
 ) -> Proof:
-    cut_edges = among(partition.status.unheard, scope.pods)
+    cut_edges = restrict_edges(partition.status.unheard, scope.pods)
     others = _find_uncut_edges(scope, cut_edges)
     sampled = len(scope.members) > MAX_FULLY_PROBED
-    choose = covering if sampled else pairs
+    choose = choose_covering_sample if sampled else to_pairs
     probed, control = [Edge(*pair) for pair in choose(cut_edges)], [Edge(*pair) for pair in choose(others)]
     cut, uncut = (probed, control) if active else ([], [*probed, *control])
     found = await probe(agents, scope.pods, cut, uncut)
@@ -62,7 +69,7 @@ async def _prove_between_pods(
     )
 
 
-def _find_uncut_edges(scope: Scope, cut: Sources) -> Sources:
+def _find_uncut_edges(scope: Scope, cut: SourcesByTarget) -> SourcesByTarget:
     """Returns the uncut edges among running members, and between them and load pods.
 
     Edges between two load pods are left out, because load pods do not talk to each other.

@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Final, Literal
 from pydantic import Field
 
 from faultlab.contract.run import CutEdge
-from faultlab_operator.common.edges import MAX_LISTED, Sources, sources_by_target
+from faultlab_operator.common.edges import MAX_LISTED, SourcesByTarget, group_sources_by_target
 from faultlab_operator.faults.edge_matrix import MAX_PODS, EdgeMatrix
 from faultlab_operator.faults.resource import (
     BY_SYSTEM,
@@ -16,8 +16,8 @@ from faultlab_operator.faults.resource import (
     Members,
     Side,
 )
-from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Time
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Time
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 TopologyType = Literal[
     "isolate", "halves", "minority", "bridge", "majoritiesRing", "oneWay", "groups", "zones", "clients"
@@ -56,18 +56,18 @@ class Topology(Model):
         default=None,
         description="For groups: members that stay connected, such as [[demo-0], [demo-1]].",
     )
-    zones: dict[str, Annotated[list[ShownName], Field(min_length=1, max_length=16)]] | None = Field(
+    zones: dict[str, Annotated[list[StatusName], Field(min_length=1, max_length=16)]] | None = Field(
         default=None,
         min_length=1,
         max_length=9,
         description="For zones: the members of each, such as {a: [demo-0]}; members that are not listed form "
         "one more. When left out, the nodes' labels decide.",
     )
-    zone: ShownName | None = Field(default=None, description="For zones: the one that is cut off.")
+    zone: StatusName | None = Field(default=None, description="For zones: the one that is cut off.")
     zone_label: str | None = Field(
         default=None, max_length=317, description=f"For zones: the nodes' label; {ZONE_LABEL} when left out."
     )
-    loads: Annotated[list[ShownName], Field(min_length=1, max_length=8)] | None = Field(
+    loads: Annotated[list[StatusName], Field(min_length=1, max_length=8)] | None = Field(
         default=None, description="For clients: names of LoadTests; all that load the system when left out."
     )
     direction: Direction | None = Field(
@@ -165,7 +165,7 @@ class Flapping(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = tuple(
         Rule(
-            f"!self.{name}.matches('{cel_pattern()}') || duration(self.{name}) >= duration('250ms')",
+            f"!self.{name}.matches('{get_cel_pattern()}') || duration(self.{name}) >= duration('250ms')",
             f"every flap is proven by probes, which takes time: write {name}: 250ms or more",
         )
         for name in ("down", "up")
@@ -251,10 +251,10 @@ class NetworkPartitionStatus(FaultStatus):
         max_length=512,
         description="In a word, as `kubectl get` shows it: demo-0,demo-1 | demo-2,...",
     )
-    cut_off: list[ShownName] = Field(
+    cut_off: list[StatusName] = Field(
         default_factory=list, max_length=MAX_PODS, description="Members on the cut-off side."
     )
-    zones: dict[str, Annotated[list[ShownName], Field(max_length=MAX_PODS)]] | None = Field(
+    zones: dict[str, Annotated[list[StatusName], Field(max_length=MAX_PODS)]] | None = Field(
         default=None, max_length=128, description="The members of each zone, as the nodes' labels gave them."
     )
     cut_edges: list[Cut] = Field(
@@ -278,9 +278,9 @@ class NetworkPartitionStatus(FaultStatus):
         return tuple(CutEdge(cut.source, cut.target) for cut in self.cut_edges)
 
     @property
-    def unheard(self) -> Sources:
+    def unheard(self) -> SourcesByTarget:
         """The cut edges, as the pods whose packets each pod drops."""
-        return sources_by_target(self.severed) if self.cut_matrix is None else self.cut_matrix.sources
+        return group_sources_by_target(self.severed) if self.cut_matrix is None else self.cut_matrix.sources
 
     @property
     def separated(self) -> tuple[str, ...]:

@@ -13,9 +13,9 @@ from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract import grudges
 from faultlab_chaos.contract.errors import GrudgeError
 from faultlab_chaos.contract.grudges import Edge, Grudge
-from faultlab_operator.common.edges import MAX_LISTED, count_edges, ends
+from faultlab_operator.common.edges import MAX_LISTED, collect_endpoints, count_edges
 from faultlab_operator.common.reachability import Reachability
-from faultlab_operator.common.workloads import MAX_NAMED, few, pods_in_words
+from faultlab_operator.common.workloads import MAX_NAMED, abbreviate_names, summarize_pods
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.errors import NotYet, Refusal
@@ -96,7 +96,7 @@ def select(
         )
     except GrudgeError as error:
         raise Refusal("BadTopology", str(error)) from error
-    check_member_limit(spec, len(cut_off) or len(ends(grudge)))
+    check_member_limit(spec, len(cut_off) or len(collect_endpoints(grudge)))
     _check_cuts_something(spec, grudge)
     unreachable_for_clients = _list_unreachable_for_clients(spec, members, cut_off)
     if unreachable_for_clients and load_pods:
@@ -236,7 +236,7 @@ def _describe(spec: NetworkPartitionSpec, scope: Scope, selection: Selection) ->
     if topology == "bridge":
         description = _describe_bridge(scope, selection)
     elif topology == "clients" or (topology == "isolate" and spec.topology.towards):
-        far = sorted(ends(selection.grudge) - set(selection.cut_off))
+        far = sorted(collect_endpoints(selection.grudge) - set(selection.cut_off))
         description = f"{_format_side(selection.cut_off, scope)} | {_format_side(far, scope)} ({topology})"
     else:
         description = f"{_describe_groups(scope, selection)} ({topology})"
@@ -258,16 +258,16 @@ def _describe_groups(scope: Scope, selection: Selection) -> str:
     cut: list[CutEdge] = []
     for target, sources in selection.grudge.items():
         cut += [CutEdge(source, target) for source in sources]
-    groups = Reachability(scope.members, cut).groups() or ()
+    groups = Reachability(scope.members, cut).find_groups() or ()
     if len(groups) <= 2:
         if not selection.cut_off:
             return "each | some others"
         groups = (selection.cut_off, tuple(name for name in scope.members if name not in selection.cut_off))
-    return " | ".join(few([_format_side(group, scope) for group in groups]))
+    return " | ".join(abbreviate_names([_format_side(group, scope) for group in groups]))
 
 
 def _format_side(pods: Sequence[str], scope: Scope) -> str:
-    return ",".join(pods) if len(pods) <= MAX_NAMED else pods_in_words(pods, scope.workloads)
+    return ",".join(pods) if len(pods) <= MAX_NAMED else summarize_pods(pods, scope.workloads)
 
 
 def _check_common_family(scope: Scope) -> None:

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from faultlab_operator.children.ownership import is_terminating, pod_is_ready
-from faultlab_operator.common.containers import container_statuses
-from faultlab_operator.common.formatting import names, was
-from faultlab_operator.common.pod_problems import problem_of
-from faultlab_operator.common.workloads import few
+from faultlab_operator.children.ownership import is_pod_ready, is_terminating
+from faultlab_operator.common.containers import list_container_statuses
+from faultlab_operator.common.formatting import join_names, join_names_with_was
+from faultlab_operator.common.pod_problems import find_pod_problem
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Object
-from faultlab_operator.core.clock import parse_rfc3339, rfc3339
+from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
 from faultlab_operator.faults.contract import Proof
 from faultlab_operator.faults.pod.resource import (
     MAX_PODS,
@@ -42,12 +42,12 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
     for old in status.pods:
         pod = by_uid.get(old.uid)
         if pod is None:
-            old.removed_at = old.removed_at or rfc3339(earliest)
-            old.gone_at = old.gone_at or rfc3339(now)
+            old.removed_at = old.removed_at or format_rfc3339(earliest)
+            old.gone_at = old.gone_at or format_rfc3339(now)
         elif is_terminating(pod):
-            old.removed_at = old.removed_at or rfc3339(earliest)
+            old.removed_at = old.removed_at or format_rfc3339(earliest)
             grace = timedelta(seconds=pod["metadata"].get("deletionGracePeriodSeconds") or 0)
-            old.grace_ends_at = rfc3339(parse_rfc3339(old.removed_at) + grace)
+            old.grace_ends_at = format_rfc3339(parse_rfc3339(old.removed_at) + grace)
     known = {successor.uid: successor for successor in status.successors}
     successors: list[Successor] = []
     for workload in status.workloads:
@@ -55,14 +55,14 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
         for uid, pod in by_uid.items():
             failed = (pod.get("status") or {}).get("phase") == "Failed"
             if uid not in before and belongs_to(pod, workload) and not is_terminating(pod) and not failed:
-                successors.append(_make_successor(pod, workload, known.get(uid), rfc3339(now)))
+                successors.append(_make_successor(pod, workload, known.get(uid), format_rfc3339(now)))
     status.successors = successors[:MAX_PODS]
 
 
 def _make_successor(pod: Object, workload: Workload, known: Successor | None, now: str) -> Successor:
     # A Job's successor may be done before anybody sees it Ready.
-    ready = pod_is_ready(pod) or (pod.get("status") or {}).get("phase") == "Succeeded"
-    restarts = sum(container.get("restartCount", 0) for container in container_statuses(pod))
+    ready = is_pod_ready(pod) or (pod.get("status") or {}).get("phase") == "Succeeded"
+    restarts = sum(container.get("restartCount", 0) for container in list_container_statuses(pod))
     stayed_ready = known.ready_at if known is not None and known.restarts == restarts else None
     return Successor(
         name=pod["metadata"]["name"],
@@ -77,7 +77,7 @@ def _make_successor(pod: Object, workload: Workload, known: Successor | None, no
 
 
 def _explain_not_ready(pod: Object) -> str:
-    if problem := problem_of(pod):
+    if problem := find_pod_problem(pod):
         return problem.reason
     return "ContainersNotReady" if (pod.get("status") or {}).get("phase") == "Running" else "Pending"
 
@@ -119,7 +119,9 @@ def _prove_removal(status: PodFaultStatus) -> Proof:
     """Succeeds once each pod is gone or was protected by a disruption budget."""
     clauses = _describe_gone(status)
     if remaining := [pod for pod in status.pods if not pod.gone_at and not pod.protected]:
-        return Proof(False, f"{was(few([pod.name for pod in remaining]))} still there")
+        return Proof(
+            False, f"{join_names_with_was(abbreviate_names([pod.name for pod in remaining]))} still there"
+        )
     for budget in dict.fromkeys(pod.budget for pod in status.pods if pod.protected):
         spared = [pod for pod in status.pods if pod.protected and pod.budget == budget]
         clauses.append(f"PodDisruptionBudget {budget} refused the eviction of {_format_names(spared)}")
@@ -156,4 +158,4 @@ def _list_successors(status: PodFaultStatus, workload: Workload) -> list[Success
 
 
 def _format_names(pods: Sequence[OldPod]) -> str:
-    return names(few([pod.name for pod in pods]))
+    return join_names(abbreviate_names([pod.name for pod in pods]))

@@ -8,9 +8,9 @@ import asyncio
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from faultlab_operator.common.formatting import names, was
-from faultlab_operator.common.workloads import few
-from faultlab_operator.core.clock import Clock, parse_rfc3339, rfc3339
+from faultlab_operator.common.formatting import join_names, join_names_with_was
+from faultlab_operator.common.workloads import abbreviate_names
+from faultlab_operator.core.clock import Clock, format_rfc3339, parse_rfc3339
 from faultlab_operator.errors import KubeError, NotFound, Unavailable
 from faultlab_operator.faults.contract import ApiPass, StatusWriter
 from faultlab_operator.faults.pod import progress
@@ -53,7 +53,7 @@ async def step(fault: PodFault, context: ApiPass) -> float | None:
     if protected and now < end_time and not context.ending and not fault.spec.paused:
         await _evict_again(fault, context)
         end_time = progress.compute_deadline(fault)
-    status.heals_at = rfc3339(end_time)
+    status.heals_at = format_rfc3339(end_time)
     _record_onsets(fault)
     await _prove(fault, write, now, final=now >= end_time and not context.ending)
     nothing_removed = context.ending and len(protected) == len(status.pods)
@@ -90,8 +90,8 @@ async def _inject(fault: PodFault, context: ApiPass) -> float | None:
         status.message = problem[:1024]
         await write.save("InjectionFailed", problem, warning=True)
         return None
-    status.injected_at = rfc3339(context.clock.now())
-    status.heals_at = rfc3339(progress.compute_deadline(fault))
+    status.injected_at = format_rfc3339(context.clock.now())
+    status.heals_at = format_rfc3339(progress.compute_deadline(fault))
     _record_onsets(fault)
     write.condition("Injected", True, "Applied", "the API server has answered every request")
     await write.save("Injected", status.does or "")
@@ -101,7 +101,7 @@ async def _inject(fault: PodFault, context: ApiPass) -> float | None:
 async def _send_requests(fault: PodFault, context: ApiPass) -> None:
     """Asks the API server to delete, evict or restart. Raises KubeError."""
     status = fault.status
-    status.began_at = status.began_at or rfc3339(context.clock.now())
+    status.began_at = status.began_at or format_rfc3339(context.clock.now())
     waiting = [pod for pod in status.pods if not pod.removed_at]
     if fault.spec.action == "restart":
         for workload in status.workloads:
@@ -118,14 +118,14 @@ async def _send_requests(fault: PodFault, context: ApiPass) -> None:
 
 
 async def _delete(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
-    requested_at = rfc3339(clock.now())
+    requested_at = format_rfc3339(clock.now())
     grace = fault.spec.grace_seconds
     await kube.delete("Pod", fault.target_namespace, pod.name, uid=pod.uid, grace_seconds=grace)
     pod.removed_at = requested_at
 
 
 async def _evict(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
-    requested_at = rfc3339(clock.now())
+    requested_at = format_rfc3339(clock.now())
     grace = fault.spec.grace_seconds
     budget = await kube.evict(fault.target_namespace, pod.name, uid=pod.uid, grace_seconds=grace)
     if budget is None:
@@ -151,7 +151,7 @@ async def _restart(kube: "KubeClient", namespace: str, workload: Workload, at: d
     manifest = await kube.get(workload.kind, namespace, workload.name)
     if get_last_restart(manifest) != workload.last_restart:
         return  # It has been restarted since the choice, and once is enough.
-    template = {"metadata": {"annotations": {RESTARTED_AT: rfc3339(at)}}}
+    template = {"metadata": {"annotations": {RESTARTED_AT: format_rfc3339(at)}}}
     patch = {"metadata": {"uid": workload.uid}, "spec": {"template": template}}
     await kube.patch(workload.kind, namespace, workload.name, patch)
 
@@ -170,7 +170,7 @@ async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: 
         write.condition("EffectObserved", True, "ApiAgrees", proof.said)
         status.measured = proof.said[:1024]
         if status.observed_at is None:
-            status.observed_at = rfc3339(now)
+            status.observed_at = format_rfc3339(now)
             await write.save("EffectObserved", proof.said)
     elif status.observed_at is None:
         write.condition("EffectObserved", False if final else None, "PodNotGone", proof.said)
@@ -185,11 +185,15 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
         if found and (found[0].pod or await _wants_more_pods(context.kube, fault, workload)):
             lacking += found
     remaining = [pod.name for pod in status.pods if not pod.gone_at and not pod.protected]
-    status.healed_at = rfc3339(now)
+    status.healed_at = format_rfc3339(now)
     if not lacking and not remaining:
         status.heal_verified_at = status.healed_at
-        ready = few([pod.name for pod in status.successors])
-        message = f"{was(ready)} Ready in place of the old pods" if ready else "no pod had to be replaced"
+        ready = abbreviate_names([pod.name for pod in status.successors])
+        message = (
+            f"{join_names_with_was(ready)} Ready in place of the old pods"
+            if ready
+            else "no pod had to be replaced"
+        )
         write.condition("Healed", True, "Replaced" if ready else "NothingToReplace", message)
         write.condition("HealVerified", True, "ApiAgrees", message)
         await write.save("HealVerified", message)
@@ -199,11 +203,12 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
     elif lacking:
         status.unready = lacking
         reason = "SuccessorNotReady"
-        message = (
-            f"after {fault.spec.duration}, {names(few([_describe_unready(unready) for unready in lacking]))}"
-        )
+        message = f"after {fault.spec.duration}, {join_names(abbreviate_names([_describe_unready(unready) for unready in lacking]))}"
     else:
-        reason, message = "PodNotGone", f"after {fault.spec.duration}, {was(few(remaining))} still there"
+        reason, message = (
+            "PodNotGone",
+            f"after {fault.spec.duration}, {join_names_with_was(abbreviate_names(remaining))} still there",
+        )
     status.message = message[:1024]
     write.condition("Healed", False, reason, message)
     write.condition("HealVerified", False, reason, message)

@@ -7,11 +7,11 @@ import msgspec
 from pydantic import Field
 
 from faultlab.contract.replacement import Replacement
-from faultlab_operator.common.formatting import names
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.formatting import join_names
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, TargetedSpec, TargetedStatus
 from faultlab_operator.resources.base import Column, Model, Rule, Text, Time
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 MAX_PODS: Final = 256
 """The maximum number of pods that one fault replaces."""
@@ -51,7 +51,7 @@ class PodFaultSpec(TargetedSpec):
             "a restart gives each pod its own grace period: leave gracePeriod out, or write action: delete",
         ),
         Rule(
-            f"!has(self.gracePeriod) || !self.gracePeriod.matches('{cel_pattern()}') || "
+            f"!has(self.gracePeriod) || !self.gracePeriod.matches('{get_cel_pattern()}') || "
             "duration(self.gracePeriod) <= duration('1h')",
             "gracePeriod must be at most 1h: write for example gracePeriod: 30s",
         ),
@@ -150,7 +150,7 @@ class PodFaultStatus(TargetedStatus):
 
     @property
     def shown(self) -> str:
-        return names(few(self.restarted)) if self.restarted else super().shown
+        return join_names(abbreviate_names(self.restarted)) if self.restarted else super().shown
 
     @property
     def replacement(self) -> Replacement:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from faultlab_chaos.contract.wire import AnyInjection, InjectionState, PodRef, ProcessInjection
-from faultlab_operator.core.clock import parse_rfc3339, rfc3339
+from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
 from faultlab_operator.faults.errors import AgentError, Refusal
 from faultlab_operator.faults.pods import PodLocation
@@ -41,7 +41,7 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
         found = [(name, scope.pods[name]) for name in status.targets if name in scope.pods]
         chosen = [Victim(name=name, container=pod.ref.container_id, node=pod.node) for name, pod in found]
         if chosen and chosen != status.killed:
-            status.killed, status.killed_at = chosen, rfc3339(now)
+            status.killed, status.killed_at = chosen, format_rfc3339(now)
 
 
 def _is_kill_due(fault: ProcessFault, now: datetime) -> bool:

@@ -6,8 +6,8 @@ from pydantic import Field
 
 from faultlab_operator.faults.resource import CHOSEN, ContainerStatus, FaultResource
 from faultlab_operator.faults.traced.moments import TriggeredSpec
-from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Time
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Time
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 SignalName = Literal["KILL", "TERM", "INT", "QUIT", "ABRT", "SEGV"]
 
@@ -16,7 +16,7 @@ def _compare_restart_after(field: str, operator: str) -> str:
     """Returns the CEL condition `restartAfter OPERATOR field`, which also passes if either is no valid
     duration.
     """
-    valid = " && ".join(f"self.{name}.matches('{cel_pattern()}')" for name in ("restartAfter", field))
+    valid = " && ".join(f"self.{name}.matches('{get_cel_pattern()}')" for name in ("restartAfter", field))
     return f"!has(self.restartAfter) || !({valid}) || duration(self.restartAfter) {operator} duration(self.{field})"
 
 
@@ -53,7 +53,7 @@ class ProcessFaultSpec(TriggeredSpec):
         ),
         Rule(
             "!has(self.restartAfter) || self.action == 'kill' || "
-            f"!self.restartAfter.matches('{cel_pattern()}') || duration(self.restartAfter) > duration('0s')",
+            f"!self.restartAfter.matches('{get_cel_pattern()}') || duration(self.restartAfter) > duration('0s')",
             "a pause must last: write a restartAfter of more than 0s, or leave it out",
         ),
         Rule(
@@ -94,7 +94,7 @@ class ProcessFaultSpec(TriggeredSpec):
 class Victim(Model):
     """A member and the container to kill."""
 
-    name: ShownName = Field(description="The member's pod.")
+    name: StatusName = Field(description="The member's pod.")
     container: str = Field(max_length=253, description="The ID of the container.")
     node: str | None = Field(default=None, max_length=253, description="Where the container ran.")
 

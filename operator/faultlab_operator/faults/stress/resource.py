@@ -9,12 +9,14 @@ from faultlab_operator.common.formatting import format_count, format_times
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
 from faultlab_operator.faults.traced.moments import TriggeredSpec
-from faultlab_operator.resources.base import Column, Model, Rule, worded
+from faultlab_operator.resources.base import Column, Model, Rule, pattern_field
 from faultlab_operator.resources.quantity import Size
 
 Cores = Annotated[
     str,
-    worded(r"^(0\.[1-9][0-9]?|([1-9]|1[0-5])(\.[0-9]{1,2})?|16)$", 'write 0.1 to 16 cores, such as "1.5"', 5),
+    pattern_field(
+        r"^(0\.[1-9][0-9]?|([1-9]|1[0-5])(\.[0-9]{1,2})?|16)$", 'write 0.1 to 16 cores, such as "1.5"', 5
+    ),
 ]
 
 

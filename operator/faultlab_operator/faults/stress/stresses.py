@@ -3,14 +3,14 @@
 from collections.abc import Mapping
 
 from faultlab_chaos.contract.wire import AnyInjection, StressInjection
-from faultlab_operator.common.formatting import with_containers
+from faultlab_operator.common.formatting import label_with_containers
 from faultlab_operator.faults.contract import LEASE_MS, Scope, Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import choose_containers
 from faultlab_operator.faults.stress.resource import CpuStress, MemoryStress, StressFault
 from faultlab_operator.faults.traced.counters import group_targets_by_node
-from faultlab_operator.resources.quantity import quantity
+from faultlab_operator.resources.quantity import parse_quantity
 
 
 def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -> None:
@@ -21,7 +21,7 @@ def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -
     choose_containers(fault.spec, fault.status, scope)
     for name in fault.status.targets if fault.spec.memory else ():
         if name in scope.pods and not scope.pods[name].has_memory_limit:
-            (target,) = with_containers([name], fault.status.container_names)
+            (target,) = label_with_containers([name], fault.status.container_names)
             raise Refusal(
                 "NoMemoryLimit",
                 f"{target} has no memory limit to protect its node: set resources.limits.memory",
@@ -39,7 +39,7 @@ def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str,
             spec.trigger(fault.status),
             cores=float(cpu.cores or 0),
             held_percent=cpu.percent or 0,
-            memory_bytes=int(quantity(memory.size or "0")),
+            memory_bytes=int(parse_quantity(memory.size or "0")),
             memory_percent=memory.percent or 0,
             descriptors=spec.descriptors,
         )

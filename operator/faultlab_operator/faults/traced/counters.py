@@ -13,7 +13,7 @@ from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import ContainerStatus, FaultResource, TargetedStatus
 from faultlab_operator.faults.traced.moments import extract_onsets
 from faultlab_operator.faults.traced.serving import recheck_serving, withdraw_if_missed
-from faultlab_operator.resources.base import Model, ShownName
+from faultlab_operator.resources.base import Model, StatusName
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
@@ -26,7 +26,7 @@ TOLERANCE: Final = 0.1
 class Measurement(Model):
     """The totals that one agent counted on one member."""
 
-    member: ShownName = Field(description="The member's name.")
+    member: StatusName = Field(description="The member's name.")
     series: int = Field(description="A restarted agent, or a fault that is resumed, begins a new series.")
     counters: dict[str, float] = Field(
         default_factory=dict, max_length=16, description="The totals, by name."

@@ -7,13 +7,13 @@ from typing import Annotated, ClassVar
 from pydantic import Field
 
 from faultlab_chaos.contract.wire import InjectionState, Trigger
-from faultlab_operator.common.formatting import at_moment
-from faultlab_operator.core.clock import rfc3339
+from faultlab_operator.common.formatting import describe_failpoint
+from faultlab_operator.core.clock import format_rfc3339
 from faultlab_operator.faults.resource import ContainerSpec, FaultStatus
-from faultlab_operator.resources.base import Rule, worded
+from faultlab_operator.resources.base import Rule, pattern_field
 
 FailpointName = Annotated[
-    str, worded("^[A-Za-z][-A-Za-z0-9]*$", "write the name of a moment, such as prepared", 63)
+    str, pattern_field("^[A-Za-z][-A-Za-z0-9]*$", "write the name of a moment, such as prepared", 63)
 ]
 
 
@@ -44,7 +44,7 @@ class TriggeredSpec(ContainerSpec):
     @property
     def timing(self) -> str:
         """The failpoint as a phrase for messages. Empty without one."""
-        return at_moment(self.when, self.nth or 1) if self.when else ""
+        return describe_failpoint(self.when, self.nth or 1) if self.when else ""
 
     def trigger(self, status: FaultStatus) -> Trigger | None:
         if self.when is None:
@@ -58,7 +58,7 @@ def extract_onsets(states: Iterable[InjectionState]) -> tuple[tuple[str, str], .
     The time is from the clock of the pod's node, which also dates the pod's operations.
     """
     return tuple(
-        (state.pod.name, rfc3339(datetime.fromtimestamp(state.marked_unix_ns / 1e9, UTC)))
+        (state.pod.name, format_rfc3339(datetime.fromtimestamp(state.marked_unix_ns / 1e9, UTC)))
         for state in states
         if state.marked_unix_ns
     )

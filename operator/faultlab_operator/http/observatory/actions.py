@@ -36,7 +36,7 @@ from faultlab_operator.http.observatory.keys import (
     send_key_request,
 )
 from faultlab_operator.http.tokens import Tokens
-from faultlab_operator.replay.view_model import id_of, speaks_of
+from faultlab_operator.replay.view_model import format_id, get_key_value_protocol
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -115,7 +115,7 @@ class Actions:
         manifest = self._build_fault(action_request)
         if not action_request.preview:
             await self._services.kube.create(manifest)
-        return Done(_to_yaml(manifest), (id_of(key_of(manifest)),))
+        return Done(_to_yaml(manifest), (format_id(key_of(manifest)),))
 
     def _build_fault(self, action_request: Order) -> Manifest:
         """Builds the manifest of a fault action.
@@ -170,7 +170,7 @@ class Actions:
         A store that needs a login replies with an error.
         """
         system, obj = self._find_system(action_request)
-        protocol = speaks_of(obj)
+        protocol = get_key_value_protocol(obj)
         if protocol is None:
             raise web.HTTPUnprocessableEntity(text=f"{system.name} keeps no keys that can be read here\n")
         kind = SYSTEMS[system.kind]
@@ -213,7 +213,9 @@ class Actions:
                     continue
                 key = key_of(obj)
                 is_in_namespace = action_request.namespace in (None, key.namespace)
-                if is_in_namespace and (action_request.faults is None or id_of(key) in action_request.faults):
+                if is_in_namespace and (
+                    action_request.faults is None or format_id(key) in action_request.faults
+                ):
                     active.append(key)
         if not action_request.preview:
             healing = {"metadata": {"annotations": {HEAL_NOW: "now"}}}
@@ -223,7 +225,7 @@ class Actions:
             f"# kubectl annotate {key.kind.lower()} {key.name} -n {key.namespace} {HEAL_NOW}=now\n"
             for key in active
         ]
-        return Done("".join(lines) or "# no fault is active\n", tuple(map(id_of, active)))
+        return Done("".join(lines) or "# no fault is active\n", tuple(map(format_id, active)))
 
     async def _run(self, action_request: Order) -> Done:
         if action_request.scenario is None or action_request.scenario not in await asyncio.to_thread(

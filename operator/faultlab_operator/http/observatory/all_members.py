@@ -14,7 +14,7 @@ def get_member_views(services: Services, key: Key, manifest: Mapping[str, Any]) 
 
     A member that reports no status counts as reachable if its pod is ready.
     """
-    reported = services.members.statuses(key)
+    reported = services.members.get_views(key)
     names = SYSTEMS[key.kind].topology.members(manifest)
     if reported.keys() >= set(names):
         return reported

@@ -33,22 +33,22 @@ from faultlab_operator.faults.state import (
 from faultlab_operator.http.masked_scenarios import MaskedScenario, MaskedScenarios
 from faultlab_operator.http.observatory import all_members
 from faultlab_operator.loads.dashboards import find_dashboard
-from faultlab_operator.loads.pod import load_pod_name
-from faultlab_operator.loads.reconciler import page_url
+from faultlab_operator.loads.pod import get_load_pod_name
+from faultlab_operator.loads.reconciler import build_page_url
 from faultlab_operator.replay.view_model import (
-    bundle_documents,
-    drawing_of,
-    edge_documents,
-    expectation,
-    id_of,
-    intended,
-    makes_of,
-    meanings,
-    places_of,
-    speaks_of,
-    system_document,
-    unix_ms,
-    workloads_of,
+    build_bundle_documents,
+    build_edge_documents,
+    build_system_document,
+    describe_expectations,
+    describe_intended_anomalies,
+    format_expectation,
+    format_id,
+    get_drawing,
+    get_fault_effect,
+    get_key_value_protocol,
+    get_placements,
+    get_workload_names,
+    parse_unix_ms,
 )
 from faultlab_operator.scenario.collection.external_histories import seen_by
 from faultlab_operator.scenario.collection.history_merge import as_one
@@ -102,9 +102,9 @@ class LabSnapshots:
         statuses: dict[str, LoadStatus] = {}
         for obj in cache.list("LoadTest"):
             key = key_of(obj)
-            status = hub.status(key.namespace, key.name)
+            status = hub.get_status(key.namespace, key.name)
             if status is not None:
-                statuses[id_of(key)] = status
+                statuses[format_id(key)] = status
         for key, pods in self._iter_history_writers():
             merged = as_one(seen_by(hub, key.namespace, pods))
             if merged is not None:
@@ -134,16 +134,16 @@ class LabSnapshots:
         assert obj is not None  # nothing was awaited since it was listed
         views = all_members.get_member_views(self._services, key, obj)
         version = obj["metadata"].get("generation")
-        roles = self._get_cached(("places", key), version, places_of, obj)
-        drawing = self._get_cached(("drawing", key), version, drawing_of, obj)
+        roles = self._get_cached(("places", key), version, get_placements, obj)
+        drawing = self._get_cached(("drawing", key), version, get_drawing, obj)
         # These depend on the resourceVersion, because the system's status may list the serving members.
         latest = obj["metadata"].get("resourceVersion")
-        has_keys = self._get_cached(("keys", key), latest, speaks_of, obj) is not None
-        workloads = self._get_cached(("workloads", key), latest, workloads_of, obj)
+        has_keys = self._get_cached(("keys", key), latest, get_key_value_protocol, obj) is not None
+        workloads = self._get_cached(("workloads", key), latest, get_workload_names, obj)
         ready = _get_condition(obj, "Ready")
         is_ready, message = ready.get("status") == "True", ready.get("message") or ""
         return (
-            system_document(
+            build_system_document(
                 key,
                 0,
                 views,
@@ -154,7 +154,7 @@ class LabSnapshots:
                 drawing=drawing,
                 workloads=workloads,
             ),
-            *SYSTEMS[key.kind].display.live_views(id_of(key), 0, views),
+            *SYSTEMS[key.kind].display.live_views(format_id(key), 0, views),
         )
 
     def _iter_history_writers(self) -> Iterator[tuple[Key, tuple[str, ...]]]:
@@ -171,26 +171,28 @@ class LabSnapshots:
         for obj in self._services.cache.list("LoadTest"):
             key = key_of(obj)
             system_ref = obj["spec"]["system"]
-            system = id_of(Key(system_ref["kind"], key.namespace, system_ref["name"]))
-            pod = load_pod_name(key.name)
-            page = page_url(self._services.settings.locust_url, key.namespace, pod)
-            yield _build_load(id_of(key), system, (pod,), statuses.get(id_of(key)), page)
+            system = format_id(Key(system_ref["kind"], key.namespace, system_ref["name"]))
+            pod = get_load_pod_name(key.name)
+            page = build_page_url(self._services.settings.locust_url, key.namespace, pod)
+            yield _build_load(format_id(key), system, (pod,), statuses.get(format_id(key)), page)
         for key, pods in self._iter_history_writers():
             status, clients_page = statuses.get(_make_clients_load_id(key)), None
             dashboard = find_dashboard(self._services.cache, key)
-            if dashboard and (reported := self._services.loads.status(key.namespace, dashboard.hub_name)):
+            if dashboard and (reported := self._services.loads.get_status(key.namespace, dashboard.hub_name)):
                 # Outside a run, only the dashboard is followed.
                 status = status or reported
-                clients_page = page_url(self._services.settings.locust_url, key.namespace, dashboard.pod_name)
+                clients_page = build_page_url(
+                    self._services.settings.locust_url, key.namespace, dashboard.pod_name
+                )
             if status is not None:
-                yield _build_load(_make_clients_load_id(key), id_of(key), pods, status, clients_page)
+                yield _build_load(_make_clients_load_id(key), format_id(key), pods, status, clients_page)
 
     def _iter_faults(self) -> Iterator[Fault]:
         now = self._services.clock.now()
         recent_ms = now.timestamp() * 1000 - RECENT_MS
         for fault in self._fault_index.all():
             status = fault.status
-            ended_ms = unix_ms(status.heal_verified_at or status.healed_at)
+            ended_ms = parse_unix_ms(status.heal_verified_at or status.healed_at)
             if fault.spec.dry_run or (ended_ms is not None and ended_ms < recent_ms):
                 continue
             phase: FaultPhase = "waiting"
@@ -211,7 +213,7 @@ class LabSnapshots:
         recent_ms = self._services.clock.now().timestamp() * 1000 - RECENT_MS
         for obj in self._services.cache.list("Scenario"):
             version = obj["metadata"].get("resourceVersion")
-            ended_ms = unix_ms((obj.get("status") or {}).get("endedAt"))
+            ended_ms = parse_unix_ms((obj.get("status") or {}).get("endedAt"))
             if ended_ms is not None and ended_ms <= recent_ms:
                 continue
             scenario = self._get_cached(("scenario", key_of(obj)), version, _parse_scenario, obj)
@@ -237,7 +239,7 @@ class LabSnapshots:
 
 def _make_clients_load_id(system: Key) -> str:
     """Returns the load id that represents a system's own clients."""
-    return id_of(Key("Clients", system.namespace, system.name))
+    return format_id(Key("Clients", system.namespace, system.name))
 
 
 def _get_condition(obj: Object, kind: str) -> Mapping[str, Any]:
@@ -257,26 +259,30 @@ def _build_fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario
     status, kind = fault.status, fault.kind_name
     description = status.condition("Selected").message if status.is_true("Selected") else ""
     system_ref = fault.spec.selector.system if fault.spec.selector else None
-    onsets = tuple(Onset(onset.name, unix_ms(onset.began_at) or 0) for onset in status.onsets)
+    onsets = tuple(Onset(onset.name, parse_unix_ms(onset.began_at) or 0) for onset in status.onsets)
     # A triggered fault begins when it reaches its first member. An earlier time would be drawn as a second
     # band.
     armed = fault.spec.triggered and phase == "standing" and not onsets
     return Fault(
         at_ms=0,
-        id=id_of(Key(kind, fault.metadata.namespace, fault.metadata.name)),
+        id=format_id(Key(kind, fault.metadata.namespace, fault.metadata.name)),
         kind=kind,
         phase=phase,
         does=masked.masker.mask(description, "prose") if masked else "",
-        system=id_of(Key(system_ref.kind, fault.target_namespace, system_ref.name)) if system_ref else None,
+        system=format_id(Key(system_ref.kind, fault.target_namespace, system_ref.name))
+        if system_ref
+        else None,
         members=status.separated or tuple(sorted(FAULTS[kind].touches(fault) if status.conditions else ())),
-        makes=makes_of(fault),
-        edges=edge_documents(status.severed, status.degraded),
-        bundles=bundle_documents(status.severed, status.degraded),
-        began_ms=unix_ms(None if armed else status.injected_at and (status.began_at or status.injected_at)),
-        observed_ms=unix_ms(status.observed_at),
-        ends_ms=unix_ms(status.heals_at),
-        ended_ms=unix_ms(status.healed_at),
-        verified_ms=unix_ms(status.heal_verified_at),
+        makes=get_fault_effect(fault),
+        edges=build_edge_documents(status.severed, status.degraded),
+        bundles=build_bundle_documents(status.severed, status.degraded),
+        began_ms=parse_unix_ms(
+            None if armed else status.injected_at and (status.began_at or status.injected_at)
+        ),
+        observed_ms=parse_unix_ms(status.observed_at),
+        ends_ms=parse_unix_ms(status.heals_at),
+        ended_ms=parse_unix_ms(status.healed_at),
+        verified_ms=parse_unix_ms(status.heal_verified_at),
         run=fault.scenario.uid if fault.scenario else None,
         message=masked.masker.mask(status.message or "", "prose") if masked else "",
         onsets=onsets if fault.spec.triggered else None,
@@ -303,18 +309,18 @@ def _build_run(scenario: Scenario, masked: MaskedScenario) -> Run:
         title=masked.title,
         phase=status.phase or "Pending",
         phases=tuple(
-            PhaseSpan(phase.name, unix_ms(phase.started_at) or 0, unix_ms(phase.ended_at))
+            PhaseSpan(phase.name, parse_unix_ms(phase.started_at) or 0, parse_unix_ms(phase.ended_at))
             for phase in status.phases
         ),
-        began_ms=unix_ms(status.started_at),
-        ended_ms=unix_ms(status.ended_at),
+        began_ms=parse_unix_ms(status.started_at),
+        ended_ms=parse_unix_ms(status.ended_at),
         expected_ms=expected_ms(scenario.spec),
-        expects=tuple(map(expectation, expect)),
-        intended=intended(expect),
-        meanings=meanings(expect, (check.name for check in status.checks)),
+        expects=tuple(map(format_expectation, expect)),
+        intended=describe_intended_anomalies(expect),
+        meanings=describe_expectations(expect, (check.name for check in status.checks)),
         verdict=status.verdict,
         reasons=tuple(status.reasons),
         checks=tuple(CheckResult(check.name, check.result, check.message) for check in status.checks),
-        systems=tuple(id_of(key) for key in systems_of(scenario)),
+        systems=tuple(format_id(key) for key in systems_of(scenario)),
         files=dict.fromkeys(status.artifacts, 0),
     )

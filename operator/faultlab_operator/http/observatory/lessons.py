@@ -26,10 +26,10 @@ from faultlab.course.documents import LessonOutcome
 from faultlab.course.errors import CourseError
 from faultlab.course.lesson import Lesson, format_setting_value
 from faultlab.course.run import Run, Value
-from faultlab_operator.common.times import NS_PER_MS, wall_ns
+from faultlab_operator.common.times import NS_PER_MS, parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.core.keys import key_of
-from faultlab_operator.course.scenarios import for_lesson, is_run_of, manifest_of
+from faultlab_operator.course.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
 from faultlab_operator.errors import KubeError, NotFound
 from faultlab_operator.http.artifacts import is_name
 from faultlab_operator.http.observatory.actions import Actions
@@ -129,7 +129,9 @@ class CourseHandlers:
     async def start_live_run(self, request: web.Request) -> web.Response:
         self._actions.require_token(request)
         lesson, settings = await _parse_lesson_request(request)
-        manifest = await asyncio.to_thread(manifest_of, lesson.build_live_run(settings), self._get_library())
+        manifest = await asyncio.to_thread(
+            build_lesson_manifest, lesson.build_live_run(settings), self._get_library()
+        )
         uid = await self._actions.start_scenario(manifest)
         self._started[uid] = key_of(manifest)
         _trim(self._started)
@@ -141,11 +143,13 @@ class CourseHandlers:
         stored = await asyncio.to_thread(self._store.by_uid, uid) if is_name(uid) else None
         if stored is None or VERDICT_FILE not in stored.summary.files:
             return _json_response(await self._get_progress(uid, stored), status=202)
-        manifest = await asyncio.to_thread(manifest_of, lesson.build_live_run(settings), self._get_library())
+        manifest = await asyncio.to_thread(
+            build_lesson_manifest, lesson.build_live_run(settings), self._get_library()
+        )
         if not await asyncio.to_thread(lambda: is_run_of(read_record(stored.path), manifest)):
             raise CourseError(f"that is not a run of {lesson.name} with these settings")
         run = await self._build_in_child("faultlab_operator.course.stored", str(stored.path))
-        run = for_lesson(run, lesson, settings)
+        run = adapt_to_lesson(run, lesson, settings)
         return _json_response(Played(run, play.outcome(lesson, run)))
 
     async def compare_runs(self, request: web.Request) -> web.Response:
@@ -185,7 +189,7 @@ class CourseHandlers:
         phase = status.get("phase") or "Pending"
         if summary is None:
             return Progress(phase)
-        elapsed_ms = (time.time_ns() - wall_ns(summary.started_at)) // NS_PER_MS
+        elapsed_ms = (time.time_ns() - parse_wall_ns(summary.started_at)) // NS_PER_MS
         return Progress(phase, max(elapsed_ms, 0), summary.expected_ms)
 
     async def _build_in_child(self, *command: str) -> Run:

@@ -5,12 +5,12 @@ They could read the key from which the token is derived there anyway.
 
 from faultlab.contract.observatory import derive_page_token
 from faultlab_operator.core import Cache, Settings
-from faultlab_operator.kube.agent_key import SECRET, usable_key
+from faultlab_operator.kube.agent_key import SECRET, extract_agent_key
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.connection import Connection
+from faultlab_operator.kube.connection import KubeConnection
 
 
-async def build_page_link(connection: Connection, settings: Settings) -> str:
+async def build_page_link(connection: KubeConnection, settings: Settings) -> str:
     """Returns the web UI's URL with its token. Raises KubeError or SecretUnusable.
 
     Without `pages_url`, the URL is the local one that `kubectl port-forward` provides.
@@ -18,4 +18,4 @@ async def build_page_link(connection: Connection, settings: Settings) -> str:
     async with KubeClient(connection, Cache()) as kube:
         secret = await kube.get("Secret", settings.namespace, SECRET)
     page = settings.pages_url or f"http://localhost:{settings.http_port}"
-    return f"{page}/#token={derive_page_token(usable_key(secret, settings.namespace))}"
+    return f"{page}/#token={derive_page_token(extract_agent_key(secret, settings.namespace))}"

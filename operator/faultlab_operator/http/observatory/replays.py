@@ -11,7 +11,7 @@ from aiohttp import web
 from faultlab.contract.observatory import Difference, Differences
 from faultlab_operator.http.artifacts import is_name
 from faultlab_operator.http.observatory.child import TIMEOUT_S, ChildFailed, run_module
-from faultlab_operator.replay.proofs import proofs
+from faultlab_operator.replay.proofs import read_proofs
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import RUN_FILE, read_verdict
 from faultlab_operator.runs.store import RunStore, StoredRun
@@ -44,7 +44,7 @@ class ReplayHandlers:
     async def get_proofs(self, request: web.Request) -> web.Response:
         run = await self._find(request.match_info["uid"])
         try:
-            run_proofs = await asyncio.to_thread(proofs, run.path)
+            run_proofs = await asyncio.to_thread(read_proofs, run.path)
         except RecordError as error:
             raise web.HTTPUnprocessableEntity(text=f"the run cannot be read: {error}\n") from error
         return web.Response(body=msgspec.json.encode(run_proofs), content_type="application/json")

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection
 
 from faultlab.contract.observatory import Run
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.replay.view_model import with_lesson
+from faultlab_operator.replay.view_model import add_verdict
 from faultlab_operator.runs.record import read_verdict
 from faultlab_operator.runs.store import RunStore
 
@@ -33,7 +33,7 @@ class VerdictCache:
             return run
         cached = self._completed.get(run.id)
         if cached is None or cached[0] is not run:
-            cached = self._completed[run.id] = run, with_lesson(run, verdict)
+            cached = self._completed[run.id] = run, add_verdict(run, verdict)
         return cached[1]
 
     def keep_only(self, ids: Collection[str]) -> None:

@@ -19,8 +19,8 @@ from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.observatory.journal import RETENTION_MS, Journal
 from faultlab_operator.http.observatory.lab_snapshot import LabDocument, LabSnapshots
 from faultlab_operator.http.observatory.verdicts import VerdictCache
-from faultlab_operator.replay.throughput import Throughput, tick_before
-from faultlab_operator.replay.view_model import id_of, replica_counts, unix_ms
+from faultlab_operator.replay.throughput import Throughput, get_last_tick_end
+from faultlab_operator.replay.view_model import format_id, parse_unix_ms, pick_replica_fields
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -52,7 +52,7 @@ class LabWatcher:
         self._journaled: dict[tuple[type, str], LabDocument] = {}
         self._throughputs: dict[str, Throughput] = {}
         self._logs: dict[tuple[str, str], LogEnds] = {}
-        self._ticked_ms = tick_before(self._now_ms())
+        self._ticked_ms = get_last_tick_end(self._now_ms())
         self._logs_checked_ms = 0
         self._listening: dict[Key, Callable[[], None]] = {}
         self.alarms: Counter[str] = Counter()
@@ -132,14 +132,14 @@ class LabWatcher:
     def _update_subscriptions(self, systems: frozenset[Key]) -> None:
         """Subscribes to the member events of exactly these systems."""
         for key in systems - self._listening.keys():
-            handler = functools.partial(self._on_member_event, id_of(key))
+            handler = functools.partial(self._on_member_event, format_id(key))
             self._listening[key] = self._services.members.subscribe(key, handler)
         for key in self._listening.keys() - systems:
             self._listening.pop(key)()
-            self.alarms.pop(id_of(key), None)
+            self.alarms.pop(format_id(key), None)
 
     def _on_member_event(self, system: str, event: MemberEvent) -> None:
-        now_ms, at_ms = self._now_ms(), unix_ms(event.wall_time) or 0
+        now_ms, at_ms = self._now_ms(), parse_unix_ms(event.wall_time) or 0
         if event.weight == "checkpoint" or at_ms < now_ms - RETENTION_MS:
             return
         self.alarms[system] += event.weight == "alarm"
@@ -171,16 +171,16 @@ class LabWatcher:
             for load, status in statuses.items()
             if status.phase in _RUNNING_PHASES
         }
-        last_tick_ms = tick_before(now_ms)
+        last_tick_ms = get_last_tick_end(now_ms)
         self._ticked_ms = max(self._ticked_ms, last_tick_ms - 2 * TICK_TIMEOUT_MS)
         while self._ticked_ms < last_tick_ms:
             end_ms = self._ticked_ms + TICK_MS
             if end_ms > now_ms - TICK_TIMEOUT_MS and not all(
-                throughput.knows(end_ms) for throughput in running.values()
+                throughput.has_data_until(end_ms) for throughput in running.values()
             ):
                 break
             self._ticked_ms = end_ms
-            loads = {load: throughput.slice(end_ms) for load, throughput in running.items()}
+            loads = {load: throughput.take_slice(end_ms) for load, throughput in running.items()}
             if loads:
                 self._journal.add(Tick(end_ms, loads=loads), now_ms)
         if last_tick_ms > self._logs_checked_ms:
@@ -194,12 +194,12 @@ class LabWatcher:
         moved: dict[str, dict[str, LogEnds]] = {}
         current: dict[tuple[str, str], LogEnds] = {}
         for key in self._snapshots.iter_system_keys():
-            for name, view in self._services.members.statuses(key).items():
+            for name, view in self._services.members.get_views(key).items():
                 ends = get_log_ends(view.status)
                 if ends != _NO_LOG:
-                    current[id_of(key), name] = ends
-                    if self._logs.get((id_of(key), name)) != ends:
-                        moved.setdefault(id_of(key), {})[name] = ends
+                    current[format_id(key), name] = ends
+                    if self._logs.get((format_id(key), name)) != ends:
+                        moved.setdefault(format_id(key), {})[name] = ends
         self._logs = current
         return moved
 
@@ -215,9 +215,9 @@ class LabWatcher:
             for key in targets:
                 hub = self._services
                 self._fast_polling.enter_context(
-                    hub.loads.hurried(key.namespace, key.name)
+                    hub.loads.fast_polling(key.namespace, key.name)
                     if key.kind == "LoadTest"
-                    else hub.members.hurried(key)
+                    else hub.members.fast_polling(key)
                 )
 
     def _now_ms(self) -> int:
@@ -231,5 +231,5 @@ def get_log_ends(status: MemberStatus | None) -> LogEnds:
         committed=getattr(status, "commit_index", None),
         applied=getattr(status, "applied_index", None),
         snapshot=getattr(status, "snapshot_index", None) or None,
-        **replica_counts(getattr(status, "shows", {})),
+        **pick_replica_fields(getattr(status, "shows", {})),
     )

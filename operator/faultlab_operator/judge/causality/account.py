@@ -8,7 +8,7 @@ from typing import Final
 
 from faultlab.contract.clocks import host_labels
 from faultlab.contract.run import TableRecord
-from faultlab_operator.common.formatting import format_count, format_duration, names
+from faultlab_operator.common.formatting import format_count, format_duration, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.causality.order import Inversion, Order, Stamped
 from faultlab_operator.judge.leadership import is_election
@@ -110,7 +110,7 @@ def _orders(shown: Lettered) -> TableRecord:
         for (a, first), (b, second) in combinations(shown, 2)
         if first.clocks.concurrent_with(second.clocks)
     ]
-    caveat = f", but it does not show that {names(concurrent[0])} are concurrent" if concurrent else ""
+    caveat = f", but it does not show that {join_names(concurrent[0])} are concurrent" if concurrent else ""
     unordered = _grouped(concurrent, lambda first, others: f"{first} with {others}")
     rows = (
         ("wall clock", " ".join(letter for letter, _ in shown), _judged(shown, caveat)),
@@ -141,7 +141,7 @@ def _grouped(pairs: Sequence[tuple[str, str]], words: Callable[[str, str], str])
     partners: dict[str, list[str]] = {}
     for first, second in pairs:
         partners.setdefault(first, []).append(second)
-    return "; ".join(words(first, names(others)) for first, others in partners.items())
+    return "; ".join(words(first, join_names(others)) for first, others in partners.items())
 
 
 def _chains(causal: Lettered) -> list[list[str]]:

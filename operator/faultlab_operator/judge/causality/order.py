@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from faultlab.contract.clocks import Stamp
 from faultlab.contract.run import RunEvent
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 
 
 class Stamped(NamedTuple):
@@ -37,7 +37,7 @@ class Order:
 
     def __init__(self, events: Iterable[RunEvent]) -> None:
         self.events = [
-            Stamped(event, event.clocks, wall_ns(event.clocks.wall_time))
+            Stamped(event, event.clocks, parse_wall_ns(event.clocks.wall_time))
             for event in events
             if event.clocks is not None and event.weight != "checkpoint"
         ]

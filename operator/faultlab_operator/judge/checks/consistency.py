@@ -96,7 +96,7 @@ def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None,
         _short_message(outcome),
         evidence if outcome.window else None,
         damage=_damage(outcome, counted_reads) if result == "fail" else None,
-        figures=_figures(outcome, len(counted_reads)) if result != "unknown" else (),
+        figures=_build_figures(outcome, len(counted_reads)) if result != "unknown" else (),
     )
 
 
@@ -114,7 +114,7 @@ def _short_message(found: ConsistencyResult) -> str:
     return f"{found.anomaly}: {culprit}, which closes {cycle}"
 
 
-def _figures(found: ConsistencyResult, counted_reads: int) -> tuple[Figure, ...]:
+def _build_figures(found: ConsistencyResult, counted_reads: int) -> tuple[Figure, ...]:
     if found.consistency == "eventual":
         return (Figure("keysDiverged", "Keys that differ in the end", found.diverged_keys, harm=True),)
     # The count is a lower bound, so a zero beside a violation would mislead.

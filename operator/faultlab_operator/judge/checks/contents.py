@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.judge.checks.isolation import ISOLATION
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 from faultlab_operator.judge.checks.of_systems import INCOMPLETE
@@ -96,7 +96,7 @@ _FITTING: Final[dict[str, Collection[str]]] = {
 def misfit(name: str, workload: str | None) -> str:
     """Returns why a load with this `workload` cannot decide the check, or an empty string if it can."""
     if workload is None:
-        needed = names(CONTENT_CHECKS[name].by.workloads) if name in CONTENT_CHECKS else ""
+        needed = join_names(CONTENT_CHECKS[name].by.workloads) if name in CONTENT_CHECKS else ""
         return needed and f"{name} is for your own client, and its workloads {needed}"
     if workload in _FITTING.get(name, CLIENT_WORKLOADS):
         return ""

@@ -18,7 +18,7 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.linearizability import as_evidence
@@ -28,7 +28,7 @@ from faultlab_operator.judge.lost_writes.key_types import StaleRead, end_of
 from faultlab_operator.judge.lost_writes.losses import Losses
 from faultlab_operator.judge.own_client.ending import explain_rejected_reads
 from faultlab_operator.judge.own_client.workloads import COLLECTIONS
-from faultlab_operator.systems.damage import counted_damage, onsets
+from faultlab_operator.systems.damage import counted_damage, sample_onsets
 
 NOT_SEEN_AGAIN: Final = "notSeenAgain"
 """The key in the evidence of a pass for the number of writes that may or may not have been lost."""
@@ -61,7 +61,7 @@ class DurabilityChecks:
         if not self.lost.total and (reason := self._why_unknown(durability)):
             return CheckRecord(name, "unknown", durability.judged, elapsed_ms, reason)
         message = "the last reads show every acknowledged write, or what was written later"
-        figures = self.lost.figures(compute_totals(self.run.operations).last_end_ns)
+        figures = self.lost.to_figures(compute_totals(self.run.operations).last_end_ns)
         record = CheckRecord(name, "pass", durability.judged, elapsed_ms, message, figures=figures)
         if self.lost.total:
             evidence, damage = self._evidence(durability), self.lost.damage()
@@ -91,7 +91,7 @@ class DurabilityChecks:
         """Returns why the check for lost writes is undecided, or an empty string if it is decided."""
         if self.run.rivals:
             return (
-                f"{names(self.run.rivals)} each claimed to be the leader during the final reads, so "
+                f"{join_names(self.run.rivals)} each claimed to be the leader during the final reads, so "
                 "nobody can tell whose data will survive: set a longer settle"
             )
         if kept.undecided:
@@ -107,10 +107,12 @@ class DurabilityChecks:
             return f"{_missed(kept.covered)}, so it was either lost or the read was stale: {advice}"
         untested = [name for name, point in self.run.moments.items() if point not in kept.tested]
         if untested and self.run.record.workload in COLLECTIONS:
-            return f"a loss could not have shown: the store held nothing during {names(untested)}: {advice}"
+            return (
+                f"a loss could not have shown: the store held nothing during {join_names(untested)}: {advice}"
+            )
         if untested:
             return (
-                f"a loss could not have shown: no write from before {names(untested)} was read afterwards "
+                f"a loss could not have shown: no write from before {join_names(untested)} was read afterwards "
                 f"before another replaced it: {advice}"
             )
         return ""
@@ -205,7 +207,9 @@ def _describe_divergence(record: CheckRecord, skipped: Mapping[str, Sequence[Ope
         clauses.append(f"{member} is missing {count} that another member has")
         by_index.update((write.index, write) for write in member_writes)
     writes = sorted(by_index.values(), key=end_of)
-    damage = Damage(len(writes), "count", names(clauses), onsets(write.completed for write in writes))
+    damage = Damage(
+        len(writes), "count", join_names(clauses), sample_onsets(write.completed for write in writes)
+    )
     subject = "It" if len(skipped) == 1 else "Each"
     message = f"{damage.clause}: {_span(writes)}. {subject} has later writes, and has stopped catching up"
     evidence = {
@@ -240,19 +244,23 @@ def _missed(covered: Sequence[Covered]) -> str:
     read = covered[0].read
     others = f" (likewise {format_count(len(covered) - 1, 'other')})" if len(covered) > 1 else ""
     return (
-        f"a read of {read.key} at {seconds(read.start)} missed an acknowledged write that was overwritten "
+        f"a read of {read.key} at {format_history_time(read.start)} missed an acknowledged write that was overwritten "
         f"before anybody saw it again{others}"
     )
 
 
 def _span(gone: Sequence[Operation]) -> str:
     first, last = (write.completed or write.start for write in (gone[0], gone[-1]))
-    return f"from {seconds(first)} to {seconds(last)}" if len(gone) > 1 else f"the one at {seconds(first)}"
+    return (
+        f"from {format_history_time(first)} to {format_history_time(last)}"
+        if len(gone) > 1
+        else f"the one at {format_history_time(first)}"
+    )
 
 
 def _stale(reads: Staleness) -> str:
     read = reads.first[0].read
     return (
         f"{format_count(reads.stale, 'read')} returned a value out of date by up to {format_duration(reads.worst_ns)}; "
-        f"the first read {read.key} at {seconds(read.start)}, from {read.last_member}"
+        f"the first read {read.key} at {format_history_time(read.start)}, from {read.last_member}"
     )

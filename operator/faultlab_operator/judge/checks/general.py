@@ -9,8 +9,8 @@ import msgspec
 from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import format_duration, in_term, milliseconds
-from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, wall_ns
+from faultlab_operator.common.formatting import format_duration, format_milliseconds, format_term_suffix
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Measure, Window
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
 from faultlab_operator.judge.checks.consistency import run_consistency_check
@@ -37,7 +37,7 @@ from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, OfHistory
-from faultlab_operator.systems.damage import counted_damage, onsets
+from faultlab_operator.systems.damage import counted_damage, sample_onsets
 
 MIN_ELECTION_DELAY_NS: Final = 300 * NS_PER_MS
 """A heartbeat that the machine delays by this much can start an election."""
@@ -144,7 +144,7 @@ def _leader_changed(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
     later = elections.since(injected_ns)
     others = [event for event in later if event.subject != before]
     if others:
-        message = f"{others[0].subject} took over from {before}{in_term(others[0].term)}"
+        message = f"{others[0].subject} took over from {before}{format_term_suffix(others[0].term)}"
         return CheckRecord("leaderChanged", "pass", len(later), 0.0, message)
     if (aimed_at := _deposed_target(findings.measured.record, before)) is not None:
         message = f"the fault hit {aimed_at}, but {before} had taken over just before it: run it again"
@@ -159,7 +159,7 @@ def _deposed_target(record: RunRecord, leader: str) -> str | None:
     A busy machine can cause an election between the choice of a fault's targets and its injection.
     """
     first = min(
-        (fault for fault in record.faults if fault.onset), key=lambda fault: wall_ns(fault.onset or "")
+        (fault for fault in record.faults if fault.onset), key=lambda fault: parse_wall_ns(fault.onset or "")
     )
     targets = first.cut_off or first.pods or ()
     return first.leader if first.leader in targets and leader not in targets else None
@@ -175,7 +175,7 @@ def _leader_unchanged(entry: ExpectEntry, findings: Findings) -> CheckRecord:
     if not later:
         message = f"{before} led all the time"
         return CheckRecord("leaderUnchanged", "pass", 0, 0.0, message, figures=figures)
-    message = f"{later[0].subject} was elected{in_term(later[0].term)} after the fault began"
+    message = f"{later[0].subject} was elected{format_term_suffix(later[0].term)} after the fault began"
     times_ns = (event.time_ns for event in later)
     damage = counted_damage(len(later), "new election was needed", "new elections were needed", times_ns)
     failed = CheckRecord("leaderUnchanged", "fail", len(later), 0.0, message, damage=damage, figures=figures)
@@ -197,16 +197,18 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
         limit = Duration(entry.at_most or "")
     except ValueError as error:
         raise SpecError(f"expect {name} needs atMost: {error}") from error
-    expected = f"at most {milliseconds(limit.ms)} expected"
+    expected = f"at most {format_milliseconds(limit.ms)} expected"
     if measure.longer_than_ms is not None and measure.longer_than_ms > limit.ms:
         damage = _too_long(f"{prefix} longer than", measure.longer_than_ms, measure)
         return CheckRecord(name, "fail", 0, 0.0, f"{measure.reason}; {expected}", damage=damage)
     if measure.at_most_ms is not None and measure.at_most_ms <= limit.ms:
-        message = f"{milliseconds(measure.at_most_ms)} or less, measured from sparse writes; {expected}"
+        message = (
+            f"{format_milliseconds(measure.at_most_ms)} or less, measured from sparse writes; {expected}"
+        )
         return CheckRecord(name, "pass", 0, 0.0, message)
     if measure.ms is not None:
         length_ms, damage = measure.ms, _too_long(prefix, measure.ms, measure)
-        message = f"{milliseconds(length_ms)}, {measure.reason}; {expected}"
+        message = f"{format_milliseconds(length_ms)}, {measure.reason}; {expected}"
         if length_ms <= limit.ms:
             return CheckRecord(name, "pass", 0, 0.0, message, held=damage.clause)
     elif measure.at_least_ms is not None:
@@ -230,7 +232,7 @@ def _too_long(words: str, length_ms: float, measure: Measure) -> Damage:
         length_ms,
         "ms",
         f"{words} {format_duration(round(length_ms * NS_PER_MS))}",
-        onsets([measure.fault_ns]),
+        sample_onsets([measure.fault_ns]),
     )
 
 
@@ -239,7 +241,7 @@ def own_checks() -> dict[str, Check[Expected]]:
     checks: dict[str, Check[Expected]] = {}
     for system in SYSTEMS.values():
         for name, check in system.checks.decided_by(OfHistory).items():
-            checks[name] = check.decided(Expected(partial(_own_check, name), safety=True))
+            checks[name] = check.with_decider(Expected(partial(_own_check, name), safety=True))
     return checks
 
 
@@ -302,7 +304,7 @@ _DECLARED: Final = (
         anomaly="leaderDisrupted",
         by=Expected(_leader_unchanged),
     ),
-    *(check.decided(Expected(_at_most)) for check in MEASURES.values()),
+    *(check.with_decider(Expected(_at_most)) for check in MEASURES.values()),
     _model("sequential", "all clients saw one order", "no single order explains what clients saw"),
     _model("causalConvergence", "all clients saw one causal order", "clients saw no common causal order"),
     _model("causalMemory", "each client kept to one causal order", "a client kept to no causal order"),
@@ -315,10 +317,16 @@ _DECLARED: Final = (
     _model("eventual", "all members ended with the same data", "members ended with different data"),
     _model("readAtomic", "transactions were seen whole", "a transaction was missed or seen in part"),
     _model("readCommitted", "only committed data was read", "a read contradicts the order of commits"),
-    *(check.decided(Expected(partial(_at_level, name), safety=True)) for name, check in LEVEL_CHECKS.items()),
-    *(check.decided(Expected(partial(_isolated, name), safety=True)) for name, check in ISOLATION.items()),
     *(
-        check.decided(Expected(partial(_of_contents, name), safety=True))
+        check.with_decider(Expected(partial(_at_level, name), safety=True))
+        for name, check in LEVEL_CHECKS.items()
+    ),
+    *(
+        check.with_decider(Expected(partial(_isolated, name), safety=True))
+        for name, check in ISOLATION.items()
+    ),
+    *(
+        check.with_decider(Expected(partial(_of_contents, name), safety=True))
         for name, check in CONTENT_CHECKS.items()
     ),
     Check(
@@ -330,11 +338,11 @@ _DECLARED: Final = (
         by=Expected(lambda _, findings: findings.orders.check()),
     ),
     *own_checks().values(),
-    *(check.decided(Expected(_figure)) for check in (*FIGURES.values(), *STEADY.values())),
-    *(check.decided(Expected(_of_pods)) for check in OF_PODS.values()),
-    AMPLIFICATION.decided(Expected(_amplification)),
-    NO_LEAKS.decided(Expected(_check_leaks)),
-    AUDIT.decided(Expected(lambda _, findings: all_audits(findings.audits), safety=True)),
+    *(check.with_decider(Expected(_figure)) for check in (*FIGURES.values(), *STEADY.values())),
+    *(check.with_decider(Expected(_of_pods)) for check in OF_PODS.values()),
+    AMPLIFICATION.with_decider(Expected(_amplification)),
+    NO_LEAKS.with_decider(Expected(_check_leaks)),
+    AUDIT.with_decider(Expected(lambda _, findings: all_audits(findings.audits), safety=True)),
 )
 CHECKS: Final[Mapping[str, Check[Expected]]] = {check.name: check for check in _DECLARED}
 """The checks that run if a scenario expects them, by name."""

@@ -15,13 +15,13 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.load import ABORTS, ENTRY_DOLLARS, LIST_APPEND, Pattern, is_long_fork
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import dollars, seconds
+from faultlab_operator.common.formatting import format_dollars, format_history_time
 from faultlab_operator.judge.checks.of_systems import INCOMPLETE
 from faultlab_operator.judge.checks.outcomes import as_record
 from faultlab_operator.judge.linearizability import as_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.systems.checks import Check, CheckOutcome, Violation
-from faultlab_operator.systems.damage import counted_damage, onsets
+from faultlab_operator.systems.damage import counted_damage, sample_onsets
 
 NO_OVERLAP: Final = (
     "no transactions overlapped as an anomaly needs: raise transactions.pause, or lower keys.count"
@@ -109,12 +109,12 @@ def _lost_updates(groups: Sequence[Group]) -> CheckOutcome:
         return CheckOutcome(at_risk(groups, writers=2), figures=figures)
     first, second, *_ = clashes[0]
     message = (
-        f"at {seconds(second.start)} two deposits both read a balance of "
-        f"{dollars(len(_steps(first, 'r')[0]) * ENTRY_DOLLARS)} in {first.key}, each wrote it back with "
-        f"{dollars(ENTRY_DOLLARS)} more, and both committed"
+        f"at {format_history_time(second.start)} two deposits both read a balance of "
+        f"{format_dollars(len(_steps(first, 'r')[0]) * ENTRY_DOLLARS)} in {first.key}, each wrote it back with "
+        f"{format_dollars(ENTRY_DOLLARS)} more, and both committed"
     )
-    clause = f"{dollars(amount)} vanished when deposits overwrote each other"
-    damage = Damage(amount, "dollars", clause, onsets(deposit.start for deposit in lost))
+    clause = f"{format_dollars(amount)} vanished when deposits overwrote each other"
+    damage = Damage(amount, "dollars", clause, sample_onsets(deposit.start for deposit in lost))
     return CheckOutcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
 
 
@@ -134,8 +134,8 @@ def _read_skews(groups: Sequence[Group]) -> CheckOutcome:
     halves = {*debits[len(credited) :], *credited[len(debits) :]}
     transfers = (op for op in chain.from_iterable(groups) if halves.intersection(_steps(op, "append")))
     message = (
-        f"at {seconds(audit.start)} an audit of {audit.key} found {dollars(len(debits) * ENTRY_DOLLARS)} "
-        f"taken from one account, and {dollars(len(credited) * ENTRY_DOLLARS)} paid into the other"
+        f"at {format_history_time(audit.start)} an audit of {audit.key} found {format_dollars(len(debits) * ENTRY_DOLLARS)} "
+        f"taken from one account, and {format_dollars(len(credited) * ENTRY_DOLLARS)} paid into the other"
     )
     saw = "saw a transfer half done"
     damage = counted_damage(len(skewed), f"audit {saw}", f"audits {saw}", (op.start for op in skewed))
@@ -154,7 +154,7 @@ def _write_skews(groups: Sequence[Group]) -> CheckOutcome:
         return CheckOutcome(at_risk(groups, writers=2), figures=figures)
     first, second = shifts[0]
     message = (
-        f"at {seconds(second.start)} Alice and Bob each read that the other was on call in {first.key}, "
+        f"at {format_history_time(second.start)} Alice and Bob each read that the other was on call in {first.key}, "
         "each went off call, and both committed"
     )
     clause = "left without a doctor on call"
@@ -186,7 +186,7 @@ def _long_forks(groups: Sequence[Group]) -> CheckOutcome:
         return CheckOutcome(checked, figures=figures)
     first, second = (op for op in forks[0] if not op.is_write)
     message = (
-        f"at {seconds(second.start)} a reader at {first.last_member} saw one commit without another, and a "
+        f"at {format_history_time(second.start)} a reader at {first.last_member} saw one commit without another, and a "
         f"reader at {second.last_member} saw the other without the one"
     )
     clause = "of snapshots disagreed on the order of two commits"

@@ -11,7 +11,7 @@ from faultlab_operator.judge.invariants import system_runs
 from faultlab_operator.judge.linearizability import MAX_EVIDENCE, as_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.windows import FaultWindow
-from faultlab_operator.systems.checks import OfHistory, outcome_of
+from faultlab_operator.systems.checks import OfHistory, to_check_outcome
 
 INCOMPLETE = "operations may be missing from the history, so it proves nothing"
 
@@ -31,7 +31,7 @@ def run_system_check(
         if check is None or run.record.under_load not in ("", system_name):
             continue
         started = time.perf_counter()
-        outcome = outcome_of(check.by.run(system_run))
+        outcome = to_check_outcome(check.by.run(system_run))
         elapsed_ms = (time.perf_counter() - started) * 1000
         proof = outcome.violation.proof if outcome.violation else ()
         operations = [as_evidence(step) for step in proof[:MAX_EVIDENCE] if isinstance(step, Operation)]

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window, invoked_within
 from faultlab_operator.judge.diagnosis.new_errors import Timeline, find_last_error, find_new_errors
 from faultlab_operator.judge.diagnosis.records import LogRecord, read_records
@@ -104,9 +104,9 @@ def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> Timeline | No
     record, operations = run.record, run.operations
     if record.load_started_at is None or not operations:
         return None
-    zero_ns = wall_ns(record.load_started_at)
+    zero_ns = parse_wall_ns(record.load_started_at)
     load_ns, end_ns = zero_ns + operations[0].start, zero_ns + operations[-1].start
-    onsets = [wall_ns(fault.onset) for fault in record.faults if fault.onset]
+    onsets = [parse_wall_ns(fault.onset) for fault in record.faults if fault.onset]
     if (change_ns := first_system_change_ns(record)) is not None:
         onsets.append(zero_ns + change_ns)
     if not onsets:
@@ -118,7 +118,7 @@ def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> Timeline | No
             if operation.outcome != "ok":
                 harmful_ns = max(onset for onset in onsets if onset <= zero_ns + operation.start)
                 break
-    if heals := [wall_ns(fault.healed_at) for fault in record.faults if fault.healed_at]:
+    if heals := [parse_wall_ns(fault.healed_at) for fault in record.faults if fault.healed_at]:
         settled_ns = max(heals) + max(MIN_SETTLING_NS, (end_ns - max(heals)) // 2)
     return Timeline(load_ns, min(onsets), harmful_ns, settled_ns)
 
@@ -170,7 +170,7 @@ def _pick_response(
     """Returns the latest response, except for the kinds of failure that also occurred before the faults."""
     if not responses or run.record.load_started_at is None:
         return None
-    baseline = Window(0, timeline.onset_ns - wall_ns(run.record.load_started_at))
+    baseline = Window(0, timeline.onset_ns - parse_wall_ns(run.record.load_started_at))
     known = {
         (operation.key, operation.error)
         for operation in invoked_within(run.operations, baseline)

@@ -6,7 +6,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import seconds
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import FIGURES, Period, Unmeasurable
@@ -71,7 +71,11 @@ class FigureChecks:
         value, text = FIGURES[figure].by.take(
             Period(start_ns, end_ns, self._run.operations, self._run.events)
         )
-        self._sentences.append(Sentence(end_ns, f"From {seconds(start_ns)} to {seconds(end_ns)}, {text}."))
+        self._sentences.append(
+            Sentence(
+                end_ns, f"From {format_history_time(start_ns)} to {format_history_time(end_ns)}, {text}."
+            )
+        )
         return value, text
 
 

@@ -131,7 +131,7 @@ def _cpu_per_write(period: Period) -> tuple[float, str]:
 
 def _of_operations(name: str, take: Callable[[Period], tuple[float, str]]) -> Check[OverPeriod]:
     """Returns the steady-state check of this name, decided from the operations of a store."""
-    return STEADY[name].decided(OverPeriod(take))
+    return STEADY[name].with_decider(OverPeriod(take))
 
 
 _DECLARED: Final = (

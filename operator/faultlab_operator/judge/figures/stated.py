@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from faultlab.contract.lesson import Damage, Figure, Unit
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import quantity
+from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.runs.record import RunRecord
-from faultlab_operator.systems.damage import onsets
+from faultlab_operator.systems.damage import sample_onsets
 
 _ORDINALS: Final = ("first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth")
 
@@ -51,7 +51,7 @@ class Stated(NamedTuple):
     def clause(self) -> str:
         """A clause such as `31% of requests failed during the fault`."""
         wording = _WORDS[self.check]
-        value = quantity(self.value, wording.unit).removesuffix("/s")
+        value = format_quantity(self.value, wording.unit).removesuffix("/s")
         text = wording.clause.format(
             value=value, requests="requests" if self.run.of_requests else "operations"
         )
@@ -79,7 +79,7 @@ class Stated(NamedTuple):
         if record.result == "unknown":
             return record
         clause = f"{self.clause}, but {but}" if but else self.clause
-        damage = Damage(self.value, _WORDS[self.check].unit, clause, onsets(onsets_ns))
+        damage = Damage(self.value, _WORDS[self.check].unit, clause, sample_onsets(onsets_ns))
         return replace(record, damage=damage, figures=self.figures)
 
     @property

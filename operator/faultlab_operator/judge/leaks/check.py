@@ -12,9 +12,9 @@ from typing import Final
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab.history.table import select_started_between
-from faultlab_operator.common.formatting import format_count, format_duration, names, quantity
-from faultlab_operator.common.times import NS_PER_S, wall_ns
-from faultlab_operator.common.workloads import few
+from faultlab_operator.common.formatting import format_count, format_duration, format_quantity, join_names
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.leaks.growth import LEVEL_SAMPLES, TREND_SAMPLES, Growth, UsageComparison
@@ -38,12 +38,12 @@ def check_leaks(entry: ExpectEntry, run: RecordedRun, starvation: Starvation) ->
         return _unknown("the run ended before the system could settle")
     comparison = UsageComparison(usage, entry, run.record.scenario_spec.load.users)
     if entry.of and not comparison.containers:
-        workloads = few(sorted({container.workload for container in usage.containers.values()}))
+        workloads = abbreviate_names(sorted({container.workload for container in usage.containers.values()}))
         return _unknown(
             f"no workload, pod or container is named {entry.of}: write one of {', '.join(workloads)}"
         )
 
-    zero_ns = wall_ns(run.record.load_started_at)
+    zero_ns = parse_wall_ns(run.record.load_started_at)
     final_period = Window(usage.end_ns - zero_ns - FINAL_PERIOD_NS, usage.end_ns - zero_ns)
     problems = ["the run had too many containers to record all"] if usage.truncated else []
     leaks: list[Growth] = []
@@ -140,11 +140,11 @@ def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns:
             figures.append(Figure(f"{resource.value}Leaked", label, total, resource.unit, harm=True))
     onsets_ns = tuple(sorted(_find_onset_ns(leak) - zero_ns for leak in leaks))
     waited = format_duration(comparison.end_ns - comparison.healed_ns)
-    workloads = few(sorted({leak.container.workload for leak in leaks}))
-    clause = f"{names(workloads)} did not release {names(sorted({leak.resource.label for leak in leaks}))}"
+    workloads = abbreviate_names(sorted({leak.container.workload for leak in leaks}))
+    clause = f"{join_names(workloads)} did not release {join_names(sorted({leak.resource.label for leak in leaks}))}"
     changes: defaultdict[str, list[str]] = defaultdict(list)
     for leak in leaks:
-        limit = quantity(leak.before + leak.tolerance, leak.resource.unit)
+        limit = format_quantity(leak.before + leak.tolerance, leak.resource.unit)
         changes[leak.container.label].append(f"{leak.resource.label} {_format_change(leak)} (limit {limit})")
     details = [f"{label}: {', '.join(clauses)}" for label, clauses in changes.items()]
     message = f"{waited} after the heal, {_join(details)}"
@@ -172,7 +172,7 @@ def _report_survivors(comparison: UsageComparison) -> CheckRecord:
         return _unknown("no container ran from before the fault until the end, and a restart hides a leak")
     held = f"resource usage returned to its level in {format_count(survivors, 'container')}"
     if killed:
-        held += f" (not counting {names(few(killed))}, which a fault ended)"
+        held += f" (not counting {join_names(abbreviate_names(killed))}, which a fault ended)"
     return CheckRecord(NO_LEAKS.name, "pass", 0, 0.0, held, held=held)
 
 
@@ -182,7 +182,7 @@ def _describe(growth: Growth) -> str:
 
 def _format_change(growth: Growth) -> str:
     unit = growth.resource.unit
-    return f"rose from {quantity(growth.before, unit)} to {quantity(growth.after, unit)}"
+    return f"rose from {format_quantity(growth.before, unit)} to {format_quantity(growth.after, unit)}"
 
 
 def _join(clauses: Sequence[str]) -> str:

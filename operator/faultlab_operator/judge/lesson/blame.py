@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.formatting import format_count, names
+from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 
@@ -87,7 +87,7 @@ def describe_nemesis(faults: Sequence[FaultRecord]) -> str:
     """Returns a sentence such as `The nemesis drew 3 faults: 2 kills and 1 network partition.`"""
     kinds = Counter(fault.action or re.sub("(?<=.)([A-Z])", r" \1", fault.kind).lower() for fault in faults)
     counts = [format_count(count, kind) for kind, count in kinds.most_common()]
-    return f"The nemesis drew {format_count(len(faults), 'fault')}: {names(counts)}."
+    return f"The nemesis drew {format_count(len(faults), 'fault')}: {join_names(counts)}."
 
 
 def _shares(damages: Sequence[Damage], faults: Sequence[Suspect]) -> dict[tuple[Suspect, ...], float]:

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from faultlab.contract.lesson import Tone
 from faultlab.contract.run import CheckRecord, Verdict
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.judge.declared import declaration
 from faultlab_operator.judge.steady.catalog import AUDIT
 
@@ -91,7 +91,7 @@ def _sentence(opening: str, clauses: Iterable[str]) -> str:
         return ""
     # Clauses that contain a comma or an "and" themselves need semicolons between them.
     is_plain = not any(", " in clause or "; " in clause or " and " in clause for clause in distinct)
-    return f"{opening}: {names(distinct) if is_plain else '; '.join(distinct)}."
+    return f"{opening}: {join_names(distinct) if is_plain else '; '.join(distinct)}."
 
 
 def _join(*sentences: str) -> str:

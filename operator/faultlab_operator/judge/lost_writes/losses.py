@@ -6,9 +6,9 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, names
+from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.judge.lost_writes.key_types import KINDS
-from faultlab_operator.systems.damage import onsets
+from faultlab_operator.systems.damage import sample_onsets
 
 OF_COLLECTIONS: Final = frozenset({"add", "enqueue", "send"})
 """The writes of a set, a queue and a log."""
@@ -43,16 +43,16 @@ class Losses(NamedTuple):
             format_count(count, f"acknowledged {noun}"),
             *(format_count(other_count, other) for other, other_count in others),
         ]
-        clause = f"{names(amounts)} {'was' if self.total == 1 else 'were'} lost"
+        clause = f"{join_names(amounts)} {'was' if self.total == 1 else 'were'} lost"
         return Damage(
             self.total,
             "count",
             clause if self.is_complete else f"at least {clause}",
-            onsets(write.completed for write in self.writes),
+            sample_onsets(write.completed for write in self.writes),
             may_precede_fault=True,
         )
 
-    def figures(self, functions: Iterable[str]) -> tuple[Figure, ...]:
+    def to_figures(self, functions: Iterable[str]) -> tuple[Figure, ...]:
         """Returns a figure for each kind of change among the operations' `functions`, the largest first."""
         lost = self.by_noun()
         nouns = sorted(

@@ -8,12 +8,12 @@ from typing import Final
 from faultlab.contract.lesson import Damage
 from faultlab.contract.own_client import FailedAssertion
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import format_times, seconds
+from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.judge.linearizability import as_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.audits import make_one_line
 from faultlab_operator.judge.steady.catalog import AUDIT
-from faultlab_operator.systems.damage import onsets
+from faultlab_operator.systems.damage import sample_onsets
 
 MAX_ASSERTIONS: Final = 10
 """Only this many assertions are reported: those that failed first."""
@@ -42,12 +42,12 @@ def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion
     count = format_times(len(failures))
     if any(assertion.is_last_recorded for _, assertion in run.client_notes.assertions):
         count = f"at least {count}"
-    message = f"{clause} (failed {count}, first in {make_one_line(first.method)} at {seconds(first_ns)})"
+    message = f"{clause} (failed {count}, first in {make_one_line(first.method)} at {format_history_time(first_ns)})"
 
     errors = {assertion.error for _, assertion in failures}
     operations = (operation for operation in run.operations if operation.error in errors)
     serialized = [as_evidence(operation) for operation in islice(operations, MAX_OPERATIONS)]
     evidence = {"operations": serialized, "count": len(failures)} if serialized else None
     # Damaged data fails an assertion from then on, so only the first failure points to a fault.
-    damage = Damage(len(failures), "count", clause, onsets([first_ns]))
+    damage = Damage(len(failures), "count", clause, sample_onsets([first_ns]))
     return CheckRecord(name, "fail", 0, 0.0, message, evidence, check=AUDIT.name, damage=damage)

@@ -28,7 +28,7 @@ from faultlab.contract.own_client import (
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, Operation
 from faultlab.history.table import StoredHistory, select_started_between
-from faultlab_operator.common.formatting import format_count, names
+from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.judge.lost_writes import Kept, Moment
 from faultlab_operator.judge.lost_writes.key_types import end_of
 
@@ -139,7 +139,7 @@ def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Mom
     elif ending.disputed:
         undecided = (
             f"some members had {format_count(ending.disputed, 'acknowledged write')} that "
-            f"{names(sorted(ending.behind))} still lacked in the end, "
+            f"{join_names(sorted(ending.behind))} still lacked in the end, "
             f"so nobody can tell whose data will survive: {MORE_TIME}"
         )
     elif ending.unread:
@@ -169,7 +169,7 @@ def _why_not_lost(missing: Sequence[Operation], ending: Ending) -> str:
     )
     if not silent:
         return ""  # They are lost.
-    return f"{lacked}, but {names(silent)} did not answer, and may still have them: {MORE_TIME}"
+    return f"{lacked}, but {join_names(silent)} did not answer, and may still have them: {MORE_TIME}"
 
 
 def confirmed(kept: Kept, operations: Sequence[Operation], final_reads: FinalReads | None) -> Kept:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from faultlab.contract.lesson import Figure
 from faultlab.contract.locustfile.left_behind import describe_miss
 from faultlab.history.operations import CAS_MISMATCH
-from faultlab_operator.common.formatting import format_count, seconds
+from faultlab_operator.common.formatting import format_count, format_history_time
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -28,7 +28,7 @@ def client_doubts(run: RecordedRun) -> Iterator[Reason]:
         yield doubts.CLIENT_RESTARTED.about(why=restart.message)
     if write := run.contents.refuted:
         cause = "it returned False" if write.error == CAS_MISMATCH else f"of {write.error}"
-        yield doubts.FAILED_WRITE_READ.about(f=write.f, time=seconds(write.start), why=cause)
+        yield doubts.FAILED_WRITE_READ.about(f=write.f, time=format_history_time(write.start), why=cause)
     # An assertion may have rejected the responses, and then more time would not help.
     if final_reads is not None and not assertions and not last_answers(run.operations, final_reads):
         yield doubts.FINAL_READS_UNANSWERED.about()

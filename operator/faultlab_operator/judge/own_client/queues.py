@@ -13,7 +13,7 @@ from faultlab.checker.sets import find_unexpected_values
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
-from faultlab_operator.common.formatting import format_count, seconds
+from faultlab_operator.common.formatting import format_count, format_history_time
 from faultlab_operator.judge.lost_writes import Moment
 from faultlab_operator.judge.lost_writes.key_types import end_of
 from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, Contents, Found
@@ -51,7 +51,7 @@ def contents_of(
         message = f"{_said(invented[0])}, which no client had enqueued"
         violations[UNEXPECTED] = Found(len({dequeue.result for dequeue in invented}), message, (invented[0],))
     if second := next(iter(redelivered.values()), None):
-        message = f"{_said(second)}, as did one at {seconds(delivered_ns[second.result])}"
+        message = f"{_said(second)}, as did one at {format_history_time(delivered_ns[second.result])}"
         violations[DUPLICATES] = Found(len(redelivered), message, (second,))
     refuted = next((refused[dequeue.result] for dequeue in unexpected if dequeue.result in refused), None)
 
@@ -88,7 +88,7 @@ def _during_outages(operations: Iterable[Operation]) -> int:
 
 
 def _said(dequeue: Operation) -> str:
-    return f"a dequeue from {dequeue.last_member} at {seconds(dequeue.start)} returned {dequeue.result}"
+    return f"a dequeue from {dequeue.last_member} at {format_history_time(dequeue.start)} returned {dequeue.result}"
 
 
 def _ending(

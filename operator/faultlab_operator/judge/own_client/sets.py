@@ -18,7 +18,7 @@ from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.history.table import select_started_between
 from faultlab.intervals import Intervals
-from faultlab_operator.common.formatting import seconds
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.judge.lost_writes import Moment, Staleness, summary_of_staleness
 from faultlab_operator.judge.lost_writes.key_types import StaleRead, end_of
 from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, Contents, Found
@@ -129,7 +129,7 @@ def contents_of(
 
 
 def _said(read: Operation) -> str:
-    return f"the read from {read.last_member} at {seconds(read.start)}"
+    return f"the read from {read.last_member} at {format_history_time(read.start)}"
 
 
 def _ending(

@@ -10,7 +10,13 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import FaultRecord, PeriodCpu, PeriodFigures, RunEvent, ServiceRecord, TableRecord
 from faultlab.contract.timeouts import route_of
-from faultlab_operator.common.formatting import format_count, format_duration, names, percent, seconds
+from faultlab_operator.common.formatting import (
+    format_count,
+    format_duration,
+    format_history_time,
+    format_percent,
+    join_names,
+)
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -30,7 +36,7 @@ from faultlab_operator.systems.contract import Sentence
 
 OUTAGE_NS: Final = NS_PER_S
 """A shorter time without a success is not reported as an outage."""
-MOST_NAMED: Final = 3
+MAX_NAMED: Final = 3
 
 
 class _Chapter(NamedTuple):
@@ -81,8 +87,8 @@ class ServiceAccount:
             exceptions=self._steady.users.exceptions,
         )
 
-    def tables(self) -> tuple[TableRecord, ...]:
-        exceptions = self._steady.users.tables()
+    def build_tables(self) -> tuple[TableRecord, ...]:
+        exceptions = self._steady.users.build_tables()
         if not self._tallies:
             return exceptions
         labels = {name: _LABELS[name] if self._record.faults else "whole run" for name in self._tallies}
@@ -105,7 +111,7 @@ class ServiceAccount:
         )
         return Tally(period, self._steady.requests.of(period)) if period.windows else None
 
-    def story(self) -> Story:
+    def build_story(self) -> Story:
         record, before = self._record, self._tallies.get("before")
         opening = [] if before is None else self._before(before)
         chapters = list(self._chapters())
@@ -119,7 +125,9 @@ class ServiceAccount:
         if len(timeline) > MAX_SENTENCES:
             timeline[MAX_SENTENCES:] = ["The run's events show what happened after that."]
         if (after := self._tallies.get("after")) is not None:
-            timeline.append(f"From {seconds(after.period.windows[0].start_ns)} on, {_outcomes(after)}.")
+            timeline.append(
+                f"From {format_history_time(after.period.windows[0].start_ns)} on, {_outcomes(after)}."
+            )
         sentences = (*describe_existing(record), *opening, *timeline, *self._steady.users.sentences())
         if not chapters or (before is not None and _is_unhealthy(before)):
             return Story(tuple(opening), sentences, tuple(map(Remark, opening)))
@@ -144,7 +152,7 @@ class ServiceAccount:
         )
 
     def _before(self, tally: Tally) -> list[str]:
-        since = f"From {seconds(tally.period.windows[0].start_ns)}"
+        since = f"From {format_history_time(tally.period.windows[0].start_ns)}"
         has_faults = any(fault.onset for fault in self._record.faults)
         sentences = [f"{since} {'until the first fault' if has_faults else 'on'}, {_outcomes(tally)}."]
         if _is_unhealthy(tally) and self._steady.late_answers.explain_all:
@@ -198,13 +206,13 @@ class ServiceAccount:
         if not tally.failed:
             return
         spared = len(tally.sent) > len(tally.failures)
-        if spared and len(tally.failures) <= MOST_NAMED:
-            yield f"Only {names(sorted(tally.failures))} failed."
+        if spared and len(tally.failures) <= MAX_NAMED:
+            yield f"Only {join_names(sorted(tally.failures))} failed."
         gap: Window = max(tally.gaps(), key=lambda window: window.length_ns)
         before = self._tallies.get("before")
         usual_ns = 0 if before is None else max(window.length_ns for window in before.gaps())
         if gap.length_ns >= max(OUTAGE_NS, 2 * usual_ns):
-            yield f"No request succeeded from {seconds(gap.start_ns)} to {seconds(gap.end_ns)}."
+            yield f"No request succeeded from {format_history_time(gap.start_ns)} to {format_history_time(gap.end_ns)}."
 
 
 _LABELS: Final = {"before": "before", "fault": "during", "after": "after"}
@@ -279,7 +287,7 @@ def _by_period(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> Table
             f"{tally.per_second:,.1f}",
             "-" if p50_ns is None else format_duration(p50_ns),
             "-" if p99_ns is None else format_duration(p99_ns),
-            "-" if tally.availability is None else percent(tally.availability),
+            "-" if tally.availability is None else format_percent(tally.availability),
         )
         rows.append(row)
     heads = ("period", "length", "requests", "failed", "served/s", "p50", "p99", "available")

@@ -10,7 +10,7 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab.history.table import select_started_between
 from faultlab_operator.common.formatting import format_count
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -95,7 +95,7 @@ def _findings(entry: ExpectEntry, run: RecordedRun, timeline: Timeline) -> Itera
 def usage(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window]) -> Usage:
     """Counts calls and requests from the first to the last reading in each window. Raises Unmeasurable."""
     assert run.record.load_started_at is not None, "a run with periods had a load"
-    zero_ns = wall_ns(run.record.load_started_at)
+    zero_ns = parse_wall_ns(run.record.load_started_at)
     called = requested = 0
     for window in windows:
         inside = [reading for reading in calls.readings if window.contains(reading.time_ns - zero_ns)]

@@ -11,7 +11,7 @@ from typing import Final
 from faultlab.contract.audits import Audit
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import format_count, names
+from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
@@ -160,7 +160,7 @@ def _where(failed: Sequence[Audit]) -> str:
     if any(audit.process == "master" for audit in failed):
         processes.append("the master")
     location = printable(failed[0].place)
-    return f"{location}, in {names(processes)}" if processes else location
+    return f"{location}, in {join_names(processes)}" if processes else location
 
 
 def _only_the_master_disagrees(failed: Sequence[Audit], audits: Sequence[Audit]) -> bool:

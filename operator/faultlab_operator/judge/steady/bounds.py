@@ -6,7 +6,12 @@ or if requests hung: users who wait send nothing, and the service is to blame fo
 
 from typing import Final, Literal, NamedTuple
 
-from faultlab_operator.common.formatting import format_count, format_duration, milliseconds, percent
+from faultlab_operator.common.formatting import (
+    format_count,
+    format_duration,
+    format_milliseconds,
+    format_percent,
+)
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.figures.bounds import describe_bounds
 from faultlab_operator.judge.steady.catalog import check_of, needed_requests, tolerated_share
@@ -88,7 +93,7 @@ class Bounds:
         """Returns the bounds in the notation of the figure beside them: `at most 5%`, not `at most 0.05`."""
         if self._entry.relative_to or self._figure == "throughput":
             return describe_bounds(self._entry)
-        format_bound = milliseconds if self._figure in LATENCIES else _exact_percent
+        format_bound = format_milliseconds if self._figure in LATENCIES else _exact_percent
         bounds = {"at least": self._least, "at most": self._most}
         return " and ".join(
             f"{prefix} {format_bound(bound)}" for prefix, bound in bounds.items() if bound is not None
@@ -176,11 +181,12 @@ def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
         return None, ""
     problems = f": {describe_problems(tally.problems)}" if tally.failed else ""
     if figure == "availability":
-        text = (
-            f"availability was {percent(tally.availability)}; {tally.failed:,} of {requests} failed{problems}"
-        )
+        text = f"availability was {format_percent(tally.availability)}; {tally.failed:,} of {requests} failed{problems}"
         return round(tally.availability, 9), text
-    return tally.error_rate, f"{tally.failed:,} of {requests} failed ({percent(tally.error_rate)}){problems}"
+    return (
+        tally.error_rate,
+        f"{tally.failed:,} of {requests} failed ({format_percent(tally.error_rate)}){problems}",
+    )
 
 
 def _bound(entry: ExpectEntry, field: str, unit: float) -> float | None:

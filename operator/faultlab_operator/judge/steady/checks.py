@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from faultlab.contract.lesson import Damage
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import format_count, format_duration, names
+from faultlab_operator.common.formatting import format_count, format_duration, join_names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -187,7 +187,7 @@ class SteadyState:
             state = type(self)(self._run, self.timeline.faults, self._changes, endpoint)
             if self._run.operations and not state.requests.exist():
                 requested = [name for name, _ in self.tally("before").sent.most_common(MAX_ROWS)]
-                others = f"; the load asked for {names(requested)}" if requested else ""
+                others = f"; the load asked for {join_names(requested)}" if requested else ""
                 raise Unmeasurable(f"no request went to this endpoint{others}")
             self._of_endpoints[endpoint] = state
         return self._of_endpoints[endpoint]

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.runs.record import RunRecord
 
@@ -33,7 +33,7 @@ class Endpoints:
         self.departures: list[tuple[str, int]] = []
         """Each pod that stopped being a ready endpoint, and when."""
         if record.endpoints is not None and record.load_started_at is not None:
-            zero_ns = wall_ns(record.load_started_at)
+            zero_ns = parse_wall_ns(record.load_started_at)
             for change, following in pairwise(record.endpoints.changes):
                 window = Window(change.time_ns - zero_ns, following.time_ns - zero_ns)
                 self.pods.update(change.joined)

@@ -16,7 +16,7 @@ from faultlab.contract.connections import CONNECT_TIMEOUT_MS, CONNECTIONS, Attem
 from faultlab.contract.run import ConnectionFigures, TableRecord
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.formatting import format_count, format_duration, percent
+from faultlab_operator.common.formatting import format_count, format_duration, format_percent
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -152,7 +152,10 @@ class NewConnections:
             clauses.append(f"the Service {self.endpoints.service} had no ready endpoint for {length}")
         if problems := Counter(attempt.problem for attempt in attempts if attempt.counts):
             failed, kinds = problems.total(), ", ".join(problem for problem, _ in problems.most_common())
-            tried, share = format_count(len(attempts), "new connection"), percent(failed / len(attempts))
+            tried, share = (
+                format_count(len(attempts), "new connection"),
+                format_percent(failed / len(attempts)),
+            )
             clauses.append(f"{failed:,} of {tried} failed ({share}: {kinds})")
         return ", and ".join(clauses)
 

@@ -6,8 +6,8 @@ from typing import Final
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import format_count, format_duration, format_times, names
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.formatting import format_count, format_duration, format_times, join_names
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.starvation import Starvation
@@ -19,13 +19,13 @@ from faultlab_operator.judge.windows import history_ns
 from faultlab_operator.runs.pod_records import Restart
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.systems.damage import onsets
+from faultlab_operator.systems.damage import sample_onsets
 
 UNSEEN_NS: Final = 3 * NS_PER_S
 """How much of a period may go unrecorded. The last reading always comes a little before its end."""
 AFTERMATH_NS: Final = 10 * NS_PER_S
 """A paused container gets the kubelet's SIGTERM only at the heal, and ends some time later."""
-MOST_NAMED: Final = 3
+MAX_NAMED: Final = 3
 _UNHEALTHY: Final = "the bound was not met before the fault either"
 
 
@@ -64,7 +64,7 @@ def _ready_endpoints(
         count = f"only {format_count(fewest, 'ready endpoint')}" if fewest else "no ready endpoint"
         clause = f"{subject} {count} for {format_duration(endpoints.below_ns(fewest + 1, windows))} {when}"
         drops_ns = [level.window.start_ns for level in endpoints.within(windows) if level.ready < minimum]
-        damage = Damage(minimum - fewest, "count", clause, onsets(drops_ns[:1]))
+        damage = Damage(minimum - fewest, "count", clause, sample_onsets(drops_ns[:1]))
         return CheckRecord(READY_ENDPOINTS, "fail", 0, 0.0, f"{clause}; {expected}", damage=damage)
     unknown_ns = endpoints.unknown_ns(windows)
     if fewest is None or unknown_ns > UNSEEN_NS:
@@ -78,7 +78,7 @@ def _ready_endpoints(
 def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str) -> CheckRecord:
     if record.restarts is None or record.load_started_at is None:
         return CheckRecord(RESTARTS, "unknown", 0, 0.0, "the containers' restarts were not recorded")
-    zero_ns, expected = wall_ns(record.load_started_at), f"at most {entry.at_most} expected"
+    zero_ns, expected = parse_wall_ns(record.load_started_at), f"at most {entry.at_most} expected"
     restarts: list[Restart] = []
     for restart in record.restarts.restarts:
         time_ns = restart.time_ns - zero_ns
@@ -93,7 +93,7 @@ def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], 
     message = f"{clause}{_describe(restarts)}; {expected}"
     if len(restarts) > float(entry.at_most or 0):
         damage = Damage(
-            len(restarts), "count", clause, onsets(restart.time_ns - zero_ns for restart in restarts)
+            len(restarts), "count", clause, sample_onsets(restart.time_ns - zero_ns for restart in restarts)
         )
         return CheckRecord(RESTARTS, "fail", 0, 0.0, message, damage=damage)
     if (unseen_ns := record.restarts.since_ns - zero_ns - windows[0].start_ns) > UNSEEN_NS:
@@ -125,11 +125,11 @@ def _describe(restarts: Sequence[Restart]) -> str:
     counts = Counter((restart.pod, restart.container) for restart in restarts)
     latest = {(restart.pod, restart.container): restart for restart in restarts}
     named: list[str] = []
-    for (pod, container), _ in counts.most_common(MOST_NAMED):
+    for (pod, container), _ in counts.most_common(MAX_NAMED):
         named.append(f"{container} of {pod}{_how_it_ended(latest[pod, container])}")
-    if len(counts) > MOST_NAMED:
-        named.append(f"{len(counts) - MOST_NAMED:,} more")
-    return f": {names(named)}" if named else ""
+    if len(counts) > MAX_NAMED:
+        named.append(f"{len(counts) - MAX_NAMED:,} more")
+    return f": {join_names(named)}" if named else ""
 
 
 def _how_it_ended(restart: Restart) -> str:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.users import TASK
-from faultlab_operator.common.formatting import format_times, names, seconds
+from faultlab_operator.common.formatting import format_history_time, format_times, join_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
@@ -27,7 +27,7 @@ from faultlab_operator.judge.steady.new_connections import NewConnections
 from faultlab_operator.judge.steady.periods import Period, in_words
 from faultlab_operator.judge.steady.recovery import Recovery, recovery, requests_after
 from faultlab_operator.judge.steady.shutdowns import missed_shutdown
-from faultlab_operator.judge.steady.silence import MOST_NAMED, Silences
+from faultlab_operator.judge.steady.silence import MAX_NAMED, Silences
 from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
 from faultlab_operator.judge.steady.still_failing import StillFailing
 from faultlab_operator.judge.steady.tally import Tally
@@ -119,7 +119,9 @@ class ServiceState(SteadyState):
             if any(map(self.late_answers.explain, unserved)):
                 reasons.append(doubts.ANSWERS_TOO_LATE.about(advice=self.late_answers.advice()))
             if endpoints := list(filterfalse(self.late_answers.explain, unserved))[:MAX_ROWS]:
-                reasons.append(doubts.NEVER_SERVED.about(already=self._already, endpoints=names(endpoints)))
+                reasons.append(
+                    doubts.NEVER_SERVED.about(already=self._already, endpoints=join_names(endpoints))
+                )
             if self.users.left and is_deserted(during.period, self.requests, before):
                 reasons.append(doubts.USERS_LEFT.about())
             elif self.users.were_dismissed(self.timeline.end_ns):
@@ -161,7 +163,7 @@ class ServiceState(SteadyState):
 
     def _silent(self) -> list[Reason]:
         """Returns a doubt for each endpoint that fell silent for good. Raises Unmeasurable."""
-        final = [silence for silence in self._silences.found if silence.is_final][:MOST_NAMED]
+        final = [silence for silence in self._silences.found if silence.is_final][:MAX_NAMED]
         if not final:
             return []
         # Where a scenario shows that the service stays broken, what depends on it is rightly silent.
@@ -171,7 +173,7 @@ class ServiceState(SteadyState):
                 return []
         return [
             doubts.ENDPOINT_SILENT.about(
-                endpoint=silence.subject, time=seconds(silence.window.start_ns), due=silence.due
+                endpoint=silence.subject, time=format_history_time(silence.window.start_ns), due=silence.due
             )
             for silence in final
         ]
@@ -198,12 +200,12 @@ class ServiceState(SteadyState):
         if failing and any(check.result == "fail" or check.busy_machine for check in checks):
             return  # That check names them, or the machine.
         distinct = {endpoint.name: endpoint for endpoint in failing}
-        for endpoint in list(distinct.values())[:MOST_NAMED]:
+        for endpoint in list(distinct.values())[:MAX_NAMED]:
             yield doubts.ENDPOINT_STILL_FAILING.about(
                 endpoint=endpoint.name,
                 times=format_times(endpoint.failures),
                 error=endpoint.problems,
-                time=seconds(endpoint.last.end_ns),
+                time=format_history_time(endpoint.last.end_ns),
             )
 
     def _recovery(self, rest: Period) -> Recovery:
@@ -243,7 +245,9 @@ class ServiceState(SteadyState):
         for period in ("fault", "after") if self.users.judges_after else ("fault",):
             with suppress(Unmeasurable):
                 if endpoints := abandoned_endpoints(self.tally(period), before)[:MAX_ROWS]:
-                    yield doubts.ENDPOINTS_ABANDONED.about(endpoints=names(endpoints), when=in_words(period))
+                    yield doubts.ENDPOINTS_ABANDONED.about(
+                        endpoints=join_names(endpoints), when=in_words(period)
+                    )
 
     @cached_property
     def late_answers(self) -> LateAnswers:
@@ -301,7 +305,7 @@ class ServiceState(SteadyState):
             single = period._replace(windows=(window,))
             tally = Tally(single, self.requests.of(single))
             if (finding := bounds.compare(tally, "fault")).result == "fail":
-                when = f"from {seconds(window.start_ns)} to {seconds(window.end_ns)}"
+                when = f"from {format_history_time(window.start_ns)} to {format_history_time(window.end_ns)}"
                 return tally, finding._replace(message=f"{when}, {finding.message}")
         return None
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import compress
 from typing import Final, NamedTuple
 
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period, Timeline
@@ -25,7 +25,7 @@ BACKLOG_NS: Final = 2 * NS_PER_S
 NEXT_STEP: Final = 3
 """A user who sends this many requests for an endpoint that is new to it has moved on."""
 MOST_ROUTES: Final = 1000
-MOST_NAMED: Final = 3
+MAX_NAMED: Final = 3
 _ANY_NAME: Final = " *"
 
 
@@ -89,7 +89,7 @@ class Silences:
         last = [silence for silence in silent if silence.window.end_ns >= until_ns]
         endpoints = list(dict.fromkeys(silence.name for silence in last))
         whose = "some users of " if all(silence.users for silence in last) else ""
-        symptom = f"nothing was recorded for {whose}{names(endpoints[:MOST_NAMED])}"
+        symptom = f"nothing was recorded for {whose}{join_names(endpoints[:MAX_NAMED])}"
         return recovery._replace(after_ns=until_ns - window.start_ns, symptom=symptom)
 
     def _read(self, requests: Requests) -> None:

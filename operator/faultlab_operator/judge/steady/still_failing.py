@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from faultlab.contract.users import TASK
-from faultlab_operator.common.formatting import format_times, names
+from faultlab_operator.common.formatting import format_times, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.evidence import Failures
@@ -29,7 +29,7 @@ FAILURES_OF_NEWCOMER: Final = 3
 """The failures needed of an endpoint that was never seen to work. A single URL may just not exist."""
 MOST_ROUTES: Final = 10_000
 """Routes beyond this limit are not tracked."""
-MOST_NAMED: Final = 3
+MAX_NAMED: Final = 3
 
 
 class FailingEndpoint(NamedTuple):
@@ -120,7 +120,7 @@ class StillFailing:
         until_ns = max(endpoint.last.end_ns for endpoint in failing) - window.start_ns
         if until_ns <= 0:  # It has had no request since an earlier fault.
             until_ns = window.length_ns
-        named = names([endpoint.name for endpoint in failing[:MOST_NAMED]])
+        named = join_names([endpoint.name for endpoint in failing[:MAX_NAMED]])
         symptom = f"requests failed, and {named} did not succeed again"
         if recovery.after_ns > until_ns and not recovery.ended_with_failures:
             symptom = f"{symptom}; also {recovery.symptom}"
@@ -146,8 +146,8 @@ class StillFailing:
             count = len(failures[name])
             if name in failing or usual.too_many_failed(count, sent[name]):
                 clauses.append(f"{name} failed {format_times(count)}: {failures[name].describe()}")
-        if len(clauses) > MOST_NAMED:
-            clauses[MOST_NAMED:] = [f"{len(clauses) - MOST_NAMED:,} more failed too"]
+        if len(clauses) > MAX_NAMED:
+            clauses[MAX_NAMED:] = [f"{len(clauses) - MAX_NAMED:,} more failed too"]
         return "; ".join(clauses)
 
     def _read_before(self, onset_ns: int) -> None:

@@ -7,7 +7,7 @@ from math import ceil
 from typing import Final, NamedTuple
 
 from faultlab.contract.timeouts import route_of
-from faultlab_operator.common.formatting import format_duration, names
+from faultlab_operator.common.formatting import format_duration, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
@@ -15,7 +15,7 @@ from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import Request, Requests, printable, status_of
 from faultlab_operator.judge.steady.unstarved import UnstarvedRequests
 
-MOST_NAMED: Final = 3
+MAX_NAMED: Final = 3
 HEADROOM: Final = 2
 """A suggested timeout is this many times the longest wait."""
 
@@ -107,19 +107,21 @@ class LateAnswers:
         if not self._by_path:
             return ""
         slow = (late for late in self._by_path.values() if self._unstarved.discount(late.longest).failed)
-        slowest = sorted(slow, key=lambda late: -late.longest.latency_ns)[:MOST_NAMED]
+        slowest = sorted(slow, key=lambda late: -late.longest.latency_ns)[:MAX_NAMED]
         if not slowest:
             return self._unstarved.starvation.describe(self._before.windows, "before the fault")
         entries: list[str] = []
         for late in slowest:
             endpoint = json.dumps(late.endpoint, ensure_ascii=False)
             entries.append(f"{{endpoint: {endpoint}, timeout: {late.needed}}}")
-        text = f"{names([_describe(late) for late in slowest])}. If that is by design, as in a long poll, "
+        text = (
+            f"{join_names([_describe(late) for late in slowest])}. If that is by design, as in a long poll, "
+        )
         text += f"write `endpointTimeouts: [{', '.join(entries)}]` in the scenario"
         if not all(late.longest.timeout.entry for late in slowest):
             text += f", or raise the timeout of all requests with `--set requestTimeout={slowest[0].needed}`"
         if unused := self._requests.unused_timeouts():
-            text += f" (no request matched {names([printable(entry) for entry in unused[:MOST_NAMED]])})"
+            text += f" (no request matched {join_names([printable(entry) for entry in unused[:MAX_NAMED]])})"
         return text
 
 
@@ -147,7 +149,7 @@ def slow_by_design(requests: Requests, period: Period, limit_ns: float) -> str:
     if not paths:
         return ""
     return (
-        f"only {names(sorted(paths)[:MOST_NAMED])} took longer, within a timeout of its own: give the bound "
+        f"only {join_names(sorted(paths)[:MAX_NAMED])} took longer, within a timeout of its own: give the bound "
         "an `endpoint` to leave that out"
     )
 

@@ -7,7 +7,7 @@ a kubelet's back-off or a slow start must not decide a verdict.
 from collections.abc import Sequence
 from typing import Final
 
-from faultlab_operator.common.pod_problems import Unready
+from faultlab_operator.common.pod_problems import UnreadyContainer
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.steady.catalog import claims_recovery
@@ -24,29 +24,29 @@ _WHAT: Final = {
 }
 
 
-def unready_doubts(record: RunRecord, unready: Sequence[Unready]) -> list[Reason]:
+def unready_doubts(record: RunRecord, unready: Sequence[UnreadyContainer]) -> list[Reason]:
     """Returns a reason for each of these containers that rules out a Pass."""
     deciding = [container for container in unready if _rules_out_a_pass(record, container)]
     return [doubts.POD_UNREADY.about(state=_describe(container)) for container in deciding[:MAX_ROWS]]
 
 
-def unready_notes(record: RunRecord, unready: Sequence[Unready]) -> list[str]:
+def unready_notes(record: RunRecord, unready: Sequence[UnreadyContainer]) -> list[str]:
     """Returns sentences about the containers that do not affect the verdict, the broken ones first."""
     others = [container for container in unready if not _rules_out_a_pass(record, container)]
     others.sort(key=lambda container: not _is_broken(container))
     return [f"The pod {_describe(container)}." for container in others[:MOST_NOTES]]
 
 
-def _is_broken(container: Unready) -> bool:
+def _is_broken(container: UnreadyContainer) -> bool:
     return container.state in ("crashed", "stuck")
 
 
-def _rules_out_a_pass(record: RunRecord, container: Unready) -> bool:
+def _rules_out_a_pass(record: RunRecord, container: UnreadyContainer) -> bool:
     # A member does well to refuse to run on damaged data.
     is_excused = container.pod in record.corrupted
     return _is_broken(container) and not is_excused and claims_recovery(record.scenario_spec.expect)
 
 
-def _describe(each: Unready) -> str:
+def _describe(each: UnreadyContainer) -> str:
     state = _WHAT[each.state].format(code=each.exit_code)
     return f"{each.pod} was not Ready again at the end: its container {each.container} {state}"

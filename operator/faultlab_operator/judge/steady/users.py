@@ -11,7 +11,7 @@ from faultlab.contract.run import ExceptionRecord, TableRecord, UserCounts
 from faultlab.contract.users import USERS, ExceptionTally, UsersReport, describe_exception
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.formatting import format_count, format_times, seconds
+from faultlab_operator.common.formatting import format_count, format_history_time, format_times
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
@@ -114,9 +114,15 @@ class Users:
         ]
         return [*sentences, *(f"The Locust file raised {what}." for what in raised or ["no exception"])]
 
-    def tables(self) -> tuple[TableRecord, ...]:
+    def build_tables(self) -> tuple[TableRecord, ...]:
         rows = tuple(
-            (_place(raised), raised.type, f"{raised.count:,}", seconds(raised.first_ns), raised.message)
+            (
+                _place(raised),
+                raised.type,
+                f"{raised.count:,}",
+                format_history_time(raised.first_ns),
+                raised.message,
+            )
             for raised in self.exceptions[:MAX_ROWS]
         )
         heads = ("where", "exception", "count", "first at", "first message")
@@ -188,7 +194,9 @@ class Users:
                 and not user_class.running
                 and self._timeline.onset_ns <= end_ns < self.judged_until()
             ):
-                yield doubts.CLASS_STOPPED.about(name=printable(user_class.name), time=seconds(end_ns))
+                yield doubts.CLASS_STOPPED.about(
+                    name=printable(user_class.name), time=format_history_time(end_ns)
+                )
 
     @property
     def judges_after(self) -> bool:

@@ -5,14 +5,14 @@ from collections.abc import Sequence
 
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.judge.activity import is_unequal_cas
 from faultlab_operator.judge.availability import Window, invoked_within
 
 
 def describe_outage(gap: Window, *, writes_lost: bool) -> str:
     """Describes a gap between successful writes, without a full stop. Lost writes do not end a gap."""
-    span = f"{format_duration(gap.length_ns)}, until {seconds(gap.end_ns)}"
+    span = f"{format_duration(gap.length_ns)}, until {format_history_time(gap.end_ns)}"
     return (
         f"Apart from writes that were lost later, none succeeded for {span}"
         if writes_lost
@@ -45,8 +45,10 @@ def describe_sides(
     if not any(failed for failed, _, _ in counts):
         return ""
     (failed, total, side), *others = sorted(counts, key=lambda count: -count[0] / count[1])
-    worst = f"{failed:,} of {format_count(total, 'operation')} sent to {names(side)} failed or got no answer"
-    rest = [f"{failed:,} of {total:,} sent to {names(side)}" for failed, total, side in others]
+    worst = (
+        f"{failed:,} of {format_count(total, 'operation')} sent to {join_names(side)} failed or got no answer"
+    )
+    rest = [f"{failed:,} of {total:,} sent to {join_names(side)}" for failed, total, side in others]
     when = "Until the next fault began" if partial else "During the fault"
     return f"{when}, {worst}{', compared with ' if rest else ''}{'; '.join(rest)}."
 

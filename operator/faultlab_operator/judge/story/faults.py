@@ -4,14 +4,14 @@ from collections.abc import Collection, Iterable, Iterator
 
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab_operator.common.formatting import (
-    at_moment,
+    describe_failpoint,
     format_duration,
+    format_history_time,
     format_times,
-    seconds,
-    was,
-    with_containers,
+    join_names_with_was,
+    label_with_containers,
 )
-from faultlab_operator.common.workloads import MAX_NAMED, pods_in_words
+from faultlab_operator.common.workloads import MAX_NAMED, summarize_pods
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.reachability import reachability_during, system_hit_by
 from faultlab_operator.judge.story.replacement import describe_removal, describe_succession
@@ -35,14 +35,14 @@ def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> lis
     """Describes a fault's start in one sentence, or in one for each time at which a pause or a kill hit."""
     if fault.replacement is not None:
         clause = describe_removal(fault, fault.replacement, record, window)
-        return [Sentence(window.start_ns, f"At {seconds(window.start_ns)} {clause}.")]
+        return [Sentence(window.start_ns, f"At {format_history_time(window.start_ns)} {clause}.")]
     if fault.action and fault.onsets:
         return list(_process_fault(fault, record, window.end_ns))
     reachability, lasted = reachability_during(fault, record), _lasted(fault, window)
     if fault.when and fault.began_at is None:
         awaited = "its target's next write" if fault.when == "beforeWrite" else f"the moment {fault.when}"
         clause = f"a fault began to wait for {awaited}, but was never seen to trigger"
-    elif not reachability.whole:
+    elif not reachability.is_fully_connected:
         clause = describe_partition(reachability, lasted, record.workloads)
     elif fault.cut_edges:
         clause = f"the network dropped {describe_links(fault.cut_edges, record.workloads)} {lasted}"
@@ -50,7 +50,7 @@ def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> lis
         clause = f"a fault began that {fault.does}; it lasted {lasted}"
     else:
         clause = f"{fault.name} began; it lasted {lasted}"
-    return [Sentence(window.start_ns, f"At {seconds(window.start_ns)} {clause}.")]
+    return [Sentence(window.start_ns, f"At {format_history_time(window.start_ns)} {clause}.")]
 
 
 def fenced_members(fault: FaultRecord, record: RunRecord, events: Iterable[RunEvent]) -> set[str]:
@@ -80,15 +80,15 @@ def describe_restarts(fault: FaultRecord, fenced: Collection[str] = ()) -> list[
 
 def _process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterator[Sentence]:
     onsets = {member: history_ns(record, onset) for member, onset in sorted(fault.onsets.items())}
-    when = f" {at_moment(fault.when, fault.nth)}" if fault.when else ""
+    when = f" {describe_failpoint(fault.when, fault.nth)}" if fault.when else ""
     down = "and kept down" if fault.kept_down else "and allowed to restart; the fault lasted"
     action = f"killed{when} {down}" if fault.action == "kill" else f"paused{when}{when and ','}"
-    for time_text in dict.fromkeys(map(seconds, sorted(onsets.values()))):
-        members = [member for member, onset in onsets.items() if seconds(onset) == time_text]
+    for time_text in dict.fromkeys(map(format_history_time, sorted(onsets.values()))):
+        members = [member for member, onset in onsets.items() if format_history_time(onset) == time_text]
         window = Window(min(onsets[member] for member in members), end_ns)
-        subject = was(with_containers(members, fault.containers))
+        subject = join_names_with_was(label_with_containers(members, fault.containers))
         if record.workloads and len(members) > MAX_NAMED:
-            subject = f"{pods_in_words(members, record.workloads)} were"
+            subject = f"{summarize_pods(members, record.workloads)} were"
         yield Sentence(window.start_ns, f"At {time_text} {subject} {action} {_lasted(fault, window)}.")
 
 

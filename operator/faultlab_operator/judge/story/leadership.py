@@ -8,7 +8,7 @@ from typing import Final
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import Campaign
 from faultlab.contract.run import FaultRecord, RunEvent
-from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
@@ -115,7 +115,7 @@ class Leadership:
                 last_ns = max(learned.values())
                 yield Sentence(
                     last_ns,
-                    f"Within {format_duration(last_ns - healed_ns)} of the fault's end, {names(sorted(learned))} "
+                    f"Within {format_duration(last_ns - healed_ns)} of the fault's end, {join_names(sorted(learned))} "
                     f"learned that {leader.leader} was the {self.title}.",
                 )
 
@@ -123,7 +123,7 @@ class Leadership:
     def _needs_majority(self) -> bool:
         """Whether the fault is a partition, and a majority of these members decides."""
         has_terms = not self.periods or any(period.term is not None for period in self.periods)
-        return not self.reachability.whole and self.reachability.by_majority and has_terms
+        return not self.reachability.is_fully_connected and self.reachability.needs_majority and has_terms
 
     def _is_disabled(self, period: LeadershipPeriod) -> bool:
         """Returns whether the fault stopped this leader, or cut it off from a majority."""
@@ -135,11 +135,11 @@ class Leadership:
         return f"{format_duration(time_ns - self.window.start_ns)} after the fault began"
 
     def _reach(self, member: str) -> str:
-        votes, total = self.reachability.votes(member), len(self.reachability.voters)
+        votes, total = self.reachability.count_votes(member), len(self.reachability.voters)
         return f"{member} could reach {votes} of the {total} members, counting itself"
 
     def _situation(self) -> Iterator[str]:
-        reachability, old, groups = self.reachability, self.old, self.reachability.groups()
+        reachability, old, groups = self.reachability, self.old, self.reachability.find_groups()
         subject = "every decision" if self.decides_by_majority else "electing a leader"
         total, needed = len(reachability.voters), f"{subject} needs a majority of {reachability.quorum}"
         if not self._needs_majority:
@@ -147,8 +147,8 @@ class Leadership:
                 yield f"{old.leader} was the {self.title}."
         elif not self.periods:
             if groups is not None:
-                sides = [f"{reachability.votes(side[0])} on the side of {side[0]}" for side in groups]
-                yield f"Of the {total} votes, there were {names(sides)}; {needed}."
+                sides = [f"{reachability.count_votes(side[0])} on the side of {side[0]}" for side in groups]
+                yield f"Of the {total} votes, there were {join_names(sides)}; {needed}."
         elif not any(reachability.can_lead(member) for member in reachability.members):
             yield f"No member could reach enough of the others: {needed}."
         elif old is not None:
@@ -160,7 +160,9 @@ class Leadership:
             return  # A dead process reports no end of its leadership, and believes nothing.
         new = self.elected[0] if self.elected else None
         stayed = (
-            "never stepped down" if old.end_ns is None else f"did not step down until {seconds(old.end_ns)}"
+            "never stepped down"
+            if old.end_ns is None
+            else f"did not step down until {format_history_time(old.end_ns)}"
         )
         if self._needs_majority and self._is_disabled(old):
             if old.end_ns is not None and old.end_ns <= self.window.end_ns:
@@ -169,7 +171,7 @@ class Leadership:
                 text = f"{old.leader} had no majority, but had not stepped down when {self.ending}."
                 yield Sentence(self.window.end_ns, text)
         elif new is not None and new.leader != old.leader and _has_outlasted(old, new):
-            if old.term is None and not self.reachability.whole:
+            if old.term is None and not self.reachability.is_fully_connected:
                 text = f"There were now two leaders: {old.leader} {stayed}."
                 yield Sentence(new.start_ns, text)
             else:
@@ -185,7 +187,7 @@ class Leadership:
             yield Sentence(leader.end_ns, f"{leader.leader} then handed over of its own accord.")
             return
         candidate = campaigns[0].subject if campaigns else None
-        if candidate in self.reachability.reached_by(leader.leader):
+        if candidate in self.reachability.list_connected(leader.leader):
             return
         advice = " preVote: true prevents that." if self.lacks_pre_vote else ""
         yield Sentence(

@@ -5,7 +5,7 @@ from collections.abc import Container, Iterator, Sequence
 
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.leadership import LeadershipPeriod
 from faultlab_operator.judge.lost_writes import Staleness
@@ -41,7 +41,9 @@ def explain_lost_writes(
         return
     # The other clients need not have followed: their drivers may have stayed with the old leader too.
     others = "other members" if by_own_client else "others"
-    yield (f"{acknowledged}, and the {others} followed {rival.leader} from {seconds(rival.start_ns)} on.")
+    yield (
+        f"{acknowledged}, and the {others} followed {rival.leader} from {format_history_time(rival.start_ns)} on."
+    )
     yield f"In the end the data of {rival.leader} won, and writes that only {member} had were dropped."
 
 
@@ -52,7 +54,7 @@ def describe_lost_ending(operations: Sequence[Operation], lasting: Sequence[Oper
     """
     acknowledged, survived = compute_totals(operations).acknowledged, compute_totals(lasting).acknowledged
     if survived and acknowledged[-1] - survived[-1] >= NS_PER_S:
-        length, since = format_duration(acknowledged[-1] - survived[-1]), seconds(survived[-1])
+        length, since = format_duration(acknowledged[-1] - survived[-1]), format_history_time(survived[-1])
         yield f"None of the writes acknowledged in the last {length}, after {since}, survived."
 
 
@@ -66,7 +68,7 @@ def describe_stale_reads(reads: Staleness, lost: Container[int]) -> Iterator[str
     if all(explained):
         return
     caveat = ", counting those that lack a lost write" if any(explained) else ""
-    whom = f" from {names(sorted(reads.members))}" if reads.members else ""
+    whom = f" from {join_names(sorted(reads.members))}" if reads.members else ""
     late = format_duration(reads.worst_ns)
     count = format_count(reads.stale, "read")
     yield f"{count}{whom} returned a value that was out of date by up to {late}{caveat}."

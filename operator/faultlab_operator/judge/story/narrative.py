@@ -10,7 +10,7 @@ from typing import NamedTuple
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import format_duration, names, was
+from faultlab_operator.common.formatting import format_duration, join_names, join_names_with_was
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window, invoked_within, longest_write_gap
 from faultlab_operator.judge.leadership import leadership_periods, leading
@@ -165,7 +165,9 @@ def _remarks_on_faults(chapters: Sequence[_Chapter]) -> Iterator[Remark]:
 def describe_existing(record: RunRecord) -> list[str]:
     """Returns a sentence about the systems that existed before the run, if there are any."""
     return (
-        [f"{was(record.existing)} there before this run, and stayed afterwards."] if record.existing else []
+        [f"{join_names_with_was(record.existing)} there before this run, and stayed afterwards."]
+        if record.existing
+        else []
     )
 
 
@@ -293,7 +295,7 @@ def _final_leaders(run: RecordedRun, end_ns: int) -> Iterator[str]:
         if leader is None or _was_removed(run.record, leader.leader, leader.start_ns):
             continue
         if leader.leader in run.rivals:
-            yield f"{names(run.rivals)} each claimed to be the {title} at the end."
+            yield f"{join_names(run.rivals)} each claimed to be the {title} at the end."
         elif run.record.faults or any(period.start_ns > 0 for period in all_periods):
             yield f"{leader.leader} was the {title} at the end."
         else:

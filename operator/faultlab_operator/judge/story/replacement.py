@@ -4,8 +4,8 @@ from collections.abc import Iterator, Sequence
 
 from faultlab.contract.replacement import RemovedPod, Replacement, SuccessorPod
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.formatting import format_duration, names, seconds
-from faultlab_operator.common.workloads import pods_in_words
+from faultlab_operator.common.formatting import format_duration, format_history_time, join_names
+from faultlab_operator.common.workloads import summarize_pods
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.replaced_pods import describe_unready, never_recovered
 from faultlab_operator.judge.windows import history_ns
@@ -20,10 +20,12 @@ def describe_removal(fault: FaultRecord, replacement: Replacement, record: RunRe
     if fault.action == "restart":
         pods: list[RemovedPod | SuccessorPod] = [*removed, *replacement.successors]
         workloads = {pod.workload for pod in pods} | {unready.workload for unready in replacement.unready}
-        clause = f"a rollout of {names(sorted(workloads))} began" if workloads else "a rollout was requested"
+        clause = (
+            f"a rollout of {join_names(sorted(workloads))} began" if workloads else "a rollout was requested"
+        )
     elif fault.action == "evict" and (chosen := {*(pod.name for pod in removed), *_refused(replacement)}):
         workloads_by_pod = record.workloads | {pod.name: pod.workload for pod in removed}
-        clause = f"the eviction of {pods_in_words(sorted(chosen), workloads_by_pod)} was requested"
+        clause = f"the eviction of {summarize_pods(sorted(chosen), workloads_by_pod)} was requested"
         if not removed:
             clause += f", and {_budgets(replacement)} refused it"
     elif removed:
@@ -45,10 +47,10 @@ def describe_succession(
         yield Sentence(max(time_ns, window.start_ns), f"T{_budgets(replacement)[1:]} {action}.")
     if gone := {pod: history_ns(record, pod.gone_at) for pod in replacement.removed if pod.gone_at}:
         time_ns = max(gone.values())
-        yield Sentence(time_ns, f"By {seconds(time_ns)}, {_were(list(gone))} gone.")
+        yield Sentence(time_ns, f"By {format_history_time(time_ns)}, {_were(list(gone))} gone.")
     if ready := {pod: history_ns(record, pod.ready_at) for pod in replacement.successors if pod.ready_at}:
         time_ns, role = max(ready.values()), "a successor" if len(ready) == 1 else "successors"
-        yield Sentence(time_ns, f"By {seconds(time_ns)}, {_were(list(ready))} Ready as {role}.")
+        yield Sentence(time_ns, f"By {format_history_time(time_ns)}, {_were(list(ready))} Ready as {role}.")
     if never_recovered(record, fault):
         yield Sentence(window.end_ns, f"T{describe_unready(replacement.unready)[1:]}.")
 
@@ -56,7 +58,7 @@ def describe_succession(
 def _were(pods: Sequence[RemovedPod | SuccessorPod]) -> str:
     """Returns the pods' names followed by "was" or "were"."""
     workloads = {pod.name: pod.workload for pod in pods}
-    return f"{pods_in_words(sorted(workloads), workloads)} {'was' if len(workloads) == 1 else 'were'}"
+    return f"{summarize_pods(sorted(workloads), workloads)} {'was' if len(workloads) == 1 else 'were'}"
 
 
 def _refused(replacement: Replacement) -> set[str]:
@@ -65,4 +67,4 @@ def _refused(replacement: Replacement) -> set[str]:
 
 def _budgets(replacement: Replacement) -> str:
     budgets = sorted({refusal.budget for refusal in replacement.refused})
-    return f"the PodDisruptionBudget{'s' if len(budgets) > 1 else ''} {names(budgets)}"
+    return f"the PodDisruptionBudget{'s' if len(budgets) > 1 else ''} {join_names(budgets)}"

@@ -6,9 +6,9 @@ from types import MappingProxyType
 from typing import Final
 
 from faultlab.contract.run import CutEdge
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.reachability import Reachability
-from faultlab_operator.common.workloads import MAX_NAMED, few, pods_in_words
+from faultlab_operator.common.workloads import MAX_NAMED, abbreviate_names, summarize_pods
 
 Group = tuple[str, ...]
 _NONE: Final[Mapping[str, str]] = MappingProxyType({})
@@ -16,7 +16,7 @@ _NONE: Final[Mapping[str, str]] = MappingProxyType({})
 
 def describe_pods(pods: Sequence[str], workloads: Mapping[str, str]) -> str:
     """Names the pods. Many pods of a user's system are counted by workload instead."""
-    return pods_in_words(pods, workloads) if workloads else names(pods)
+    return summarize_pods(pods, workloads) if workloads else join_names(pods)
 
 
 def describe_links(edges: Sequence[CutEdge], workloads: Mapping[str, str] = _NONE) -> str:
@@ -32,7 +32,7 @@ def describe_links(edges: Sequence[CutEdge], workloads: Mapping[str, str] = _NON
 
 def describe_partition(reachability: Reachability, lasted: str, workloads: Mapping[str, str] = _NONE) -> str:
     """Describes a partition in a past-tense clause. `lasted` is its duration, as in `for 5.0 s`."""
-    groups, format_pods = reachability.groups(), partial(describe_pods, workloads=workloads)
+    groups, format_pods = reachability.find_groups(), partial(describe_pods, workloads=workloads)
     if groups is not None and len(groups) == 2:
         small, large = sorted(groups, key=len)
         verb = "was" if len(small) == 1 else "were"
@@ -44,7 +44,7 @@ def describe_partition(reachability: Reachability, lasted: str, workloads: Mappi
     if len(both) == 1 and not one_way:
         left, right = both[0]
         bridge = [member for member in reachability.members if member not in (*left, *right)]
-        who = names(bridge) if len(bridge) <= 2 else "all other members"
+        who = join_names(bridge) if len(bridge) <= 2 else "all other members"
         return (
             f"{format_pods(left)} could not talk to {format_pods(right)} {lasted}, "
             f"but {who} could talk to both sides"
@@ -56,16 +56,16 @@ def describe_partition(reachability: Reachability, lasted: str, workloads: Mappi
 
 def label(reachability: Reachability) -> str:
     """Returns a few words that label the partition in a chart."""
-    groups = reachability.groups()
+    groups = reachability.find_groups()
     if groups is None:
         return "partial partition" if _bundles(reachability.edges)[0] else "one-way partition"
     smallest = min(groups, key=len)
-    return f"{len(groups)} groups" if len(groups) > 2 else f"cut off: {', '.join(few(smallest))}"
+    return f"{len(groups)} groups" if len(groups) > 2 else f"cut off: {', '.join(abbreviate_names(smallest))}"
 
 
 def _set(group: Group, workloads: Mapping[str, str]) -> str:
     if workloads and len(group) > MAX_NAMED:
-        return pods_in_words(group, workloads)
+        return summarize_pods(group, workloads)
     return group[0] if len(group) == 1 else f"({', '.join(group)})"
 
 

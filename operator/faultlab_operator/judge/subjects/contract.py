@@ -5,7 +5,7 @@ from typing import NamedTuple, Protocol
 
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import ServiceRecord, TableRecord
-from faultlab_operator.common.pod_problems import Unready
+from faultlab_operator.common.pod_problems import UnreadyContainer
 from faultlab_operator.judge.availability import Measure
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.steady.checks import SteadyState
@@ -42,7 +42,7 @@ class Subject(Protocol):
         """Measures the periods of the run, and checks bounds on errors, latency and recovery."""
 
     @property
-    def unready(self) -> Sequence[Unready]:
+    def unready(self) -> Sequence[UnreadyContainer]:
         """The containers that were not ready at the end, and that `find_doubts` does not cover."""
 
     def load_shortfalls(self) -> list[Reason]:

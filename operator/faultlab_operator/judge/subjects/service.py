@@ -43,7 +43,7 @@ class Service:
         steady, has_faults = self.steady_state, bool(measured.record.faults)
         connections = steady.new_connections.figures(steady.timeline, has_faults=has_faults)
         service = replace(narrator.figures(), connections=connections)
-        tables = (*narrator.tables(), *connection_tables(connections, has_faults=has_faults))
+        tables = (*narrator.build_tables(), *connection_tables(connections, has_faults=has_faults))
         return Description(
-            narrator.story(), figures=tuple(of_service(service)), tables=tables, service=service
+            narrator.build_story(), figures=tuple(of_service(service)), tables=tables, service=service
         )

@@ -4,7 +4,7 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
-from faultlab_operator.resources.base import DNS_LABEL, Model, Rule, worded
+from faultlab_operator.resources.base import DNS_LABEL, Model, Rule, pattern_field
 from faultlab_operator.scenario.alternatives.limits import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS
 from faultlab_operator.scenario.expectation import AnomalyName, CheckName
 
@@ -12,12 +12,15 @@ MAX_ALTERNATIVES: Final = 8
 
 Setting = Annotated[
     str,
-    worded(
+    pattern_field(
         "^[^=. ]+([.][^=. ]+)*=", "write FIELD=VALUE as for --set, such as replication=quorum", max_length=512
     ),
 ]
 ScenarioName = Annotated[
-    str, worded(DNS_LABEL, "write a scenario's name, such as postgres-fenced, without a folder or .yaml", 45)
+    str,
+    pattern_field(
+        DNS_LABEL, "write a scenario's name, such as postgres-fenced, without a folder or .yaml", 45
+    ),
 ]
 Anomalies = Annotated[list[AnomalyName], Field(max_length=8)]
 Arguments = Annotated[

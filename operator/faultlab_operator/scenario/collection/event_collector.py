@@ -7,10 +7,10 @@ from typing import Any, Final
 
 from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.member import MemberEvent
-from faultlab_operator.common.times import wall_ns
-from faultlab_operator.core import Key, rfc3339
+from faultlab_operator.common.times import parse_wall_ns
+from faultlab_operator.core import Key, format_rfc3339
 from faultlab_operator.judge.figures.catalog import FIGURES, SAMPLED
-from faultlab_operator.members import present
+from faultlab_operator.members import derive_initial_events
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.manifests import external_systems, loaded_system, own_systems, systems_of
 from faultlab_operator.scenario.ownership import whose
@@ -74,7 +74,7 @@ class EventCollector:
     def lost_events(self) -> bool:
         """Returns whether any member events of this run were lost."""
         hub = self._services.members
-        return any(hub.lost_events(key) > self._lost_before[key] for key in self._unsubscribe)
+        return any(hub.count_lost_events(key) > self._lost_before[key] for key in self._unsubscribe)
 
     def close(self) -> None:
         for unsubscribe in self._unsubscribe.values():
@@ -86,7 +86,7 @@ class EventCollector:
         if not running or topology.selects is None:
             self.found[key] = obj
             return
-        pods, now = topology.members(obj), rfc3339(self._services.clock.now())
+        pods, now = topology.members(obj), format_rfc3339(self._services.clock.now())
         if pods or key not in self.found:  # A system that has lost all its pods is judged by its last ones.
             self.found[key] = obj
         before, self._pods[key] = self._pods.get(key, pods), pods
@@ -105,13 +105,13 @@ class EventCollector:
             return
         interval = timedelta(seconds=scenario.spec.timeout.seconds / _MAX_SAMPLES)
         self._next_sample = now + max(_SAMPLE_INTERVAL, interval)
-        for name, view in self._services.members.statuses(system).items():
+        for name, view in self._services.members.get_views(system).items():
             if view.reachable and view.status is not None and (sample := view.status.sample()):
                 self._recorder.add(
                     "scenario",
                     SAMPLED,
                     f"counters of {name}",
-                    rfc3339(now),
+                    format_rfc3339(now),
                     weight="checkpoint",
                     subject=name,
                     term=view.status.term,
@@ -122,24 +122,24 @@ class EventCollector:
 
     def _subscribe(self, system: Key, scenario: Scenario, *, external: bool) -> None:
         """Subscribes to a system's events, leaving out the past of one that the scenario did not create."""
-        began = scenario.status.started_at or rfc3339(self._services.clock.now())
-        since_ns = wall_ns(began) if external else 0
+        began = scenario.status.started_at or format_rfc3339(self._services.clock.now())
+        since_ns = parse_wall_ns(began) if external else 0
 
         def on_event(event: MemberEvent) -> None:
-            if not external or wall_ns(event.wall_time) >= since_ns:
+            if not external or parse_wall_ns(event.wall_time) >= since_ns:
                 self.active.setdefault(system, set()).add(event.member)
                 if event.weight == "alarm":
                     self.alarms.setdefault(system, event.message)
                 self._recorder.add_member_event(event)
 
         hub = self._services.members
-        self._lost_before[system] = hub.lost_events(system) if external else 0
+        self._lost_before[system] = hub.count_lost_events(system) if external else 0
         self._unsubscribe[system] = hub.subscribe(system, on_event)
 
     def _introduce(self, external: Key) -> None:
         """Records the state of each member of an external system at the run's start, once it is known."""
-        for name, view in self._services.members.statuses(external).items():
+        for name, view in self._services.members.get_views(external).items():
             if view.status is not None and view.reachable and (external, name) not in self._introduced:
                 self._introduced.add((external, name))
-                for event in present(view.status, self._services.clock.now()):
+                for event in derive_initial_events(view.status, self._services.clock.now()):
                     self._recorder.add_member_event(event)

@@ -10,7 +10,7 @@ from faultlab.history.events import HistoryError
 from faultlab_operator.errors import MemberUnreachable, StorageError
 from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.members import LoadsHub
-from faultlab_operator.members.loads import hub_name_of
+from faultlab_operator.members.loads import make_hub_name
 from faultlab_operator.scenario.collection.history_merge import as_one, merge, placed
 from faultlab_operator.scenario.collection.locust_files import keep_locust_files
 from faultlab_operator.scenario.world import LoadSeen
@@ -22,7 +22,7 @@ _ENDED: Final = ("Succeeded", "Failed")
 
 def seen_by(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
     """Returns each writer's latest status."""
-    return {pod: hub.status(namespace, hub_name_of(pod)) for pod in pods}
+    return {pod: hub.get_status(namespace, make_hub_name(pod)) for pod in pods}
 
 
 class Writers:
@@ -42,10 +42,12 @@ class Writers:
             if status.get("phase") in _ENDED:
                 self._ended.add(pod)
             elif status.get("podIP"):
-                hub.follow(self._namespace, hub_name_of(pod), status["podIP"], notify=False)
+                hub.follow(self._namespace, make_hub_name(pod), status["podIP"], notify=False)
                 if pod not in self._fast_polling:
                     self._fast_polling[pod] = contextlib.ExitStack()
-                    self._fast_polling[pod].enter_context(hub.hurried(self._namespace, hub_name_of(pod)))
+                    self._fast_polling[pod].enter_context(
+                        hub.fast_polling(self._namespace, make_hub_name(pod))
+                    )
         merged_status = as_one(seen_by(hub, self._namespace, pods))
         failed = f"{', '.join(sorted(self._ended))} ended, and the history with it" if self._ended else ""
         return LoadSeen(exists=True, status=merged_status, failed=failed)
@@ -53,13 +55,13 @@ class Writers:
     async def finish(self) -> None:
         """Tells all writers to finish. Raises MemberUnreachable."""
         hub = self._services.loads
-        await asyncio.gather(*(hub.finish(self._namespace, hub_name_of(pod)) for pod in self._there))
+        await asyncio.gather(*(hub.finish(self._namespace, make_hub_name(pod)) for pod in self._there))
 
     @property
     def _there(self) -> list[str]:
         return [pod for pod in self._fast_polling if pod not in self._ended]
 
-    async def fetch(self, path: Path, *, longest: int, timeout_s: float) -> tuple[int, int]:
+    async def fetch(self, path: Path, *, max_bytes: int, timeout_s: float) -> tuple[int, int]:
         """Merges all histories into `path`, and saves Locust's files beside it.
 
         Returns the merged history's size in bytes, and the wall time of its 0 in nanoseconds. Raises what
@@ -67,13 +69,13 @@ class Writers:
         """
         if not self._there:
             raise MemberUnreachable("no pod with a history is left")
-        hub, bytes_per_pod = self._services.loads, longest // max(1, len(self._there))
+        hub, bytes_per_pod = self._services.loads, max_bytes // max(1, len(self._there))
         paths = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._there}
         try:
             for pod, pod_path in paths.items():
-                name = hub_name_of(pod)
+                name = make_hub_name(pod)
                 await hub.fetch_history(
-                    self._namespace, name, pod_path, longest=bytes_per_pod, timeout_s=timeout_s
+                    self._namespace, name, pod_path, max_bytes=bytes_per_pod, timeout_s=timeout_s
                 )
             statuses = seen_by(hub, self._namespace, tuple(paths))
             await self._save_locust_files(path.parent)
@@ -83,7 +85,7 @@ class Writers:
             except HistoryError as error:
                 raise MemberUnreachable(f"a history cannot be read: {error}") from error
             except OSError as error:
-                raise StorageError.after(error, "the history could not be kept") from error
+                raise StorageError.from_os_error(error, "the history could not be kept") from error
         finally:
             for pod_path in paths.values():
                 pod_path.unlink(missing_ok=True)
@@ -103,4 +105,4 @@ class Writers:
     def close(self) -> None:
         for pod, polling in self._fast_polling.items():
             polling.close()
-            self._services.loads.forget(self._namespace, hub_name_of(pod))
+            self._services.loads.forget(self._namespace, make_hub_name(pod))

@@ -18,7 +18,7 @@ def effect_of(fault: FaultRecord) -> FaultEffect | None:
         members = sorted(
             {edge.source for edge in fault.cut_edges} | {edge.target for edge in fault.cut_edges}
         )
-        sides = Reachability(members, fault.cut_edges).groups()
+        sides = Reachability(members, fault.cut_edges).find_groups()
         if sides is not None and len(sides) == 2:
             smaller, larger = sorted(sides, key=len)
             return FaultEffect(cut_off=smaller, others=larger)

@@ -15,7 +15,7 @@ import msgspec
 from faultlab.contract.load import LoadPhase, LoadStatus, LoadWindow
 from faultlab.history.events import Event, write_events
 from faultlab.history.reading import read_events
-from faultlab_operator.common.times import NS_PER_MS, load_start_wall_ns, wall_ns
+from faultlab_operator.common.times import NS_PER_MS, compute_load_start_ns, parse_wall_ns
 
 ONE_KERNEL_NS: Final = 20 * NS_PER_MS
 """The tolerance for boot times computed on the same machine: a process may be delayed between its two clock
@@ -38,9 +38,11 @@ class Placed(NamedTuple):
 
 def placed(statuses: Mapping[str, LoadStatus]) -> Placed:
     """Aligns the histories by their writers' clock readings; needs at least one writer."""
-    boots_ns = [wall_ns(status.wall_time) - status.monotonic_ns for status in statuses.values()]
+    boots_ns = [parse_wall_ns(status.wall_time) - status.monotonic_ns for status in statuses.values()]
     if max(boots_ns) - min(boots_ns) > ONE_KERNEL_NS:
-        return Placed({name: load_start_wall_ns(status) for name, status in statuses.items()}, WALL_CLOCKS_NS)
+        return Placed(
+            {name: compute_load_start_ns(status) for name, status in statuses.items()}, WALL_CLOCKS_NS
+        )
     boot_ns = min(boots_ns)
     return Placed({name: boot_ns + status.started_at_monotonic_ns for name, status in statuses.items()}, 0)
 
@@ -66,7 +68,8 @@ def as_one(statuses: Mapping[str, LoadStatus | None]) -> LoadStatus | None:
         window=_window([status.window for status in writers]),
         monotonic_ns=first.monotonic_ns,
         wall_time=first.wall_time,
-        started_at_monotonic_ns=first.monotonic_ns - (wall_ns(first.wall_time) - placed(known).first_ns),
+        started_at_monotonic_ns=first.monotonic_ns
+        - (parse_wall_ns(first.wall_time) - placed(known).first_ns),
         running_since_monotonic_ns=_running_since_ns(writers),
         message="; ".join(status.message for status in writers if status.message),
         unread=sum(status.unread for status in writers),

@@ -45,7 +45,7 @@ async def keep_locust_files(
 
     async def save(file: str, path: str) -> None:
         try:
-            body = await loads.fetch_page(namespace, name, path, longest=LONGEST)
+            body = await loads.fetch_page(namespace, name, path, max_bytes=LONGEST)
             content = alone(body) if file.endswith(".html") else body
             if file.endswith(".csv"):
                 content = await asyncio.to_thread(neutralize_formulas, body)

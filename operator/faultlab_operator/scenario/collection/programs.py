@@ -34,7 +34,7 @@ class ProgramCollector:
         """Records the members' last statuses, and the substitutions in their pods and in `other_pods`."""
         pods = list(other_pods)
         for key, manifest in systems.items():
-            views = self._services.members.statuses(key).values()
+            views = self._services.members.get_views(key).values()
             self.by_system[key] |= {view.status.software for view in views if view.status is not None}
             members = SYSTEMS[key.kind].topology.members(manifest)
             pods += [self._services.cache.get("Pod", key.namespace, name) or {} for name in members]

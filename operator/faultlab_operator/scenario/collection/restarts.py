@@ -6,7 +6,7 @@ A container counts when it ends, not when it starts again: the kubelet's back-of
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from faultlab_operator.common.containers import container_names, container_spec, container_status
+from faultlab_operator.common.containers import get_container_spec, get_container_status, list_container_names
 from faultlab_operator.runs.pod_records import Restart, RestartsRecord
 
 MOST_RESTARTS: Final = 10_000
@@ -39,13 +39,13 @@ class RestartLog:
             if pod["metadata"].get("deletionTimestamp"):
                 continue
             pod_name = pod["metadata"]["name"]
-            for name in container_names(pod):
+            for name in list_container_names(pod):
                 for container_id, terminated in self._ends(pod, name):
                     if self._since_ns is None:
                         self._excused.add(container_id)
                     elif container_id not in self._ended and len(self._ended) < MOST_RESTARTS:
                         code, reason = terminated.get("exitCode"), terminated.get("reason") or ""
-                        is_probed = bool(container_spec(pod, name).get("livenessProbe"))
+                        is_probed = bool(get_container_spec(pod, name).get("livenessProbe"))
                         self._ended[container_id] = Restart(time_ns, pod_name, name, code, reason, is_probed)
         if self._since_ns is None:
             self._since_ns = time_ns
@@ -61,7 +61,7 @@ class RestartLog:
 
     def _ends(self, pod: Object, name: str) -> Iterator[tuple[str, Object]]:
         """Yields the ids of the container's instances that are known to have ended, each with its status."""
-        status, key = container_status(pod, name), (pod["metadata"].get("uid", ""), name)
+        status, key = get_container_status(pod, name), (pod["metadata"].get("uid", ""), name)
         for field in ("lastState", "state"):
             ended = (status.get(field) or {}).get("terminated") or {}
             if ended.get("containerID"):

@@ -12,7 +12,7 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
 from faultlab_operator.loads.dashboards import find_dashboards
-from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.metering.survey import Survey
 from faultlab_operator.metering.traces import Pod
 from faultlab_operator.scenario.manifests import fault_name, load_name
@@ -44,7 +44,7 @@ class RunTraffic:
         self._services = services
         self._scenario = scenario
         self._systems = systems
-        self._groups = {load_pod_name(load_name(scenario)): ""}
+        self._groups = {get_load_pod_name(load_name(scenario)): ""}
         """The group of each pod that was ever part of the run, by name. A terminating pod may still serve."""
         self._of_stores: set[str] = set()
         self._sampler = TrafficSampler(agents, self._grouped_pods, self._dashboard_pods)

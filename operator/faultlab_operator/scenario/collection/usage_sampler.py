@@ -11,8 +11,8 @@ from typing import Final
 import msgspec
 
 from faultlab_chaos.contract.resource_usage import MAX_CONTAINERS, NodeUsage, ReadUsage
-from faultlab_operator.common.containers import container_names, container_status
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.containers import get_container_status, list_container_names
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
@@ -72,8 +72,8 @@ class UsageSampler:
         if progress.phase not in ("WarmUp", "Fault", "Heal", "Settle"):
             self.close()
             return
-        starts_ns = {phase.name: wall_ns(phase.started_at) for phase in progress.phases}
-        onsets_ns = sorted(wall_ns(fault.record.onset) for fault in faults if fault.record.onset)
+        starts_ns = {phase.name: parse_wall_ns(phase.started_at) for phase in progress.phases}
+        onsets_ns = sorted(parse_wall_ns(fault.record.onset) for fault in faults if fault.record.onset)
         if "Fault" in starts_ns:
             self.record.onsets_ns = tuple(onsets_ns or [starts_ns["Fault"]])
         self.record.healed_ns = starts_ns.get("Settle")
@@ -126,8 +126,8 @@ class UsageSampler:
         ids_by_node: defaultdict[str, list[str]] = defaultdict(list)
         for workload, pod in self._list_pods():
             metadata = pod["metadata"]
-            for name in container_names(pod):
-                status = container_status(pod, name)
+            for name in list_container_names(pod):
+                status = get_container_status(pod, name)
                 container_id = status.get("containerID", "")
                 if not container_id or "running" not in (status.get("state") or {}):
                     continue

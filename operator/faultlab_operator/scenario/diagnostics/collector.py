@@ -14,14 +14,14 @@ from typing import Any, Final
 
 from faultlab.contract.responses import ResponseSample
 from faultlab_operator.children.ownership import is_terminating
-from faultlab_operator.common.containers import container_statuses
-from faultlab_operator.common.controllers import workload_of
-from faultlab_operator.common.masking import Secrets
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.containers import list_container_statuses
+from faultlab_operator.common.controllers import find_workload
+from faultlab_operator.common.masking import ManifestSecrets
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError, Refused
-from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.diagnostics import ContainerLog, WithheldReason
 from faultlab_operator.scenario.diagnostics.log_masking import build_mask, fetch_load_secrets, mask_lines
 from faultlab_operator.scenario.diagnostics.log_reader import LogReader, ReaderContext
@@ -53,7 +53,7 @@ class DiagnosticsCollector:
 
     def __init__(self, services: Services, scenario: Scenario, directory: Path) -> None:
         started_at = scenario.status.started_at
-        since_ns = wall_ns(started_at) if started_at else time.time_ns()
+        since_ns = parse_wall_ns(started_at) if started_at else time.time_ns()
         self._services = services
         self._scenario = scenario
         self._namespace = scenario.metadata.namespace
@@ -85,7 +85,7 @@ class DiagnosticsCollector:
         times: list[str] = []
         for fault in faults:
             times.extend(filter(None, (fault.record.onset, fault.record.healed_at)))
-        self._context.buffer.fault_times_ns = sorted(map(wall_ns, times))
+        self._context.buffer.fault_times_ns = sorted(map(parse_wall_ns, times))
         for fault in faults:
             self._terminations.killed_by_faults |= fault.kills
         if not self._is_started:
@@ -114,7 +114,7 @@ class DiagnosticsCollector:
         withheld, name = await self.check_responses(), load_name(self._scenario)
         self._responses = withheld or await fetch_samples(self._services, self._namespace, name)
 
-    async def finish(self, secrets: Secrets, *, read_rest: bool = True) -> None:
+    async def finish(self, secrets: ManifestSecrets, *, read_rest: bool = True) -> None:
         """Ends the collection and writes the files. Later calls do nothing."""
         if self._is_closed or not self._is_started:
             return
@@ -165,7 +165,7 @@ class DiagnosticsCollector:
         metadata = manifest["metadata"]
         if metadata.get("namespace") != self._namespace:
             return
-        if metadata["name"] == load_pod_name(load_name(self._scenario)):
+        if metadata["name"] == get_load_pod_name(load_name(self._scenario)):
             self._on_load_pod(manifest)
         if metadata["uid"] not in self._pods:
             if is_gone or is_terminating(manifest) or not self._scope.includes(manifest):
@@ -199,7 +199,7 @@ class DiagnosticsCollector:
         for reader in self._following:
             if reader.pod is pod:
                 reader.pod_changed.set()
-        for status in container_statuses(pod.manifest):
+        for status in list_container_statuses(pod.manifest):
             for instance, _ in find_ended_instances(status, self._context.since_ns):
                 self._start_reader(pod, status["name"], instance)
             if "running" in (status.get("state") or {}):
@@ -254,7 +254,7 @@ class DiagnosticsCollector:
                 pod.is_owned = await self._scope.check_ownership(pod.manifest)
                 self._start_readers(pod)
 
-    def _save(self, secrets: Secrets) -> None:
+    def _save(self, secrets: ManifestSecrets) -> None:
         self._context.buffer.trim()
         pods = {uid: pod for uid, pod in self._pods.items() if not self._is_leftover(pod)}
         mask = build_mask(secrets, (pod.manifest for pod in pods.values()), self._load_secrets or ())
@@ -268,7 +268,7 @@ class DiagnosticsCollector:
                 self._withheld[problem].add(pod.name)
             elif reader.raw.blocks or reader.raw.cut_after:
                 lines, is_cut = mask_lines(reader.raw, mask), reader.raw.cut_after or not reader.is_complete
-                workload = workload_of(pod.manifest).name
+                workload = find_workload(pod.manifest).name
                 logs.append(
                     ContainerLog(
                         pod.name, reader.container, reader.instance, lines, is_cut, workload, pod.uid

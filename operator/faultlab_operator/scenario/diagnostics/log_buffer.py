@@ -14,7 +14,7 @@ from typing import Final
 
 import msgspec
 
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 
 MAX_RUN_BYTES: Final = 2 << 20
 MAX_LINE_BYTES: Final = 8 << 10
@@ -49,7 +49,7 @@ class RawLog:
 def parse_timestamp(line: bytes) -> int | None:
     """Returns the wall time in nanoseconds, or None for a line without one, such as a kubelet's error."""
     try:
-        return wall_ns(line[:40].partition(b" ")[0].decode())
+        return parse_wall_ns(line[:40].partition(b" ")[0].decode())
     except (ValueError, msgspec.ValidationError):
         return None
 

@@ -9,8 +9,8 @@ from typing import Final
 
 from faultlab.command_passwords import find_in_arguments
 from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, split_secret
-from faultlab_operator.common.containers import containers_of
-from faultlab_operator.common.masking import Secrets
+from faultlab_operator.common.containers import list_containers
+from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import NotFound
 from faultlab_operator.kube.client import KubeClient
@@ -43,7 +43,7 @@ _KEY_LINE: Final = re.compile(r"\s*+(?=.*[A-Z])[A-Za-z0-9+/=]{16,76}\s*")
 async def fetch_load_secrets(kube: KubeClient, load_pod: Object) -> list[str]:
     """Returns the values that the load takes from Secrets, since a server may log them. Raises KubeError."""
     keys: dict[str, list[str]] = {}
-    for container in containers_of(load_pod):
+    for container in list_containers(load_pod):
         for variable in container.get("env") or ():
             if reference := (variable.get("valueFrom") or {}).get("secretKeyRef"):
                 keys.setdefault(reference["name"], []).append(reference["key"])
@@ -55,13 +55,15 @@ async def fetch_load_secrets(kube: KubeClient, load_pod: Object) -> list[str]:
     return values
 
 
-def build_mask(secrets: Secrets, pods: Iterable[Object], load_secrets: Iterable[str]) -> Callable[[str], str]:
+def build_mask(
+    secrets: ManifestSecrets, pods: Iterable[Object], load_secrets: Iterable[str]
+) -> Callable[[str], str]:
     """Returns a function that masks the secrets of the Scenario, of the pods' specs and of the load."""
     finder = SecretFinder()
     for value in load_secrets:
         for part in split_secret(value):
             finder.hide(part)
-    in_pods = Secrets([pod.get("spec") for pod in pods])
+    in_pods = ManifestSecrets([pod.get("spec") for pod in pods])
     # A password that is also a public name, such as `postgres`, is masked only in its own field.
     private = [value for value in in_pods.values if in_pods.masker.mask(value) != value]
     masker = secrets.extend_masker([*finder.values, *private])

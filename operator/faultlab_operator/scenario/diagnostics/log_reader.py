@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
 
-from faultlab_operator.common.times import from_wall_ns
+from faultlab_operator.common.times import format_wall_ns
 from faultlab_operator.errors import KubeError
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.runs.diagnostics import WithheldReason
@@ -122,7 +122,7 @@ class LogReader:
 
     def _build_query(self, *, follow: bool) -> dict[str, str]:
         # The API takes whole seconds, so the response overlaps what was read before.
-        since = from_wall_ns(self._last_ns).partition(".")[0] + "Z"
+        since = format_wall_ns(self._last_ns).partition(".")[0] + "Z"
         query = {"container": self.container, "timestamps": "true", "sinceTime": since}
         if follow:
             query["follow"] = "true"

@@ -29,7 +29,7 @@ async def fetch_samples(
     token = derive_token(services.key(), load["metadata"]["uid"]) if load else ""
     try:
         content = await services.loads.fetch_page(
-            namespace, name, "faultlab/responses", longest=MAX_DOWNLOAD_BYTES, token=token
+            namespace, name, "faultlab/responses", max_bytes=MAX_DOWNLOAD_BYTES, token=token
         )
         return decode_stored(content, list[ResponseSample])[:MAX_SAMPLES]
     except (MemberUnreachable, msgspec.DecodeError) as error:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from faultlab.contract.labels import DIAGNOSTICS, SCENARIO, SYSTEM_KIND, SYSTEM_NAME
-from faultlab_operator.common.controllers import controller_of
+from faultlab_operator.common.controllers import get_controller
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
@@ -52,7 +52,7 @@ class Scope:
 
     def includes(self, pod: Object) -> bool:
         """Returns whether the pod is part of one of the run's systems, or of a workload that it brings."""
-        if controller_of(pod).get("kind") == "LoadTest":
+        if get_controller(pod).get("kind") == "LoadTest":
             return False
         return (
             self.has_own_labels(pod)
@@ -92,7 +92,7 @@ class Scope:
             # An older object was adopted, not created.
             if parse_time(child["metadata"]["creationTimestamp"]) < parse_time(scenario.creation_timestamp):
                 return False
-            reference = controller_of(child)
+            reference = get_controller(child)
             if reference.get("kind") not in _OWNER_KINDS:
                 return reference.get("uid") == scenario.uid
             try:

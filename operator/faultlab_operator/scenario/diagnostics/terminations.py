@@ -6,8 +6,8 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab_operator.common.containers import container_spec, container_statuses
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.containers import get_container_spec, list_container_statuses
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.core.cache import Object
 from faultlab_operator.runs.diagnostics import Termination, TerminationCause
 
@@ -37,7 +37,7 @@ def find_ended_instances(status: Object, since_ns: int) -> Iterator[tuple[int, O
     previous = restarts if "waiting" in state else max(0, restarts - 1)
     for instance, candidate in ((previous, status.get("lastState") or {}), (restarts, state)):
         ended = candidate.get("terminated") or {}
-        if ended.get("finishedAt") and wall_ns(ended["finishedAt"]) + NS_PER_S > since_ns:
+        if ended.get("finishedAt") and parse_wall_ns(ended["finishedAt"]) + NS_PER_S > since_ns:
             yield instance, ended
 
 
@@ -59,9 +59,9 @@ class TerminationLog:
         # The kubelet's final deletion sets the grace period to 0, which says nothing about the original one.
         if grace_period_s := metadata.get("deletionGracePeriodSeconds"):
             self._deletions[metadata["uid"]] = _Deletion(
-                wall_ns(metadata["deletionTimestamp"]), grace_period_s
+                parse_wall_ns(metadata["deletionTimestamp"]), grace_period_s
             )
-        for status in container_statuses(pod):
+        for status in list_container_statuses(pod):
             for instance, ended in find_ended_instances(status, self._since_ns):
                 self._add(now_ns, pod, status["name"], instance, ended)
             if is_gone and "running" in (status.get("state") or {}):
@@ -76,7 +76,7 @@ class TerminationLog:
                 times = kills.setdefault((event["involvedObject"].get("uid", ""), match[1]), [])
                 for field in ("firstTimestamp", "lastTimestamp", "eventTime"):
                     if event.get(field):
-                        times.append((wall_ns(event[field]), cause))
+                        times.append((parse_wall_ns(event[field]), cause))
         for key, entry in self._entries.items():
             termination = entry.termination
             for time_ns, cause in kills.get(key[:2], ()):
@@ -95,13 +95,13 @@ class TerminationLog:
         ]
 
     def _add(self, now_ns: int, pod: Object, container: str, instance: int, ended: Object) -> None:
-        metadata, spec, exit_code = pod["metadata"], container_spec(pod, container), ended.get("exitCode")
+        metadata, spec, exit_code = pod["metadata"], get_container_spec(pod, container), ended.get("exitCode")
         key = (metadata["uid"], container, instance)
         is_finished_init = not spec and exit_code == 0
         if key in self._entries or is_finished_init or len(self._entries) >= MAX_TERMINATIONS:
             return
         # A status has whole seconds, so the time of the observation is better if it falls into that second.
-        finished_ns = wall_ns(ended["finishedAt"]) if ended else now_ns
+        finished_ns = parse_wall_ns(ended["finishedAt"]) if ended else now_ns
         time_ns = min(max(now_ns, finished_ns), finished_ns + NS_PER_S - 1)
         deletion = self._deletions.get(metadata["uid"])
         cause: TerminationCause = "exited"
@@ -123,5 +123,5 @@ class TerminationLog:
             grace_period_s=deletion.grace_period_s if deletion else None,
             pod_uid=metadata["uid"],
         )
-        started_ns = wall_ns(ended["startedAt"]) if ended.get("startedAt") else time_ns
+        started_ns = parse_wall_ns(ended["startedAt"]) if ended.get("startedAt") else time_ns
         self._entries[key] = _Entry(termination, ended.get("containerID", ""), started_ns)

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from faultlab_operator.common.containers import container_status
+from faultlab_operator.common.containers import get_container_status
 from faultlab_operator.core.cache import Object
 
 
@@ -36,8 +36,8 @@ class TrackedPod:
             self.manifest = manifest
 
     def count_restarts(self, container: str) -> int:
-        return int(container_status(self.manifest, container).get("restartCount", 0))
+        return int(get_container_status(self.manifest, container).get("restartCount", 0))
 
     def is_in_state(self, container: str, state: str) -> bool:
         """Returns whether the container is in this state: `waiting`, `running` or `terminated`."""
-        return state in (container_status(self.manifest, container).get("state") or {})
+        return state in (get_container_status(self.manifest, container).get("state") or {})

@@ -6,7 +6,7 @@ from pydantic import Field
 
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import NemesisFault
-from faultlab_operator.resources.base import Model, OneOf, worded
+from faultlab_operator.resources.base import Model, OneOf, pattern_field
 from faultlab_operator.resources.duration import PATTERN, Duration
 
 _RANGE: Final = f"^{PATTERN[1:-1]}(-{PATTERN[1:-1]})?$"
@@ -31,8 +31,8 @@ class Nemesis(Model):
         description="The faults to draw from; list one twice to double its share. All of them come once, in "
         "random order, before any comes again.",
     )
-    interval: Annotated[str, worded(_RANGE, "write a range such as 5s-15s, or one duration", 33)] = Field(
-        default="5s-15s", description="The length of each fault, and of the quiet time before it."
+    interval: Annotated[str, pattern_field(_RANGE, "write a range such as 5s-15s, or one duration", 33)] = (
+        Field(default="5s-15s", description="The length of each fault, and of the quiet time before it.")
     )
     duration: Duration = Field(
         default=Duration("1m"),

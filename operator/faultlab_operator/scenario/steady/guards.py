@@ -3,7 +3,7 @@
 from typing import Final
 
 from faultlab.contract.load import LoadStatus
-from faultlab_operator.common.formatting import milliseconds
+from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.declared import NUMBERS
 from faultlab_operator.judge.leaks.declaration import is_leak_check
@@ -60,7 +60,7 @@ def _condition_met(limits: AbortWhen | None, status: LoadStatus | None, timeout_
     # Among fewer than a hundred requests, the slowest is the p99, even while it is still open.
     waited_ms = status.longest_wait_ms if pace.operations_per_second * pace.seconds < 100 else 0.0
     if limits.p99 is not None and (p99_ms := max(pace.p99_ms or 0.0, waited_ms)) >= limits.p99.ms:
-        return f"p99 reached {milliseconds(p99_ms)} {last} (abortWhen.p99 is {limits.p99})"
+        return f"p99 reached {format_milliseconds(p99_ms)} {last} (abortWhen.p99 is {limits.p99})"
     return ""
 
 

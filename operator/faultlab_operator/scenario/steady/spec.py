@@ -4,12 +4,12 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
-from faultlab_operator.resources.base import Model, Rule, worded
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.base import Model, Rule, pattern_field
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 Failure = Annotated[
     str,
-    worded(
+    pattern_field(
         "^([1-5][0-9.x]{2}|status|timeout|connection|rejected)$",
         'write a status code in quotes, such as "503" or "5..", or one of status, timeout, connection and '
         "rejected",
@@ -38,7 +38,7 @@ class EndpointTimeout(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
-            f"!self.timeout.matches('{cel_pattern()}') || duration(self.timeout) >= duration('1ms')",
+            f"!self.timeout.matches('{get_cel_pattern()}') || duration(self.timeout) >= duration('1ms')",
             "every request for this endpoint would time out: write for example timeout: 30s",
         ),
     )
@@ -69,7 +69,7 @@ class AbortWhen(Model):
             "nothing would ever abort this run: write for example abortWhen: {errorRate: 0.5, p99: 2s}",
         ),
         Rule(
-            f"!has(self.p99) || !self.p99.matches('{cel_pattern()}') || "
+            f"!has(self.p99) || !self.p99.matches('{get_cel_pattern()}') || "
             "duration(self.p99) >= duration('1ms')",
             "every run would be aborted at once: write at least p99: 1ms",
         ),

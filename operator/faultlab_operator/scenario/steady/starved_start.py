@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import Final
 
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.steady.catalog import claims_recovery
 from faultlab_operator.runs.record import MachineCpu
 from faultlab_operator.scenario.resource import ScenarioSpec
@@ -25,7 +25,7 @@ def measure_starved_start_s(machines: Iterable[MachineCpu], faults: Iterable[Fau
     killed, healed_ns = set[str](), 0
     for fault in faults:
         if fault.healed_at:
-            healed_ns = max(healed_ns, wall_ns(fault.healed_at))
+            healed_ns = max(healed_ns, parse_wall_ns(fault.healed_at))
             killed.update(fault.onsets if fault.action == "kill" else ())
     longest_ns = 0
     for machine in machines if killed else ():

@@ -16,7 +16,7 @@ from faultlab_operator.judge.steady.catalog import (
     STEADY,
     check_of,
 )
-from faultlab_operator.loads.locustfile import MOST_VARIABLES
+from faultlab_operator.loads.locustfile import MAX_VARIABLES
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.steady.timeouts import timeout_errors
@@ -67,8 +67,8 @@ def _audit_timeout_error(spec: ScenarioSpec) -> str:
         return ""
     if locustfile is None:
         return "auditTimeout is for the audits of a Locust file: give one with --locustfile, or leave it out"
-    if len(locustfile.env or {}) >= MOST_VARIABLES:
-        return f"auditTimeout takes one of the {MOST_VARIABLES} variables of load.locustfile.env: write fewer"
+    if len(locustfile.env or {}) >= MAX_VARIABLES:
+        return f"auditTimeout takes one of the {MAX_VARIABLES} variables of load.locustfile.env: write fewer"
     return ""
 
 

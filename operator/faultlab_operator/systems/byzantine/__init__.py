@@ -3,7 +3,7 @@
 from typing import Final
 
 from faultlab_operator.children.group import Plan
-from faultlab_operator.systems.byzantine.account import account, honest_members_agree
+from faultlab_operator.systems.byzantine.account import build_report_section, check_honest_members_agree
 from faultlab_operator.systems.byzantine.drawing import DRAWING
 from faultlab_operator.systems.byzantine.evidence import LIES
 from faultlab_operator.systems.byzantine.glossary import GLOSSARY
@@ -13,7 +13,7 @@ from faultlab_operator.systems.contract import Checks, Display, LoadProfile
 from faultlab_operator.systems.group import group_system
 
 
-def plan(spec: ByzantineGroupSpec) -> Plan:
+def build_plan(spec: ByzantineGroupSpec) -> Plan:
     """Returns the group's layout and the protocol's settings."""
     settings = {"quorum": spec.quorum or 0, "waitForLie": spec.wait_for_lie}
     return Plan("byzantine", {"member": spec.members}, settings=settings)
@@ -26,16 +26,16 @@ CHECKS: Final = (
         held="the honest members agreed",
         violated="honest members decided different values",
         anomaly="fork",
-        by=Invariant(honest_members_agree),
+        by=Invariant(check_honest_members_agree),
     ),
 )
 
-SYSTEM: Final = group_system(ByzantineGroup, plan, endpoints="member")._replace(
+SYSTEM: Final = group_system(ByzantineGroup, build_plan, endpoints="member")._replace(
     lies=LIES,
     speaks=lambda _: "byzantine",
     load_profile=lambda spec: LoadProfile(
         min_operations_per_fault=50, defers_writes=bool(spec.get("waitForLie")), asks_every_member=True
     ),
     checks=Checks(CHECKS),
-    display=Display(account=account, leader_title="primary", glossary=GLOSSARY, drawing=DRAWING),
+    display=Display(account=build_report_section, leader_title="primary", glossary=GLOSSARY, drawing=DRAWING),
 )

@@ -6,21 +6,21 @@ from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.byzantine import Decision
 from faultlab.course.facts.consensus import agreement_facts, decision_facts
 from faultlab.course.run import Value
-from faultlab_operator.systems.course import FinishedRun, Moment, Teaching
+from faultlab_operator.systems.course import Cue, FinishedRun, Teaching
 
 
-def _facts(run: FinishedRun) -> dict[str, Value]:
+def _compute_facts(run: FinishedRun) -> dict[str, Value]:
     by_member = [(event.subject or "", event) for event in run.events]
     return decision_facts(run.operations) | agreement_facts(by_member)
 
 
-def _moments(run: FinishedRun) -> Iterator[Moment]:
+def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
     """Yields a cue for every decision, because a fork may show only in the last one."""
     for event, decision in with_facts(run.events, Decision):
-        yield Moment(event.time_ns or 0, f"{event.subject} decides {decision.value}.")
+        yield Cue(event.time_ns or 0, f"{event.subject} decides {decision.value}.")
 
 
-def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
+def _get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Returns the value that the member has decided by this time, or ""."""
     for event, decision in with_facts(run.events, Decision):
         if event.subject == member and (event.time_ns or 0) <= at_ns:
@@ -28,4 +28,10 @@ def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
     return ""
 
 
-TEACHING = Teaching(facts=_facts, moments=_moments, caption=_caption, term="view", retold=Decision.EVENTS)
+TEACHING = Teaching(
+    facts=_compute_facts,
+    moments=_iter_cues,
+    caption=_get_caption,
+    term="view",
+    covered_events=Decision.EVENTS,
+)

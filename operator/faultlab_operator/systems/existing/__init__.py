@@ -15,33 +15,33 @@ from faultlab_operator.systems.contract import (
     Topology,
     Workload,
 )
-from faultlab_operator.systems.existing.failovers import account
-from faultlab_operator.systems.existing.problem import TIMEOUT_S
+from faultlab_operator.systems.existing.failovers import build_report_section
+from faultlab_operator.systems.existing.problem import PATIENCE_S_BY_REASON
 from faultlab_operator.systems.existing.resource import PORTS, ExistingSystem
 
 if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
 
-def _reconciler(services: "Services") -> SystemReconciler:
+def _create_reconciler(services: "Services") -> SystemReconciler:
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.existing.reconciler import ExistingSystemReconciler
 
     return ExistingSystemReconciler(services)
 
 
-def _selects(manifest: Mapping[str, Any], obj: Mapping[str, Any]) -> bool:
+def _is_selected(manifest: Mapping[str, Any], obj: Mapping[str, Any]) -> bool:
     from faultlab_operator.systems.existing.selection import is_selected
 
     return is_selected(manifest, obj)
 
 
-def _members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
+def _get_members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
     """Returns the members from the status, because the spec does not name them."""
     return tuple(member["name"] for member in (manifest.get("status") or {}).get("members") or ())
 
 
-def _places(manifest: Mapping[str, Any]) -> dict[str, Place]:
+def _get_placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
     members = (manifest.get("status") or {}).get("members") or ()
     return {
         member["name"]: Place("member", member["part"], leads=member.get("leader") == member["name"])
@@ -50,11 +50,11 @@ def _places(manifest: Mapping[str, Any]) -> dict[str, Place]:
     }
 
 
-def _sticky(manifest: Mapping[str, Any]) -> list[str]:
+def _get_sticky_members(manifest: Mapping[str, Any]) -> list[str]:
     return list((manifest.get("status") or {}).get("stickyMembers") or ())
 
 
-def _workloads(manifest: Mapping[str, Any]) -> dict[str, Workload]:
+def _get_workloads(manifest: Mapping[str, Any]) -> dict[str, Workload]:
     members = (manifest.get("status") or {}).get("members") or ()
     return {
         member["name"]: Workload(member["workload"]["kind"], member["workload"]["name"])
@@ -63,20 +63,20 @@ def _workloads(manifest: Mapping[str, Any]) -> dict[str, Workload]:
     }
 
 
-def _speaks(system: ExistingSystem) -> str:
+def _get_protocol(system: ExistingSystem) -> str:
     return system.spec.speaks if system.status.shards is None else "redis-cluster"
 
 
-def _tls(system: ExistingSystem) -> Tls | None:
+def _get_tls(system: ExistingSystem) -> Tls | None:
     tls = system.spec.tls
     return None if tls is None else Tls(tls.ca_secret.name, tls.ca_secret.key, tls.server_name)
 
 
-def _load_options(system: ExistingSystem) -> dict[str, str]:
+def _get_load_options(system: ExistingSystem) -> dict[str, str]:
     return {"database": system.spec.database_name} if system.spec.speaks == "postgres" else {}
 
 
-def _endpoints(system: ExistingSystem) -> tuple[PeerAddress, ...]:
+def _get_endpoints(system: ExistingSystem) -> tuple[PeerAddress, ...]:
     """Returns the Service, or a store's members by IP address, because not every pod has a DNS name."""
     if (service := system.spec.service) is not None:
         return (PeerAddress(service.name, service.name, client_port=service.port),)
@@ -88,7 +88,7 @@ def _endpoints(system: ExistingSystem) -> tuple[PeerAddress, ...]:
     )
 
 
-def _client_port(manifest: Mapping[str, Any]) -> ClientPort | None:
+def _get_client_port(manifest: Mapping[str, Any]) -> ClientPort | None:
     spec = manifest["spec"]
     if service := spec.get("service"):
         return ClientPort(service["port"], service["name"])
@@ -96,29 +96,29 @@ def _client_port(manifest: Mapping[str, Any]) -> ClientPort | None:
     return ClientPort(port) if port else None
 
 
-def _login(system: ExistingSystem) -> str | None:
+def _get_login_secret(system: ExistingSystem) -> str | None:
     return None if system.spec.credentials is None else system.spec.credentials.secret_name
 
 
 SYSTEM: Final = System(
     resource=ExistingSystem,
-    reconciler=_reconciler,
+    reconciler=_create_reconciler,
     topology=Topology(
-        members=_members,
-        places=_places,
-        workloads=_workloads,
-        patience_s=TIMEOUT_S,
+        members=_get_members,
+        places=_get_placements,
+        workloads=_get_workloads,
+        patience_s=PATIENCE_S_BY_REASON,
         voters=lambda members, spec: members if spec.get("speaks", "etcd") == "etcd" else (),
-        selects=_selects,
-        client_port=_client_port,
+        selects=_is_selected,
+        client_port=_get_client_port,
     ),
     clients=Clients(
-        endpoints=_endpoints,
-        speaks=_speaks,
-        login=_login,
-        tls=_tls,
-        load_options=_load_options,
-        sticky=_sticky,
+        endpoints=_get_endpoints,
+        speaks=_get_protocol,
+        login=_get_login_secret,
+        tls=_get_tls,
+        load_options=_get_load_options,
+        sticky=_get_sticky_members,
     ),
-    display=Display(account=account),
+    display=Display(account=build_report_section),
 )

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count
-from faultlab_operator.systems.course import CLIENTS, FinishedRun, Moment, Teaching
+from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun, Teaching
 
 
 class _Consumer(NamedTuple):
@@ -26,13 +26,13 @@ class _Consumer(NamedTuple):
     """The expected orders that it never got."""
 
 
-def _orders(run: FinishedRun) -> list[Operation]:
+def _find_accepted_orders(run: FinishedRun) -> list[Operation]:
     return [
         operation for operation in run.operations if operation.f == "enqueue" and operation.outcome == "ok"
     ]
 
 
-def _consumers(run: FinishedRun) -> list[_Consumer]:
+def _find_consumers(run: FinishedRun) -> list[_Consumer]:
     """Returns the consumers that have caught up, in the order in which they started."""
     dequeues: defaultdict[int | str, list[Operation]] = defaultdict(list)
     for operation in run.operations:
@@ -41,27 +41,29 @@ def _consumers(run: FinishedRun) -> list[_Consumer]:
     consumers: list[_Consumer] = []
     for client_dequeues in dequeues.values():
         if empty := [dequeue for dequeue in client_dequeues if dequeue.result is None]:
-            expected = {order.value for order in _orders(run) if (order.end or 0) < empty[-1].start}
+            expected = {
+                order.value for order in _find_accepted_orders(run) if (order.end or 0) < empty[-1].start
+            }
             received = {dequeue.result for dequeue in client_dequeues}
             consumers.append(_Consumer(client_dequeues[0], empty[-1], expected, expected - received))
     return consumers
 
 
-def _facts(run: FinishedRun) -> dict[str, Value]:
-    consumers = _consumers(run)
+def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    consumers = _find_consumers(run)
     if not consumers:
         return {}
     missed = set[int]().union(*(consumer.missed for consumer in consumers))
-    return {"orders_accepted": len(_orders(run)), "orders_misread": len(missed)}
+    return {"orders_accepted": len(_find_accepted_orders(run)), "orders_misread": len(missed)}
 
 
-def _moments(run: FinishedRun) -> Iterator[Moment]:
-    last_order_ns = max((order.start for order in _orders(run)), default=0)
-    for number, consumer in enumerate(_consumers(run), 1):
+def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
+    last_order_ns = max((order.start for order in _find_accepted_orders(run)), default=0)
+    for number, consumer in enumerate(_find_consumers(run), 1):
         name, got = f"Projector {number}", len(consumer.expected - consumer.missed)
         if consumer.first.start > last_order_ns:
-            yield Moment(consumer.first.start, f"{name} is new, and starts with an empty table.")
-        yield Moment(
+            yield Cue(consumer.first.start, f"{name} is new, and starts with an empty table.")
+        yield Cue(
             consumer.caught_up.completed or consumer.caught_up.start,
             f"{name} has read all that the broker has for it. "
             f"It got {got:,} of {format_count(len(consumer.expected), 'order')}.",
@@ -75,4 +77,4 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
         )
 
 
-TEACHING = Teaching(facts=_facts, moments=_moments)
+TEACHING = Teaching(facts=_compute_facts, moments=_iter_cues)

@@ -9,12 +9,12 @@ import msgspec
 from faultlab.contract.addresses import format_host_port, url_host
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
-from faultlab_operator.systems.existing.tls import Trust, connect_options
+from faultlab_operator.systems.existing.tls import TlsTrust, build_connect_options
 
-LONGEST_REPLY: Final = 64 * 1024
+MAX_REPLY_BYTES: Final = 64 * 1024
 CLIENT_PORT: Final = 2379
 
-_ASKED_FOR: Final = base64.b64encode(b"faultlab").decode()
+_PROBE_KEY: Final = base64.b64encode(b"faultlab").decode()
 """The key that `check_login` reads. It need not exist."""
 
 _REFUSALS: Final = {
@@ -36,11 +36,11 @@ _REFUSALS: Final = {
 """Maps a fragment of the server's error to a reason and a message with advice."""
 
 
-class Etcd:
+class EtcdClient:
     """A client for one cluster. Its login token is valid at all members and is reused."""
 
     def __init__(
-        self, http: aiohttp.ClientSession, port: int, login: Login | None, trust: Trust | None = None
+        self, http: aiohttp.ClientSession, port: int, login: Login | None, trust: TlsTrust | None = None
     ) -> None:
         self._trust = trust
         self._http = http
@@ -50,31 +50,33 @@ class Etcd:
 
     async def fetch_status(self, name: str, address: str) -> ServerStatus:
         """Fetches the member's status. Raises Unsuitable, OSError, aiohttp.ClientError."""
-        return read(self._at(name, address), await self._call(name, address, "maintenance/status", {}))
+        return parse_status(
+            self._describe_server(name, address), await self._call(name, address, "maintenance/status", {})
+        )
 
     async def check_login(self, name: str, address: str) -> None:
         """Checks that clients can read, because before 3.6 the status needs no login.
 
         Raises Unsuitable, OSError, aiohttp.ClientError.
         """
-        await self._call(name, address, "kv/range", {"key": _ASKED_FOR, "serializable": True})
+        await self._call(name, address, "kv/range", {"key": _PROBE_KEY, "serializable": True})
 
-    async def _call(self, name: str, address: str, what: str, body: dict[str, Any]) -> dict[str, Any]:
+    async def _call(self, name: str, address: str, endpoint: str, body: dict[str, Any]) -> dict[str, Any]:
         """Calls a gateway endpoint and returns its response, logging in first if the server demands it.
 
         Raises Unsuitable for any status but 200.
         """
-        status, reply = await self._post(address, what, body)
-        if self._login is not None and _error_message(reply, "user name is empty", "invalid auth token"):
+        status, reply = await self._post(address, endpoint, body)
+        if self._login is not None and _has_error_text(reply, "user name is empty", "invalid auth token"):
             status, reply = await self._post(address, "auth/authenticate", self._login._asdict())
             if status == 200:
                 self._token = str(reply.get("token"))
-                status, reply = await self._post(address, what, body)
+                status, reply = await self._post(address, endpoint, body)
         if status == 200:
             return reply
-        at = self._at(name, address)
+        at = self._describe_server(name, address)
         for fragment, (reason, advice) in _REFUSALS.items():
-            if _error_message(reply, fragment):
+            if _has_error_text(reply, fragment):
                 raise Unsuitable(reason, f"{at} {advice}")
         if status == 404:
             # The peer port also answers /version and nothing under /v3.
@@ -91,27 +93,27 @@ class Etcd:
         text = reply.get("message") or reply.get("error")
         raise Unsuitable(
             "NotSpoken",
-            f"{at} answers {status}{f' ({text})' if text else ''} to the request /v3/{what}: see its log",
+            f"{at} answers {status}{f' ({text})' if text else ''} to the request /v3/{endpoint}: see its log",
         )
 
-    async def _post(self, address: str, what: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        url = f"{'https' if self._trust else 'http'}://{url_host(address)}:{self._port}/v3/{what}"
-        options = connect_options(self._trust, address)
+    async def _post(self, address: str, endpoint: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        url = f"{'https' if self._trust else 'http'}://{url_host(address)}:{self._port}/v3/{endpoint}"
+        options = build_connect_options(self._trust, address)
         headers = {"Authorization": self._token} if self._token is not None else {}
         async with self._http.post(
             url, json=body, headers=headers, allow_redirects=False, **options
         ) as response:
             try:
-                reply = msgspec.json.decode(await beginning(response, LONGEST_REPLY))
+                reply = msgspec.json.decode(await read_limited(response, MAX_REPLY_BYTES))
             except msgspec.DecodeError:
                 reply = None
             return response.status, reply if isinstance(reply, dict) else {}
 
-    def _at(self, name: str, address: str) -> str:
+    def _describe_server(self, name: str, address: str) -> str:
         return f"{name} at {format_host_port(address, self._port)}"
 
 
-def read(at: str, reply: dict[str, Any]) -> ServerStatus:
+def parse_status(at: str, reply: dict[str, Any]) -> ServerStatus:
     """Parses the response to `maintenance/status`. `at` names the server in messages. Raises Unsuitable."""
     try:
         member_id, leader = reply["header"]["member_id"], reply.get("leader", "0")
@@ -131,13 +133,13 @@ def read(at: str, reply: dict[str, Any]) -> ServerStatus:
         raise Unsuitable("NotSpoken", f"{at} does not give its status as etcd does: {error!r}") from error
 
 
-async def beginning(response: aiohttp.ClientResponse, longest: int) -> bytes:
+async def read_limited(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
     """Reads at most `max_bytes` of an untrusted response body."""
     raw = b""
-    while len(raw) < longest and (chunk := await response.content.read(longest - len(raw))):
+    while len(raw) < max_bytes and (chunk := await response.content.read(max_bytes - len(raw))):
         raw += chunk
     return raw
 
 
-def _error_message(reply: dict[str, Any], *parts: str) -> bool:
-    return any(fragment in str(reply.get("message") or reply.get("error")) for fragment in parts)
+def _has_error_text(reply: dict[str, Any], *fragments: str) -> bool:
+    return any(fragment in str(reply.get("message") or reply.get("error")) for fragment in fragments)

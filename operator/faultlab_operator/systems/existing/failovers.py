@@ -29,65 +29,70 @@ class _Failover(NamedTuple):
         old, shard = self.old.subject, self.shard
         if self.new is None:
             return f"Nobody took over from {old} as primary of {shard}."
-        after = format_duration(_time(self.new) - self.start_ns)
+        after = format_duration(_get_time_ns(self.new) - self.start_ns)
         return f"{self.new.subject} took over from {old} as primary of {shard} {after} after the fault began."
 
 
-def account(run: SystemRun) -> ReportSection:
+def build_report_section(run: SystemRun) -> ReportSection:
     """Returns the report's section on the shards' failovers; empty for a store with one leader.
 
     The judge itself reports the failover of a single leader.
     """
     elections = sorted(
-        (event for event in run.events if event.type == "LeaderElected" and _shard(event)), key=_time
+        (event for event in run.events if event.type == "LeaderElected" and _get_shard(event)),
+        key=_get_time_ns,
     )
     if not elections:
         return ReportSection()
-    failovers = list(_failovers(run, elections))
+    failovers = list(_find_failovers(run, elections))
     first_ns = min((start_ns for start_ns, _ in run.faults), default=0)
-    earlier = [election for election in elections if _time(election) < first_ns]
+    earlier = [election for election in elections if _get_time_ns(election) < first_ns]
     before = [failovers[0].old] if failovers else earlier[-1:]
     sentences: list[Sentence] = []
     for failover in failovers:
-        sentences += _sentences(failover)
+        sentences += _narrate_failover(failover)
     return ReportSection(
         timed=tuple(sentences),
         headline=(failovers[0].outcome,) if failovers else (),
-        failover=_slowest(run, failovers),
+        failover=_measure_slowest_failover(run, failovers),
         elections=(*before, *elections[len(earlier) :]),
     )
 
 
-def _failovers(run: SystemRun, elections: Sequence[RunEvent]) -> Iterator[_Failover]:
+def _find_failovers(run: SystemRun, elections: Sequence[RunEvent]) -> Iterator[_Failover]:
     for (start_ns, end_ns), targets in zip(run.faults, run.targets, strict=False):
         until_ns = min((start for start, _ in run.faults if start >= end_ns), default=float("inf"))
-        primaries = {_shard(election): election for election in elections if _time(election) < start_ns}
+        primaries = {
+            _get_shard(election): election for election in elections if _get_time_ns(election) < start_ns
+        }
         for shard, old in primaries.items():
             successors = (
                 election
                 for election in elections
-                if _shard(election) == shard and election.subject != old.subject
+                if _get_shard(election) == shard and election.subject != old.subject
             )
-            new = next((election for election in successors if start_ns <= _time(election) < until_ns), None)
-            if old.subject in targets or (new is not None and _time(new) <= end_ns):
+            new = next(
+                (election for election in successors if start_ns <= _get_time_ns(election) < until_ns), None
+            )
+            if old.subject in targets or (new is not None and _get_time_ns(new) <= end_ns):
                 yield _Failover(start_ns, end_ns, shard, old, new)
 
 
-def _sentences(failover: _Failover) -> Iterator[Sentence]:
+def _narrate_failover(failover: _Failover) -> Iterator[Sentence]:
     yield Sentence(failover.start_ns, f"{failover.old.subject} was the primary of {failover.shard}.")
-    yield Sentence(failover.end_ns if failover.new is None else _time(failover.new), failover.outcome)
+    yield Sentence(failover.end_ns if failover.new is None else _get_time_ns(failover.new), failover.outcome)
 
 
-def _slowest(run: SystemRun, found: Sequence[_Failover]) -> tuple[float | None, str]:
+def _measure_slowest_failover(run: SystemRun, failovers: Sequence[_Failover]) -> tuple[float | None, str]:
     """Returns the longest failover in ms, or None if one did not finish, and a clause that explains it.
 
     A failover lasts from the fault's start to the first write that the shard's new primary acknowledged.
     """
-    if not found:
+    if not failovers:
         return None, "no fault hit the primary of a shard"
     writes = compute_totals(run.operations).by_member
     durations: list[tuple[float, str]] = []
-    for failover in found:
+    for failover in failovers:
         if failover.new is None:
             return None, f"nobody took over from {failover.old.subject} as primary of {failover.shard}"
         first_ns = next((at for at in writes.get(failover.new.subject, ()) if at > failover.start_ns), None)
@@ -98,11 +103,11 @@ def _slowest(run: SystemRun, found: Sequence[_Failover]) -> tuple[float | None, 
     return ms, f"from the fault's start to the first ok write at the new primary of {shard}"
 
 
-def _shard(election: RunEvent) -> str:
+def _get_shard(election: RunEvent) -> str:
     """Returns the shard that an election was for; "" in a store with one leader."""
     facts = facts_of(election, ShardElection)
     return "" if facts is None else facts.shard
 
 
-def _time(event: RunEvent) -> int:
+def _get_time_ns(event: RunEvent) -> int:
     return event.time_ns or 0

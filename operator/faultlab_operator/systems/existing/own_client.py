@@ -17,7 +17,7 @@ from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 from faultlab_operator.systems.existing.service import PodReader
 
 
-def leader_seen_by(member: str, views: Mapping[str, str | None]) -> str | None:
+def infer_leader(member: str, views: Mapping[str, str | None]) -> str | None:
     """Returns whom a member takes for the leader, given each member's view.
 
     The member's own view comes first, so that a split brain shows. A member without a view is the leader if
@@ -35,7 +35,7 @@ class ClientReader(PodReader):
     def __init__(self, spec: ExistingSystemSpec, system: Key, services: Services) -> None:
         super().__init__(spec)
         self._leader, self._system, self._services = spec.leader, system, services
-        self._ready_start: dict[str, str] = {}
+        self._last_ready_start: dict[str, str] = {}
         """The start time of each member's last container that was ready."""
 
     async def fetch_status(self, name: str, _address: str) -> MemberStatus:
@@ -43,17 +43,17 @@ class ClientReader(PodReader):
         leader, ready = self._leader, status.ready
         started_at = self.pods[name].started_at
         if ready:
-            self._ready_start[name] = started_at
+            self._last_ready_start[name] = started_at
         # The load remembers a view for some seconds, so it may be one from before the restart.
-        is_restarting = self._ready_start.get(name, started_at) != started_at
-        if leader is None and not is_restarting and (load := self._load()) is not None:
+        is_restarting = self._last_ready_start.get(name, started_at) != started_at
+        if leader is None and not is_restarting and (load := self._find_reporting_load()) is not None:
             # The load runs its author's code, so only the names of members are taken from it.
             views = {
                 member: leader_name
                 for member, leader_name in (load.leaders or {}).items()
                 if leader_name in self.pods
             }
-            leader = leader_seen_by(name, views)
+            leader = infer_leader(name, views)
             # During an election a fault must wait for the leader, and not conclude that there never is one.
             ready = ready and (bool(views) or load.phase != "running")
         role = None
@@ -61,12 +61,12 @@ class ClientReader(PodReader):
             role = "leader" if leader == name else "follower"
         return replace(status, leader=leader, role=role, ready=ready)
 
-    def _load(self) -> LoadStatus | None:
+    def _find_reporting_load(self) -> LoadStatus | None:
         """Returns the status of a load on this system whose client has a `leader` method, if there is one."""
         cache, (kind, namespace, name) = self._services.cache, self._system
         for load in cache.list("LoadTest", namespace):
             system = (load.get("spec") or {}).get("system") or {}
-            status = self._services.loads.status(namespace, load["metadata"]["name"])
+            status = self._services.loads.get_status(namespace, load["metadata"]["name"])
             if (
                 (system.get("kind"), system.get("name")) != (kind, name)
                 or not status

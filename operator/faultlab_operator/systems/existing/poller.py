@@ -9,19 +9,19 @@ import aiohttp
 from faultlab.contract.addresses import format_host_port
 from faultlab.contract.member import MemberStatus
 from faultlab_operator.systems.existing import redis, tls
-from faultlab_operator.systems.existing.etcd import Etcd
+from faultlab_operator.systems.existing.etcd import EtcdClient
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.protocol_detection import answers_as_tls, check_port
-from faultlab_operator.systems.existing.resource import MOST_MEMBERS, ExistingSystemSpec
+from faultlab_operator.systems.existing.resource import MAX_MEMBERS, ExistingSystemSpec
 from faultlab_operator.systems.existing.selection import ExternalPod
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
 if TYPE_CHECKING:
-    from faultlab_operator.systems.existing.postgres import Postgres
+    from faultlab_operator.systems.existing.postgres import PostgresClient
 
-KNOCK_S: Final = 4.0
+VERIFY_TIMEOUT_S: Final = 4.0
 """The timeout of a member's first check."""
-REMEMBERED: Final = 2 * MOST_MEMBERS
+MAX_REMEMBERED_LEADERS: Final = 2 * MAX_MEMBERS
 """How many replication groups' leaders are remembered. The oldest are forgotten."""
 
 
@@ -52,11 +52,13 @@ class ExternalStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
         return f"{self.program} {self.version}"
 
 
-def _postgres(spec: ExistingSystemSpec, login: Login | None, trust: tls.Trust | None) -> "Postgres":
+def _create_postgres_client(
+    spec: ExistingSystemSpec, login: Login | None, trust: tls.TlsTrust | None
+) -> "PostgresClient":
     # Imported late: psycopg takes 10 MB, and most operators never see a PostgreSQL.
-    from faultlab_operator.systems.existing.postgres import Postgres
+    from faultlab_operator.systems.existing.postgres import PostgresClient
 
-    return Postgres(spec.client_port, spec.database_name, login, trust)
+    return PostgresClient(spec.client_port, spec.database_name, login, trust)
 
 
 class StatusPoller:
@@ -78,19 +80,21 @@ class StatusPoller:
         """The members that refused the last poll, for example after a password change, by name."""
         self._http = http
         self._login = login
-        self._trust = tls.Trust(ca, spec.tls.server_name) if spec.tls and ca else None
-        self._etcd = Etcd(http, spec.client_port, login, self._trust)
-        self._postgres = _postgres(spec, login, self._trust) if spec.speaks == "postgres" else None
+        self._trust = tls.TlsTrust(ca, spec.tls.server_name) if spec.tls and ca else None
+        self._etcd = EtcdClient(http, spec.client_port, login, self._trust)
+        self._postgres = (
+            _create_postgres_client(spec, login, self._trust) if spec.speaks == "postgres" else None
+        )
         self._leaders: dict[str, str] = {}
 
-    async def knock(self, pod: ExternalPod) -> None:
+    async def verify(self, pod: ExternalPod) -> None:
         """Checks that a new member is what the manifest says, before it is polled regularly.
 
         Raises Unsuitable if it is not, or does not answer.
         """
         assert pod.address is not None, "it runs"
         try:
-            async with asyncio.timeout(KNOCK_S):
+            async with asyncio.timeout(VERIFY_TIMEOUT_S):
                 await self._check_port(pod.name, pod.address)
                 await self.fetch_status(pod.name, pod.address)
                 if self.spec.speaks == "etcd":
@@ -100,7 +104,7 @@ class StatusPoller:
                 port = self.spec.client_port
                 at = f"{pod.name} at {format_host_port(pod.address, port)}"
                 await tls.check_refusal(at, self._trust, pod.address, port)
-            raise Unsuitable("NoAnswer", self._nobody(pod, error)) from error
+            raise Unsuitable("NoAnswer", self._explain_no_answer(pod, error)) from error
 
     async def _check_port(self, name: str, address: str) -> None:
         port = self.spec.client_port
@@ -108,13 +112,13 @@ class StatusPoller:
             await check_port(self._http, self.spec.speaks, name, address, port)
         elif not await answers_as_tls(address, port):
             (await asyncio.open_connection(address, port))[1].close()  # Raises if nobody listens at all.
-            raise tls.not_offered(f"{name} at {format_host_port(address, port)}")
+            raise tls.no_tls_error(f"{name} at {format_host_port(address, port)}")
 
     async def fetch_status(self, name: str, address: str) -> MemberStatus:
         """Polls the member's current status. Raises MemberUnreachable, OSError."""
         refusal = None
         try:
-            server_status = await self._ask(name, address)
+            server_status = await self._query_server(name, address)
         except Unsuitable as problem:
             refusal = problem
             raise
@@ -131,7 +135,7 @@ class StatusPoller:
             version=server_status.version,
             role=server_status.role,
             term=server_status.term,
-            leader=self.spec.leader or self._leader(name, server_status),
+            leader=self.spec.leader or self._resolve_leader(name, server_status),
             ready=server_status.ready,
             started_at=pod.started_at if pod is not None else "",
             applied_index=server_status.applied_index,
@@ -139,7 +143,7 @@ class StatusPoller:
             shards=server_status.shard.total if server_status.shard else None,
         )
 
-    async def _ask(self, name: str, address: str) -> ServerStatus:
+    async def _query_server(self, name: str, address: str) -> ServerStatus:
         try:
             if self.spec.speaks == "etcd":
                 return await self._etcd.fetch_status(name, address)
@@ -148,23 +152,23 @@ class StatusPoller:
             return await redis.fetch_status(name, address, self.spec.client_port, self._login, self._trust)
         except (OSError, aiohttp.ClientError) as error:
             at = f"{name} at {format_host_port(address, self.spec.client_port)}"
-            if problem := tls.problem_of(at, self._trust, error):
+            if problem := tls.diagnose_tls_error(at, self._trust, error):
                 raise problem from error
             if not isinstance(error, aiohttp.ClientError):
                 raise
             raise OSError(str(error) or type(error).__name__) from error
 
-    def _leader(self, name: str, seen: ServerStatus) -> str | None:
+    def _resolve_leader(self, name: str, server_status: ServerStatus) -> str | None:
         """Returns the name of the member's leader, once that leader has been polled."""
-        if seen.leads:
-            self._leaders.pop(seen.group, None)
-            self._leaders[seen.group] = name
-            while len(self._leaders) > REMEMBERED:
+        if server_status.leads:
+            self._leaders.pop(server_status.group, None)
+            self._leaders[server_status.group] = name
+            while len(self._leaders) > MAX_REMEMBERED_LEADERS:
                 del self._leaders[next(iter(self._leaders))]
             return name
-        return self._leaders.get(seen.group)
+        return self._leaders.get(server_status.group)
 
-    def _nobody(self, pod: ExternalPod, error: Exception) -> str:
+    def _explain_no_answer(self, pod: ExternalPod, error: Exception) -> str:
         assert pod.address is not None
         port = self.spec.client_port
         message = (

@@ -20,14 +20,14 @@ from faultlab_operator.systems.existing import tls
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
-IDLE_S: Final = 0.5
+SESSION_IDLE_S: Final = 0.5
 """How long an unused session is kept.
 
 A session costs the server a process, so it is kept between the fast polls of a run. It is not kept longer,
 because a smart shutdown waits for every session.
 """
 
-_STATUS: Final = """
+_STATUS_QUERY: Final = """
 SELECT pg_is_in_recovery(),
        split_part(current_setting('server_version'), ' ', 1),
        (SELECT system_identifier::text FROM pg_control_system()),
@@ -65,7 +65,7 @@ _REFUSALS: Final = {
 _Session = psycopg.AsyncConnection[tuple[Any, ...]]
 
 
-class Answer(NamedTuple):
+class StatusRow(NamedTuple):
     """The row that a server returns for `_STATUS_QUERY`."""
 
     in_recovery: bool
@@ -82,54 +82,58 @@ class Answer(NamedTuple):
     """The WAL position in bytes: replayed on a replica, written on a primary."""
 
 
-class Postgres:
+class PostgresClient:
     """A client for the servers of one cluster."""
 
-    def __init__(self, port: int, database: str, login: Login | None, trust: tls.Trust | None) -> None:
+    def __init__(self, port: int, database: str, login: Login | None, trust: tls.TlsTrust | None) -> None:
         self._port = port
         self._database = database
         self._login = login or Login("postgres", "")
         self._trust = trust
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
-        self._idle: dict[str, tuple[_Session, asyncio.TimerHandle]] = {}
+        self._idle_sessions: dict[str, tuple[_Session, asyncio.TimerHandle]] = {}
         """The unused sessions by address, each with the timer that closes it."""
-        self._followed: dict[str, int] = {}
+        self._followed_timelines: dict[str, int] = {}
         """The latest timeline whose primary had a replica, by cluster."""
 
     async def fetch_status(self, name: str, address: str) -> ServerStatus:
         """Queries the member's status. Raises Unsuitable or OSError."""
         try:
             async with self._locks[name]:
-                return self.read(await self._ask(address))
+                return self.to_status(await self._fetch_row(address))
         except psycopg.Error as error:
-            raise self._problem(f"{name} at {format_host_port(address, self._port)}", error) from error
+            raise self._translate_error(
+                f"{name} at {format_host_port(address, self._port)}", error
+            ) from error
 
-    def read(self, answer: Answer) -> ServerStatus:
+    def to_status(self, row: StatusRow) -> ServerStatus:
         """Converts a row to a status.
 
         A replica that does not report its timeline is taken to follow the latest primary that has had a
         replica.
         """
-        leads, timeline = not answer.in_recovery, answer.timeline
-        if leads and answer.sends and timeline:
-            self._followed[answer.cluster] = max(timeline, self._followed.get(answer.cluster, 0))
-        linked = leads or answer.receives
+        leads, timeline = not row.in_recovery, row.timeline
+        if leads and row.sends and timeline:
+            self._followed_timelines[row.cluster] = max(
+                timeline, self._followed_timelines.get(row.cluster, 0)
+            )
+        linked = leads or row.receives
         return ServerStatus(
             program="postgres",
-            version=answer.version,
+            version=row.version,
             role="primary" if leads else "replica",
             leads=leads,
-            group=f"{answer.cluster}/{timeline or self._followed.get(answer.cluster)}" if linked else "",
+            group=f"{row.cluster}/{timeline or self._followed_timelines.get(row.cluster)}" if linked else "",
             ready=linked,
-            applied_index=answer.position,
+            applied_index=row.position,
         )
 
-    async def _ask(self, address: str) -> Answer:
+    async def _fetch_row(self, address: str) -> StatusRow:
         """Runs the status query on an idle or a new session.
 
         If it is cancelled, it breaks the session at once.
         """
-        session = self._take(address) or await self._connect(address)
+        session = self._take_idle_session(address) or await self._connect(address)
         query_task = asyncio.create_task(self._query(address, session))
         query_task.add_done_callback(lambda done: done.cancelled() or done.exception())
         try:
@@ -141,25 +145,28 @@ class Postgres:
                 broken.shutdown(socket.SHUT_RDWR)
             raise
 
-    async def _query(self, address: str, session: _Session) -> Answer:
+    async def _query(self, address: str, session: _Session) -> StatusRow:
         try:
-            (row,) = await (await session.execute(_STATUS)).fetchall()
+            (row,) = await (await session.execute(_STATUS_QUERY)).fetchall()
         except BaseException:
             await session.close()
             raise
-        self._close(address)
-        self._idle[address] = session, asyncio.get_running_loop().call_later(IDLE_S, self._close, address)
-        return Answer(*row)
+        self._close_idle_session(address)
+        self._idle_sessions[address] = (
+            session,
+            asyncio.get_running_loop().call_later(SESSION_IDLE_S, self._close_idle_session, address),
+        )
+        return StatusRow(*row)
 
-    def _take(self, address: str) -> _Session | None:
-        if address not in self._idle:
+    def _take_idle_session(self, address: str) -> _Session | None:
+        if address not in self._idle_sessions:
             return None
-        session, timer = self._idle.pop(address)
+        session, timer = self._idle_sessions.pop(address)
         timer.cancel()
         return session
 
-    def _close(self, address: str) -> None:
-        if session := self._take(address):
+    def _close_idle_session(self, address: str) -> None:
+        if session := self._take_idle_session(address):
             session.pgconn.finish()
 
     async def _connect(self, address: str) -> _Session:
@@ -178,17 +185,17 @@ class Postgres:
                 prepare_threshold=None,
             )
 
-    def _problem(self, at: str, error: psycopg.Error) -> Exception:
+    def _translate_error(self, at: str, error: psycopg.Error) -> Exception:
         """Returns an Unsuitable with advice for an error that the user can fix, and otherwise an OSError."""
         text = str(error)
         detail = text.strip().partition("\n")[0].rpartition(" failed: ")[2]
         if self._trust is not None:
             if "does not match host name" in text:
-                return tls.wrong_name(at, self._trust)
+                return tls.wrong_name_error(at, self._trust)
             if "certificate verify failed" in text:
-                return tls.untrusted(at, "libpq gives no reason")
+                return tls.untrusted_error(at, "libpq gives no reason")
             if "does not support SSL" in text:
-                return tls.not_offered(at)
+                return tls.no_tls_error(at)
         if "requires a valid client certificate" in text:
             return Unsuitable(
                 "ClientCertificate",
@@ -204,7 +211,7 @@ class Postgres:
 
 
 @contextmanager
-def _tls_settings(trust: tls.Trust | None, address: str) -> Iterator[dict[str, str]]:
+def _tls_settings(trust: tls.TlsTrust | None, address: str) -> Iterator[dict[str, str]]:
     """Yields libpq's TLS settings.
 
     Without a CA, TLS is used if the server offers it, and nothing is verified.

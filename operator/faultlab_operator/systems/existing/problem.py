@@ -16,7 +16,7 @@ _MAY_BE_SET_UP: Final = (
     *("NotSpoken", "WrongMode", "NoTLS", "CertificateName", "CertificateUntrusted", "ClientCertificate"),
     *("PasswordMissing", "PasswordWrong", "ProtectedMode", "NotPermitted", "NoUser", "NoDatabase"),
 )
-TIMEOUT_S: Final = {
+PATIENCE_S_BY_REASON: Final = {
     **dict.fromkeys(_NEEDS_A_CHANGE, 0.0),
     **dict.fromkeys(_MAY_BE_CREATED, 30.0),
     **dict.fromkeys(_MAY_BE_SET_UP, 60.0),

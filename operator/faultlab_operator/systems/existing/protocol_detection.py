@@ -10,18 +10,18 @@ from typing import Final, Literal
 import aiohttp
 
 from faultlab.contract.addresses import format_host_port, url_host
-from faultlab_operator.systems.existing.etcd import beginning
+from faultlab_operator.systems.existing.etcd import read_limited
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ClientProtocol
 
-Found = Literal["redis", "etcd", "postgres", "http", "tls", "unknown"]
+DetectedProtocol = Literal["redis", "etcd", "postgres", "http", "tls", "unknown"]
 
-EACH_S: Final = 0.5
+PROBE_TIMEOUT_S: Final = 0.5
 """How long to wait for the response to one probe."""
 _SSL_REQUEST: Final = bytes.fromhex("00000008 04d2162f")
 """A PostgreSQL client's first message, which the server answers with S or N."""
 
-_ADVICE: Final[dict[Found, str]] = {
+_ADVICE: Final[dict[DetectedProtocol, str]] = {
     "redis": "belongs to a Redis server: write speaks: redis, or another port",
     "etcd": "belongs to an etcd server: write speaks: etcd, or another port",
     "postgres": "belongs to a PostgreSQL server: write speaks: postgres, or another port",
@@ -38,18 +38,18 @@ async def check_port(
     """Raises Unsuitable where the port speaks something else, OSError where nobody answers at all."""
     if speaks == "postgres" and await _answers_as_postgres(address, port):
         return
-    detected = await recognise(http, address, port)
+    detected = await detect_protocol(http, address, port)
     if detected != speaks:
         reason = "TLS" if detected == "tls" else "NotSpoken"
         advice = _ADVICE[detected].format(speaks=speaks)
         raise Unsuitable(reason, f"{name}: port {format_host_port(address, port)} {advice}")
 
 
-async def recognise(http: aiohttp.ClientSession, address: str, port: int) -> Found:
+async def detect_protocol(http: aiohttp.ClientSession, address: str, port: int) -> DetectedProtocol:
     """Returns the protocol that the port speaks. Raises OSError if it cannot connect."""
     if await _answers_as_redis(address, port):
         return "redis"
-    http_kind = await _answers_as_http(http, address, port)
+    http_kind = await _detect_http_server(http, address, port)
     if http_kind is not None:
         return http_kind
     if await _answers_as_postgres(address, port):
@@ -59,21 +59,21 @@ async def recognise(http: aiohttp.ClientSession, address: str, port: int) -> Fou
 
 async def _answers_as_redis(address: str, port: int) -> bool:
     # An error counts too, such as a missing password or data that is still being loaded.
-    return (await _first_bytes(address, port, b"PING\r\n"))[:1] in (b"+", b"-")
+    return (await _exchange_greeting(address, port, b"PING\r\n"))[:1] in (b"+", b"-")
 
 
 async def _answers_as_postgres(address: str, port: int) -> bool:
-    return await _first_bytes(address, port, _SSL_REQUEST) in (b"S", b"N")
+    return await _exchange_greeting(address, port, _SSL_REQUEST) in (b"S", b"N")
 
 
-async def _first_bytes(address: str, port: int, greeting: bytes) -> bytes:
+async def _exchange_greeting(address: str, port: int, greeting: bytes) -> bytes:
     """Sends the greeting on a new connection, and returns up to five bytes of the response; empty if none
     came.
     """
-    async with asyncio.timeout(EACH_S):
+    async with asyncio.timeout(PROBE_TIMEOUT_S):
         reader, writer = await asyncio.open_connection(address, port)
     try:
-        async with asyncio.timeout(EACH_S):
+        async with asyncio.timeout(PROBE_TIMEOUT_S):
             writer.write(greeting)
             return await reader.read(5)
     except (OSError, TimeoutError):
@@ -82,13 +82,15 @@ async def _first_bytes(address: str, port: int, greeting: bytes) -> bytes:
         writer.close()
 
 
-async def _answers_as_http(http: aiohttp.ClientSession, address: str, port: int) -> Found | None:
+async def _detect_http_server(
+    http: aiohttp.ClientSession, address: str, port: int
+) -> DetectedProtocol | None:
     """Returns `etcd`, `http` or `tls` from the response to `GET /version`; None without a response."""
     url = f"http://{url_host(address)}:{port}/version"
     try:
-        timeout = aiohttp.ClientTimeout(total=EACH_S)
+        timeout = aiohttp.ClientTimeout(total=PROBE_TIMEOUT_S)
         async with http.get(url, allow_redirects=False, timeout=timeout) as response:
-            body = await beginning(response, 1024)
+            body = await read_limited(response, 1024)
     except (aiohttp.ClientError, OSError, TimeoutError):
         return None
     if b"etcdserver" in body:
@@ -101,7 +103,7 @@ async def answers_as_tls(address: str, port: int) -> bool:
     # No secrets are sent to this server, so its certificate is not verified.
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
-        async with asyncio.timeout(2 * EACH_S):
+        async with asyncio.timeout(2 * PROBE_TIMEOUT_S):
             _, writer = await asyncio.open_connection(address, port, ssl=context)
         writer.close()
     except ssl.SSLError as error:

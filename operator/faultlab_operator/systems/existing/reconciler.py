@@ -13,11 +13,11 @@ from pydantic import ValidationError
 
 from faultlab.contract.own_client import SPEAKS
 from faultlab_operator.children.ownership import is_terminating
-from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.errors import BadSpec
-from faultlab_operator.kube.conditions import condition_is
+from faultlab_operator.kube.conditions import has_condition
 from faultlab_operator.kube.resources import is_ours
 from faultlab_operator.services import Services
 from faultlab_operator.systems.existing.own_client import ClientReader
@@ -34,20 +34,25 @@ from faultlab_operator.systems.existing.selection import (
 )
 from faultlab_operator.systems.existing.server_status import Login
 from faultlab_operator.systems.existing.service import PodReader, check_service
-from faultlab_operator.systems.existing.status import behind_service, observed, refused, status_events
+from faultlab_operator.systems.existing.status import (
+    build_refused_status,
+    build_service_status,
+    build_store_status,
+    derive_status_events,
+)
 
-UNSETTLED_S: Final = 1.0
+NOT_READY_REQUEUE_S: Final = 1.0
 """The requeue delay while waiting; changes trigger a reconcile sooner."""
-SETTLED_S: Final = 10.0
-SOURCES: Final = ("Pod", "StatefulSet")
+READY_REQUEUE_S: Final = 10.0
+MEMBER_SOURCE_KINDS: Final = ("Pod", "StatefulSet")
 """The kinds from which members are discovered."""
 
 
 @dataclass
-class _State:
+class _SystemState:
     """The state kept for one resource between reconciliations."""
 
-    what: tuple[str, int, Login | None, str | None]
+    identity: tuple[str, int, Login | None, str | None]
     """The uid, generation, login and CA; if any changes, the members count as new."""
     poller: StatusPoller | PodReader
     admitted: dict[str, str] = field(default_factory=dict)
@@ -59,7 +64,7 @@ class ExistingSystemReconciler:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._known: dict[Key, _State] = {}
+        self._states: dict[Key, _SystemState] = {}
 
     async def run(self) -> None:
         """Does nothing: this reconciler has no background work."""
@@ -75,14 +80,14 @@ class ExistingSystemReconciler:
             system = ExistingSystem.parse(obj)
         except ValidationError as error:
             self._forget(key)
-            raise BadSpec(f"{key}: {model_problem(error)}") from error
+            raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
         try:
             status = await self._observe(key, system)
         except Unsuitable as problem:
             self._services.members.forget(key)
-            status = refused(system, problem, self._services.clock.now())
+            status = build_refused_status(system, problem, self._services.clock.now())
         await self._write_status(key, system, status)
-        return SETTLED_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
+        return READY_REQUEUE_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
 
     async def _observe(self, key: Key, system: ExistingSystem) -> ExistingSystemStatus:
         """Finds the members, makes the hub follow them, and returns the new status.
@@ -93,7 +98,7 @@ class ExistingSystemReconciler:
         check_namespace(key.namespace, services.cache.get("Namespace", "", key.namespace))
         check_selector(system.spec)
         state = await self._load_state(key, system)
-        pods, stateful_sets = (services.cache.list(kind, key.namespace) for kind in SOURCES)
+        pods, stateful_sets = (services.cache.list(kind, key.namespace) for kind in MEMBER_SOURCE_KINDS)
         external_pods = find_external_pods(system, pods, stateful_sets)
         _check_leader(system, external_pods)
         state.poller.pods = {pod.name: pod for pod in external_pods}
@@ -113,26 +118,26 @@ class ExistingSystemReconciler:
                 sticky = await check_service(services.kube, key.namespace, system.spec.service, pods)
             except Unsuitable as error:
                 problem = error
-            status = behind_service(system, external_pods, problem, services.clock.now())
+            status = build_service_status(system, external_pods, problem, services.clock.now())
             status.sticky_members = [pod.name for pod in external_pods if pod.name in sticky] or None
             return status
         if state.admitted != admitted_before or system.spec.speaks == SPEAKS:
             # New members, and those that are known only by their pods, need not wait for the next poll.
             await services.members.refresh(key)
-        return observed(
-            system, external_pods, services.members.statuses(key), problems, self._services.clock.now()
+        return build_store_status(
+            system, external_pods, services.members.get_views(key), problems, self._services.clock.now()
         )
 
-    async def _load_state(self, key: Key, system: ExistingSystem) -> _State:
+    async def _load_state(self, key: Key, system: ExistingSystem) -> _SystemState:
         """Returns the resource's state and caches its pods, since no watch reports earlier pods again."""
         metadata, cache = system.metadata, self._services.cache
         login, ca = await read_login(self._services.kube, system), await read_ca(self._services.kube, system)
-        state = self._known.get(key)
+        state = self._states.get(key)
         identity = (metadata.uid, metadata.generation, login, ca)
-        if state is not None and state.what == identity:
+        if state is not None and state.identity == identity:
             return state
         self._forget(key)
-        for kind in SOURCES:
+        for kind in MEMBER_SOURCE_KINDS:
             for obj in await self._services.kube.list(kind, key.namespace):
                 if _is_needed(obj, cache):
                     cache.put(obj)
@@ -142,24 +147,24 @@ class ExistingSystemReconciler:
             poller = ClientReader(spec, key, self._services)
         else:
             poller = PodReader(spec) if spec.service else StatusPoller(self._services.http, spec, login, ca)
-        self._known[key] = _State(identity, poller)
-        return self._known[key]
+        self._states[key] = _SystemState(identity, poller)
+        return self._states[key]
 
-    async def _admit(self, known: _State, pods: Sequence[ExternalPod]) -> dict[str, Unsuitable]:
+    async def _admit(self, state: _SystemState, pods: Sequence[ExternalPod]) -> dict[str, Unsuitable]:
         """Verifies every new pod, and admits those that pass. Returns the current problems by pod name."""
         uids = {pod.name: pod.uid for pod in pods}
-        known.admitted = {name: uid for name, uid in known.admitted.items() if uids.get(name) == uid}
-        known.poller.refusals = {
-            name: refusal for name, refusal in known.poller.refusals.items() if name in uids
+        state.admitted = {name: uid for name, uid in state.admitted.items() if uids.get(name) == uid}
+        state.poller.refusals = {
+            name: refusal for name, refusal in state.poller.refusals.items() if name in uids
         }
         problems = {
-            name: refusal for name, refusal in known.poller.refusals.items() if name in known.admitted
+            name: refusal for name, refusal in state.poller.refusals.items() if name in state.admitted
         }
-        new = [pod for pod in pods if pod.address and pod.name not in known.admitted]
-        results = await asyncio.gather(*(_probe(known.poller, pod) for pod in new))
+        new = [pod for pod in pods if pod.address and pod.name not in state.admitted]
+        results = await asyncio.gather(*(_find_problem(state.poller, pod) for pod in new))
         for pod, problem in zip(new, results, strict=True):
             if problem is None:
-                known.admitted = known.admitted | {pod.name: pod.uid}
+                state.admitted = state.admitted | {pod.name: pod.uid}
             else:
                 problems[pod.name] = problem
         return problems
@@ -167,15 +172,15 @@ class ExistingSystemReconciler:
     async def _write_status(self, key: Key, system: ExistingSystem, status: ExistingSystemStatus) -> None:
         uid = system.metadata.uid
         if await self._services.kube.patch_status(*key, status.wire(), uid=uid):
-            for event in status_events(system.status, status):
-                await self._services.announce(key, event, uid=uid)
+            for event in derive_status_events(system.status, status):
+                await self._services.post_event(key, event, uid=uid)
 
     def _forget(self, key: Key) -> None:
         """Forgets the resource, and the pods that no other resource selects."""
-        self._known.pop(key, None)
+        self._states.pop(key, None)
         self._services.members.forget(key)
         cache = self._services.cache
-        for kind in SOURCES:
+        for kind in MEMBER_SOURCE_KINDS:
             for obj in cache.list(kind, key.namespace):
                 if not _is_needed(obj, cache):
                     cache.drop(obj)
@@ -190,9 +195,9 @@ def _is_needed(obj: Object, cache: Cache) -> bool:
     )
 
 
-async def _probe(poller: StatusPoller | PodReader, pod: ExternalPod) -> Unsuitable | None:
+async def _find_problem(poller: StatusPoller | PodReader, pod: ExternalPod) -> Unsuitable | None:
     try:
-        await poller.knock(pod)
+        await poller.verify(pod)
     except Unsuitable as problem:
         return problem
     return None

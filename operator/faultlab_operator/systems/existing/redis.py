@@ -8,10 +8,10 @@ from typing import Final
 
 from faultlab.contract.addresses import format_host_port
 from faultlab_operator.systems.existing.problem import Unsuitable
-from faultlab_operator.systems.existing.redis_cluster import in_cluster
-from faultlab_operator.systems.existing.resp import InvalidReply, ask
+from faultlab_operator.systems.existing.redis_cluster import add_cluster_state
+from faultlab_operator.systems.existing.resp import InvalidReply, send_commands
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus, Shard
-from faultlab_operator.systems.existing.tls import Trust
+from faultlab_operator.systems.existing.tls import TlsTrust
 
 _REFUSALS: Final = {
     "-NOAUTH": (
@@ -42,7 +42,7 @@ _REFUSALS: Final = {
 
 
 async def fetch_status(
-    name: str, address: str, port: int, login: Login | None, trust: Trust | None = None
+    name: str, address: str, port: int, login: Login | None, trust: TlsTrust | None = None
 ) -> ServerStatus:
     """Queries a Redis server's role, and its shard if it is in a cluster. Raises Unsuitable or OSError."""
     at = f"{name} at {format_host_port(address, port)}"
@@ -50,7 +50,7 @@ async def fetch_status(
     async def send(*commands: tuple[str, ...]) -> list[str]:
         auth_commands = [] if login is None else [("AUTH", *login)]
         try:
-            replies = await ask(address, port, *auth_commands, *commands, trust=trust)
+            replies = await send_commands(address, port, *auth_commands, *commands, trust=trust)
         except InvalidReply as error:
             raise Unsuitable("NotSpoken", f"{at} does not answer as a Redis server: {error}") from error
         for reply in replies:
@@ -60,19 +60,19 @@ async def fetch_status(
         return replies[len(auth_commands) :]
 
     ping, *infos = await send(("PING",), ("INFO", "server"), ("INFO", "replication"))
-    status = read(at, ping, "\n".join(infos))
+    status = parse_status(at, ping, "\n".join(infos))
     if status.shard is None:
         return status
     if ping != "PONG":  # A server that is loading its data does not report its shard.
         return status._replace(leads=False, group="")
     info, nodes = await send(("CLUSTER", "INFO"), ("CLUSTER", "NODES"))
     try:
-        return in_cluster(status, info, nodes)
+        return add_cluster_state(status, info, nodes)
     except ValueError as error:
         raise Unsuitable("NotSpoken", f"{at} does not list its cluster's nodes: {nodes[:80]!r}") from error
 
 
-def read(at: str, ping: str, info: str) -> ServerStatus:
+def parse_status(at: str, ping: str, info: str) -> ServerStatus:
     """Parses the replies to PING and INFO. `at` names the server in messages. Raises Unsuitable."""
     fields = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
     # Valkey has its own names for mode and version; its redis_version is only what it is compatible with.

@@ -15,14 +15,14 @@ class _Node(NamedTuple):
     first_slot: int | None
 
 
-def in_cluster(status: ServerStatus, info: str, nodes: str) -> ServerStatus:
+def add_cluster_state(status: ServerStatus, info: str, nodes: str) -> ServerStatus:
     """Returns the status with the member's shard. Raises ValueError for replies of another form.
 
     Shards are numbered by their lowest slot, so a shard keeps its name over a failover. A member has none
     until it knows the owner of every slot, and neither has a primary without slots.
     """
     fields = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
-    cluster_nodes = [_node(line) for line in nodes.splitlines() if line]
+    cluster_nodes = [_parse_node(line) for line in nodes.splitlines() if line]
     (myself,) = (node for node in cluster_nodes if node.myself)
     owners = sorted((node.first_slot, node.id) for node in cluster_nodes if node.first_slot is not None)
     order = [owner for _, owner in owners]
@@ -36,7 +36,7 @@ def in_cluster(status: ServerStatus, info: str, nodes: str) -> ServerStatus:
     )
 
 
-def _node(line: str) -> _Node:
+def _parse_node(line: str) -> _Node:
     node_id, _address, flags, primary, _ping, _pong, _epoch, _link, *slots = line.split()
     # Slots in brackets are being moved, and their owner lists them once more.
     first_slots = [

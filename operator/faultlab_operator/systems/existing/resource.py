@@ -13,9 +13,9 @@ from faultlab_operator.resources.base import (
     Model,
     Resource,
     Rule,
-    ShownName,
     Status,
-    worded,
+    StatusName,
+    pattern_field,
 )
 from faultlab_operator.resources.containers import SecretName
 
@@ -24,20 +24,24 @@ ClientProtocol = Literal["redis", "etcd", "postgres", "http", "tcp", "client"]
 PORTS: Final[dict[ClientProtocol, int]] = {"redis": 6379, "etcd": 2379, "postgres": 5432}
 """The default client port of each store's protocol."""
 
-MOST_MEMBERS: Final = 250
+MAX_MEMBERS: Final = 250
 """The most pods of an ExistingSystem. Its status lists them all, in less than 150 kB."""
 
 LabelKey = Annotated[str, Field(min_length=1, max_length=317)]
 LabelValue = Annotated[
     str,
-    worded("^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$", "write a label's value, such as etcd", 63),
+    pattern_field("^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$", "write a label's value, such as etcd", 63),
 ]
-PodName = Annotated[str, worded(DNS_LABEL, "write the name of one of the pods, such as redis-0", 63)]
-ServiceName = Annotated[str, worded(DNS_LABEL, "write the name of a Service, such as shop", 63)]
-SecretKey = Annotated[str, worded("^[-._a-zA-Z0-9]+$", "write a key of the Secret, such as ca.crt", 253)]
+PodName = Annotated[str, pattern_field(DNS_LABEL, "write the name of one of the pods, such as redis-0", 63)]
+ServiceName = Annotated[str, pattern_field(DNS_LABEL, "write the name of a Service, such as shop", 63)]
+SecretKey = Annotated[
+    str, pattern_field("^[-._a-zA-Z0-9]+$", "write a key of the Secret, such as ca.crt", 253)
+]
 HostName = Annotated[
     str,
-    worded(r"^[-a-zA-Z0-9]{1,63}(\.[-a-zA-Z0-9]{1,63})*$", "write a host name, such as db.shop.svc", 253),
+    pattern_field(
+        r"^[-a-zA-Z0-9]{1,63}(\.[-a-zA-Z0-9]{1,63})*$", "write a host name, such as db.shop.svc", 253
+    ),
 ]
 
 
@@ -196,7 +200,7 @@ class WorkloadReference(Model):
 class ExternalMemberStatus(Model):
     """One member as the operator last saw it."""
 
-    name: ShownName = Field(description="The pod's name.")
+    name: StatusName = Field(description="The pod's name.")
     address: str | None = Field(default=None, max_length=45, description="The pod's IP address.")
     part: str | None = Field(
         default=None,
@@ -239,12 +243,12 @@ class ExistingSystemStatus(Status):
     term: int | None = Field(default=None, ge=0, description="That leader's term; Redis has none.")
     members: list[ExternalMemberStatus] = Field(
         default_factory=list,
-        max_length=MOST_MEMBERS,
+        max_length=MAX_MEMBERS,
         description="The selected pods as the operator last saw them.",
     )
     sticky_members: list[Annotated[str, Field(max_length=253)]] | None = Field(
         default=None,
-        max_length=MOST_MEMBERS,
+        max_length=MAX_MEMBERS,
         description="The members behind the Service, if its sessionAffinity keeps each client on one pod.",
     )
 

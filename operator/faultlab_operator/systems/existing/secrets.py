@@ -11,7 +11,7 @@ from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem
 from faultlab_operator.systems.existing.server_status import Login
-from faultlab_operator.systems.existing.tls import Trust
+from faultlab_operator.systems.existing.tls import TlsTrust
 
 
 async def read_login(kube: KubeClient, system: ExistingSystem) -> Login | None:
@@ -23,7 +23,9 @@ async def read_login(kube: KubeClient, system: ExistingSystem) -> Login | None:
         return None
     options = "--type=kubernetes.io/basic-auth --from-literal=username=USER --from-literal=password=PASSWORD"
     name = system.spec.credentials.secret_name
-    return Login(*await _read(kube, system.metadata.namespace, name, ("username", "password"), options))
+    return Login(
+        *await _read_secret_keys(kube, system.metadata.namespace, name, ("username", "password"), options)
+    )
 
 
 async def read_ca(kube: KubeClient, system: ExistingSystem) -> str | None:
@@ -32,18 +34,20 @@ async def read_ca(kube: KubeClient, system: ExistingSystem) -> str | None:
         return None
     secret = system.spec.tls.ca_secret
     options = f"--from-file={secret.key}=FILE"
-    (ca,) = await _read(kube, system.metadata.namespace, secret.name, (secret.key,), options)
+    (ca,) = await _read_secret_keys(kube, system.metadata.namespace, secret.name, (secret.key,), options)
     location = f"key {secret.key} of Secret {secret.name}"
     if "PRIVATE KEY" in ca:  # Loads mount it.
         raise Unsuitable("NoCA", f"{location} holds a private key: name one with the CA's certificate alone")
     try:
-        Trust(ca, None)
+        TlsTrust(ca, None)
     except (ssl.SSLError, TypeError, ValueError) as error:
         raise Unsuitable("NoCA", f"{location} holds no certificate: put the CA's there, as PEM") from error
     return ca
 
 
-async def _read(kube: KubeClient, namespace: str, name: str, keys: Sequence[str], options: str) -> list[str]:
+async def _read_secret_keys(
+    kube: KubeClient, namespace: str, name: str, keys: Sequence[str], options: str
+) -> list[str]:
     """Returns the values of these keys of a Secret. `options` is for the advice on creating the Secret."""
     create_command = f"`kubectl -n {namespace} create secret generic {name} {options}`"
     try:

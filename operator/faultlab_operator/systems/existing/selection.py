@@ -12,30 +12,30 @@ from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.commands import starts_a_server
 from faultlab_operator.common.containers import (
     ClientPort,
-    container_names,
-    container_spec,
-    container_status,
-    containers_of,
-    serving_container,
+    find_serving_container,
+    get_container_spec,
+    get_container_status,
+    list_container_names,
+    list_containers,
 )
-from faultlab_operator.common.controllers import Workload, superseded
-from faultlab_operator.common.controllers import workload_of as workload_of
-from faultlab_operator.common.pod_problems import problem_of
+from faultlab_operator.common.controllers import Workload, find_superseded_pods
+from faultlab_operator.common.controllers import find_workload as find_workload
+from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import (
-    MOST_MEMBERS,
+    MAX_MEMBERS,
     ExistingSystem,
     ExistingSystemSpec,
     PodSelector,
 )
 
 Pod = Mapping[str, Any]
-Maker = Mapping[str, Any]
+StatefulSet = Mapping[str, Any]
 """A raw StatefulSet, the only workload whose pods' names are known in advance."""
 
 NOTHING_SELECTED: Final = "NothingSelected"
 TERMINATING: Final = "MembersTerminating"
-LONGEST_NAME: Final = 63
+MAX_NAME_LENGTH: Final = 63
 """The longest pod name that a fault can refer to."""
 _ROLE_LABELS: Final = ("role", "spilo-role", "cnpg.io/instanceRole", "postgres-operator.crunchydata.com/role")
 """The labels that Patroni, CloudNativePG and their operators move to another pod at a failover."""
@@ -61,7 +61,7 @@ class ExternalPod(NamedTuple):
     """Why the pod does not start, beginning with its name; empty if it runs or starts normally."""
 
 
-def selects(selector: PodSelector, labels: Mapping[str, str]) -> bool:
+def matches_selector(selector: PodSelector, labels: Mapping[str, str]) -> bool:
     """Returns whether the selector matches these labels. An empty selector matches nothing."""
     if not selector.match_labels.items() <= labels.items():
         return False
@@ -118,7 +118,7 @@ def check_selector(spec: ExistingSystemSpec) -> None:
 
 
 def find_external_pods(
-    system: ExistingSystem, pods: Sequence[Pod], makers: Sequence[Maker]
+    system: ExistingSystem, pods: Sequence[Pod], stateful_sets: Sequence[StatefulSet]
 ) -> list[ExternalPod]:
     """Returns the system's members among the pods of its namespace, in order. Raises Unsuitable.
 
@@ -128,10 +128,12 @@ def find_external_pods(
     selector = system.spec.selector
     existing = {pod["metadata"]["name"]: pod for pod in pods if not _is_over(pod)}
     planned: dict[str, Pod] = {}
-    for stateful_set in makers:
-        planned |= {pod["metadata"]["name"]: pod for pod in _made_by(stateful_set)}
-    selected = [pod for pod in (planned | existing).values() if selects(selector, _labels(pod))]
-    if not selected and any(is_terminating(pod) and selects(selector, _labels(pod)) for pod in pods):
+    for stateful_set in stateful_sets:
+        planned |= {pod["metadata"]["name"]: pod for pod in _list_planned_pods(stateful_set)}
+    selected = [pod for pod in (planned | existing).values() if matches_selector(selector, _get_labels(pod))]
+    if not selected and any(
+        is_terminating(pod) and matches_selector(selector, _get_labels(pod)) for pod in pods
+    ):
         raise Unsuitable(
             TERMINATING,
             f"all pods with the labels {format_selector(selector)} are terminating, and none has replaced them yet",
@@ -143,24 +145,24 @@ def find_external_pods(
             f"that `kubectl -n {name} get pods --show-labels` shows",
         )
     for pod in selected:
-        _check(pod)
+        _check_pod_allowed(pod)
     known = {member.name for member in system.status.members}
-    if len(selected) > MOST_MEMBERS and known and superseded(selected):
+    if len(selected) > MAX_MEMBERS and known and find_superseded_pods(selected):
         # A rollout's surge pods become members as the old ones leave.
-        selected = sorted(selected, key=lambda pod: pod["metadata"]["name"] not in known)[:MOST_MEMBERS]
-    if len(selected) > MOST_MEMBERS:
+        selected = sorted(selected, key=lambda pod: pod["metadata"]["name"] not in known)[:MAX_MEMBERS]
+    if len(selected) > MAX_MEMBERS:
         raise Unsuitable(
             "TooManyMembers",
-            f"more than {MOST_MEMBERS} pods have the labels {format_selector(selector)}, which is too many "
+            f"more than {MAX_MEMBERS} pods have the labels {format_selector(selector)}, which is too many "
             "members: add a label to spec.selector that only its members have",
         )
     return sorted(
-        (_external_pod(pod, system.spec.client_port) for pod in selected),
+        (_to_external_pod(pod, system.spec.client_port) for pod in selected),
         key=lambda member: _ordinal_sort_key(member.name),
     )
 
 
-def is_selected(manifest: Mapping[str, Any], obj: Pod | Maker) -> bool:
+def is_selected(manifest: Mapping[str, Any], obj: Pod | StatefulSet) -> bool:
     """Returns whether the system with this raw manifest selects the pod, or the StatefulSet's pods.
 
     It does not check whether the lab may touch them.
@@ -172,7 +174,7 @@ def is_selected(manifest: Mapping[str, Any], obj: Pod | Maker) -> bool:
         selector = PodSelector.model_validate((manifest.get("spec") or {}).get("selector") or {})
     except ValueError:
         return False
-    return selects(selector, _labels(pod))
+    return matches_selector(selector, _get_labels(pod))
 
 
 def is_serving(pod: Pod) -> bool:
@@ -183,27 +185,27 @@ def is_serving(pod: Pod) -> bool:
     )
 
 
-def _made_by(maker: Maker) -> list[Pod]:
+def _list_planned_pods(stateful_set: StatefulSet) -> list[Pod]:
     """Returns minimal manifests of the pods that a StatefulSet should have."""
-    if is_terminating(maker):
+    if is_terminating(stateful_set):
         return []
-    spec, template = maker["spec"], maker["spec"]["template"]
+    spec, template = stateful_set["spec"], stateful_set["spec"]["template"]
     first = int((spec.get("ordinals") or {}).get("start") or 0)
-    count = min(int(spec.get("replicas", 1)), MOST_MEMBERS + 1)
-    names = (f"{maker['metadata']['name']}-{first + index}" for index in range(count))
-    labels, pod = _labels(template), template.get("spec")
-    owners = [{"kind": "StatefulSet", "name": maker["metadata"]["name"], "controller": True}]
+    count = min(int(spec.get("replicas", 1)), MAX_MEMBERS + 1)
+    names = (f"{stateful_set['metadata']['name']}-{first + index}" for index in range(count))
+    labels, pod = _get_labels(template), template.get("spec")
+    owners = [{"kind": "StatefulSet", "name": stateful_set["metadata"]["name"], "controller": True}]
     return [
         {"metadata": {"name": name, "labels": labels, "ownerReferences": owners}, "spec": pod}
         for name in names
     ]
 
 
-def _check(pod: Pod) -> None:
+def _check_pod_allowed(pod: Pod) -> None:
     """Raises Unsuitable for a pod on the host's network, of one of the lab's systems, or with too long a
     name.
     """
-    name, labels = pod["metadata"]["name"], _labels(pod)
+    name, labels = pod["metadata"]["name"], _get_labels(pod)
     if (pod.get("spec") or {}).get("hostNetwork"):
         raise Unsuitable(
             "HostNetwork",
@@ -217,10 +219,10 @@ def _check(pod: Pod) -> None:
             f"pod {name} belongs to {kind} {system}, which the lab made: name that itself as the system of "
             f"loads and faults, {{kind: {kind}, name: {system}}}, and delete this ExistingSystem",
         )
-    if len(name) > LONGEST_NAME:
+    if len(name) > MAX_NAME_LENGTH:
         raise Unsuitable(
             "LongName",
-            f"pod {name} has a name too long for a fault: give it one of at most {LONGEST_NAME} characters",
+            f"pod {name} has a name too long for a fault: give it one of at most {MAX_NAME_LENGTH} characters",
         )
 
 
@@ -228,22 +230,24 @@ def _is_over(pod: Pod) -> bool:
     return is_terminating(pod) or (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
-def _labels(pod: Pod) -> Mapping[str, str]:
+def _get_labels(pod: Pod) -> Mapping[str, str]:
     return (pod.get("metadata") or {}).get("labels") or {}
 
 
-def _external_pod(pod: Pod, port: int) -> ExternalPod:
+def _to_external_pod(pod: Pod, port: int) -> ExternalPod:
     status = pod.get("status") or {}
     ports: list[Mapping[str, Any]] = []
-    for container in containers_of(pod):
+    for container in list_containers(pod):
         ports += container.get("ports") or ()
     # Other containers may run beside the serving one, and restart independently.
-    serving = _store_container(pod, port) if port else serving_container(pod)
-    started_at = _started_at(container_status(pod, serving))
+    serving = _find_store_container(pod, port) if port else find_serving_container(pod)
+    started_at = _get_started_at(get_container_status(pod, serving))
     if started_at and not port:
         # Behind a Service only faults know which container serves, so the start of any of them counts.
-        started_at = max(_started_at(container_status(pod, name)) for name in container_names(pod))
-    problem = problem_of(pod)
+        started_at = max(
+            _get_started_at(get_container_status(pod, name)) for name in list_container_names(pod)
+        )
+    problem = find_pod_problem(pod)
     return ExternalPod(
         name=pod["metadata"]["name"],
         address=status.get("podIP") or None,
@@ -256,27 +260,27 @@ def _external_pod(pod: Pod, port: int) -> ExternalPod:
             else str(declared["containerPort"])
             for declared in ports
         ),
-        workload=workload_of(pod),
-        image=container_spec(pod, serving).get("image", ""),
+        workload=find_workload(pod),
+        image=get_container_spec(pod, serving).get("image", ""),
         problem=problem.message if problem else "",
     )
 
 
-def _store_container(pod: Pod, port: int) -> str:
+def _find_store_container(pod: Pod, port: int) -> str:
     """Returns the name of the container that runs the store.
 
     If no declared port identifies it, the commands decide: a Sentinel or a backup in the store's image may
     come first in the pod.
     """
-    likeliest = container_spec(pod, serving_container(pod, client=ClientPort(port)))
+    likeliest = get_container_spec(pod, find_serving_container(pod, client=ClientPort(port)))
     same_image = [
-        container for container in containers_of(pod) if container.get("image") == likeliest.get("image")
+        container for container in list_containers(pod) if container.get("image") == likeliest.get("image")
     ]
     candidates = [] if likeliest.get("ports") else [likeliest, *same_image]
     return str(next(filter(starts_a_server, candidates), likeliest).get("name", ""))
 
 
-def _started_at(container: Mapping[str, Any]) -> str:
+def _get_started_at(container: Mapping[str, Any]) -> str:
     return ((container.get("state") or {}).get("running") or {}).get("startedAt") or ""
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from faultlab.contract.member import MemberStatus
-from faultlab_operator.common.containers import containers_of
+from faultlab_operator.common.containers import list_containers
 from faultlab_operator.errors import MemberUnreachable, NotFound
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.systems.existing.problem import NO_ENDPOINTS, NO_SERVICE, Unsuitable
@@ -33,7 +33,7 @@ class PodReader:
         self.refusals: dict[str, Unsuitable] = {}
         self._speaks = spec.speaks
 
-    async def knock(self, pod: ExternalPod) -> None:
+    async def verify(self, pod: ExternalPod) -> None:
         """Admits every pod: a database or a cache does not speak the Service's protocol."""
 
     async def fetch_status(self, name: str, _address: str) -> MemberStatus:
@@ -47,7 +47,7 @@ class PodReader:
 
 
 async def check_service(
-    kube: KubeClient, namespace: str, wanted: ServiceReference, watched: Sequence[Pod]
+    kube: KubeClient, namespace: str, reference: ServiceReference, watched: Sequence[Pod]
 ) -> set[str]:
     """Checks the Service, and returns the names of the watched pods behind it if it has session affinity.
 
@@ -56,34 +56,34 @@ async def check_service(
     change of any member.
     """
     try:
-        service = await kube.get("Service", namespace, wanted.name)
+        service = await kube.get("Service", namespace, reference.name)
     except NotFound as error:
         raise Unsuitable(
             NO_SERVICE,
-            f"there is no Service {wanted.name} in namespace {namespace}: write one in spec.service.name "
+            f"there is no Service {reference.name} in namespace {namespace}: write one in spec.service.name "
             f"that `kubectl -n {namespace} get services` shows",
         ) from error
     spec = service.get("spec") or {}
     if spec.get("type") == "ExternalName":
         raise Unsuitable(
             "ExternalService",
-            f"Service {wanted.name} is another name for {spec.get('externalName')}, and the lab sends load "
+            f"Service {reference.name} is another name for {spec.get('externalName')}, and the lab sends load "
             "only to pods: write the Service of your pods in spec.service.name",
         )
-    port = _port(spec, wanted)
+    port = _find_service_port(spec, reference)
     # Without a selector, somebody else writes the endpoints, and the load shows whether they answer.
     if not (selector := spec.get("selector")):
         return set()
     selected = [pod for pod in watched if selector.items() <= (pod["metadata"].get("labels") or {}).items()]
     try:
-        _check_endpoints(wanted, selector, port, selected)
+        _check_endpoints(reference, selector, port, selected)
     except Unsuitable:
-        _check_endpoints(wanted, selector, port, await kube.list("Pod", namespace, selector))
+        _check_endpoints(reference, selector, port, await kube.list("Pod", namespace, selector))
     is_sticky = spec.get("sessionAffinity") == "ClientIP"
     return {pod["metadata"]["name"] for pod in selected} if is_sticky else set()
 
 
-def _port(spec: Mapping[str, Any], wanted: ServiceReference) -> Mapping[str, Any]:
+def _find_service_port(spec: Mapping[str, Any], reference: ServiceReference) -> Mapping[str, Any]:
     """Returns the Service's entry for the referenced port; empty if a headless Service needs none.
 
     Raises Unsuitable if the port does not lead to the pods.
@@ -94,25 +94,25 @@ def _port(spec: Mapping[str, Any], wanted: ServiceReference) -> Mapping[str, Any
         if declared.get("protocol", "TCP") == "TCP"
     }
     headless = spec.get("clusterIP") == "None"
-    if wanted.port in ports:
-        target = ports[wanted.port].get("targetPort") or wanted.port
-        if headless and isinstance(target, int) and target != wanted.port:
+    if reference.port in ports:
+        target = ports[reference.port].get("targetPort") or reference.port
+        if headless and isinstance(target, int) and target != reference.port:
             raise Unsuitable(
                 "NoSuchPort",
-                f"Service {wanted.name} is headless, so nothing forwards port {wanted.port} to {target}: "
+                f"Service {reference.name} is headless, so nothing forwards port {reference.port} to {target}: "
                 f"write {target} in spec.service.port",
             )
-        return dict(ports[wanted.port])
+        return dict(ports[reference.port])
     if headless and (
-        not ports or any(declared.get("targetPort") == wanted.port for declared in ports.values())
+        not ports or any(declared.get("targetPort") == reference.port for declared in ports.values())
     ):
         return {}  # Its name resolves to the pods' own addresses.
     advice = f"write {' or '.join(map(str, ports))} in spec.service.port" if ports else "add it there"
-    raise Unsuitable("NoSuchPort", f"Service {wanted.name} has no TCP port {wanted.port}: {advice}")
+    raise Unsuitable("NoSuchPort", f"Service {reference.name} has no TCP port {reference.port}: {advice}")
 
 
 def _check_endpoints(
-    wanted: ServiceReference, selector: Mapping[str, str], port: Mapping[str, Any], pods: Sequence[Pod]
+    reference: ServiceReference, selector: Mapping[str, str], port: Mapping[str, Any], pods: Sequence[Pod]
 ) -> None:
     """Raises Unsuitable unless one of the pods is a ready endpoint of the Service's port."""
     labels = ",".join(f"{key}={value}" for key, value in selector.items())
@@ -122,15 +122,15 @@ def _check_endpoints(
         cause = f"no pod has the labels {labels}, which it selects"
     elif not ready:
         cause = f"no pod with the labels {labels} is Ready"
-    elif isinstance(target, str) and not any(target in _port_names(pod) for pod in ready):
+    elif isinstance(target, str) and not any(target in _list_port_names(pod) for pod in ready):
         cause = f"its targetPort is {target}, and no Ready pod has a port of that name"
     else:
         return
-    raise Unsuitable(NO_ENDPOINTS, f"Service {wanted.name} has no ready endpoints: {cause}")
+    raise Unsuitable(NO_ENDPOINTS, f"Service {reference.name} has no ready endpoints: {cause}")
 
 
-def _port_names(pod: Pod) -> set[str | None]:
+def _list_port_names(pod: Pod) -> set[str | None]:
     names: set[str | None] = set()
-    for container in containers_of(pod):
+    for container in list_containers(pod):
         names.update(port.get("name") for port in container.get("ports") or ())
     return names

@@ -6,8 +6,8 @@ from typing import Final
 
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView, find_leader
-from faultlab_operator.children.status_types import Announcement, ConditionValue
-from faultlab_operator.core.clock import parse_rfc3339, rfc3339
+from faultlab_operator.children.status_types import ConditionValue, StatusEvent
+from faultlab_operator.core.clock import format_rfc3339, parse_rfc3339
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.existing.poller import ExternalStatus
@@ -19,26 +19,26 @@ from faultlab_operator.systems.existing.resource import (
     WorkloadReference,
 )
 from faultlab_operator.systems.existing.selection import (
-    LONGEST_NAME,
+    MAX_NAME_LENGTH,
     NOTHING_SELECTED,
     TERMINATING,
     ExternalPod,
 )
 
 ACCEPTED: Final = "Accepted"
-TIMEOUT: Final = timedelta(seconds=3)
+GRACE_PERIOD: Final = timedelta(seconds=3)
 """The grace period before a problem with something new counts as an error."""
-MOST_NAMED: Final = 8
+MAX_NAMED: Final = 8
 """The most members that one message names."""
 
 
-def refused(system: ExistingSystem, problem: Unsuitable, now: datetime) -> ExistingSystemStatus:
+def build_refused_status(system: ExistingSystem, problem: Unsuitable, now: datetime) -> ExistingSystemStatus:
     """Builds the status of a system that has no members the lab may touch."""
     cause = (problem.reason, str(problem))
     accepted: bool | None = False
     if problem.reason == TERMINATING:
         accepted = True
-    elif problem.reason == NOTHING_SELECTED and _pods_may_come(system, now):
+    elif problem.reason == NOTHING_SELECTED and _may_pods_appear(system, now):
         accepted = None
     values = {ACCEPTED: (accepted, *cause), "Ready": (False, *cause)}
     return ExistingSystemStatus(
@@ -46,18 +46,18 @@ def refused(system: ExistingSystem, problem: Unsuitable, now: datetime) -> Exist
     )
 
 
-def _pods_may_come(system: ExistingSystem, now: datetime) -> bool:
+def _may_pods_appear(system: ExistingSystem, now: datetime) -> bool:
     """Returns whether it is too early to complain that no pod is selected.
 
     Pods appear slightly after a resource that is applied with them, and after the pods that they replace.
     """
-    before = _condition(system.status)
+    before = _get_accepted_condition(system.status)
     if before is None or before.status == "False":
         return _is_new(system.metadata.creation_timestamp, now)
     return before.reason != NOTHING_SELECTED or _is_new(before.last_transition_time, now)
 
 
-def observed(
+def build_store_status(
     system: ExistingSystem,
     pods: Sequence[ExternalPod],
     views: Mapping[str, MemberView],
@@ -68,18 +68,22 @@ def observed(
 
     `problems` belong to the members that are not followed yet.
     """
-    members = [_member(pod, views.get(pod.name)) for pod in pods]
+    members = [_build_member_entry(pod, views.get(pod.name)) for pod in pods]
     statuses = [view.status for view in views.values() if isinstance(view.status, ExternalStatus)]
     shards = max((status.shards for status in statuses if status.shards is not None), default=None)
     leader = find_leader(views) if shards is None else None
-    ready = _serve(members, leader) if shards is None else _serve_shards(members, shards)
+    ready = (
+        _compute_ready_condition(members, leader)
+        if shards is None
+        else _compute_sharded_ready_condition(members, shards)
+    )
     if system.spec.speaks == SPEAKS and all(member.ready for member in members):
         # Only a load can tell who leads, and it waits for this condition.
         ready = (True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready")
-    if not ready[0] and (cause := _first_problem(pods)):
+    if not ready[0] and (cause := _find_first_problem(pods)):
         ready = (False, ready[1], f"{ready[2]}; {cause}")
     terms = {member.name: member.term for member in members if member.term is not None}
-    accepted = _accepted(system, pods, problems, now)
+    accepted = _compute_accepted_condition(system, pods, problems, now)
     return ExistingSystemStatus(
         observed_generation=system.metadata.generation,
         conditions=_update_conditions(
@@ -98,7 +102,7 @@ def observed(
     )
 
 
-def behind_service(
+def build_service_status(
     system: ExistingSystem,
     pods: Sequence[ExternalPod],
     problem: Unsuitable | None,
@@ -109,8 +113,8 @@ def behind_service(
         ExternalMemberStatus(
             name=pod.name,
             address=pod.address,
-            part=pod.workload.name[:LONGEST_NAME],
-            workload=_workload(pod),
+            part=pod.workload.name[:MAX_NAME_LENGTH],
+            workload=_to_workload_reference(pod),
             reachable=pod.ready or bool(pod.started_at),
             ready=pod.ready,
         )
@@ -130,7 +134,7 @@ def behind_service(
         early = problem.reason == NO_SERVICE and _is_new(system.metadata.creation_timestamp, now)
         accepted = (None if early else False, problem.reason, str(problem))
     elif not_ready:
-        message = f"not ready: {_some(not_ready)}; {_first_problem(pods)}"
+        message = f"not ready: {_join_limited(not_ready)}; {_find_first_problem(pods)}"
         ready = (False, "MembersNotReady", message.removesuffix("; "))
     return ExistingSystemStatus(
         observed_generation=system.metadata.generation,
@@ -140,26 +144,26 @@ def behind_service(
     )
 
 
-def status_events(before: ExistingSystemStatus, after: ExistingSystemStatus) -> list[Announcement]:
+def derive_status_events(before: ExistingSystemStatus, after: ExistingSystemStatus) -> list[StatusEvent]:
     """Returns the Events for a status change: a problem, its recovery, or a new leader."""
-    events: list[Announcement] = []
-    old, new = _condition(before), _condition(after)
+    events: list[StatusEvent] = []
+    old, new = _get_accepted_condition(before), _get_accepted_condition(after)
     if new is not None and (old is None or (old.status, old.message) != (new.status, new.message)):
         if new.status == "False":
-            events.append(Announcement("Warning", new.reason, new.message))
+            events.append(StatusEvent("Warning", new.reason, new.message))
         elif new.status == "True" and (old is None or old.status != "True"):
-            events.append(Announcement("Normal", new.reason, new.message))
+            events.append(StatusEvent("Normal", new.reason, new.message))
     if after.leader is not None and after.leader != before.leader:
         term = "" if after.term is None else f" term {after.term}"
-        events.append(Announcement("Normal", "LeaderElected", f"{after.leader} leads{term}"))
+        events.append(StatusEvent("Normal", "LeaderElected", f"{after.leader} leads{term}"))
     return events
 
 
-def _condition(status: ExistingSystemStatus) -> Condition | None:
+def _get_accepted_condition(status: ExistingSystemStatus) -> Condition | None:
     return next((condition for condition in status.conditions if condition.type == ACCEPTED), None)
 
 
-def _accepted(
+def _compute_accepted_condition(
     system: ExistingSystem, pods: Sequence[ExternalPod], problems: Mapping[str, Unsuitable], now: datetime
 ) -> tuple[bool | None, str, str]:
     """Returns the Accepted condition.
@@ -175,25 +179,29 @@ def _accepted(
 
 
 def _is_new(since: str | None, now: datetime) -> bool:
-    return bool(since) and now - parse_rfc3339(str(since)) < TIMEOUT
+    return bool(since) and now - parse_rfc3339(str(since)) < GRACE_PERIOD
 
 
-def _serve(members: Sequence[ExternalMemberStatus], leader: str | None) -> ConditionValue:
+def _compute_ready_condition(members: Sequence[ExternalMemberStatus], leader: str | None) -> ConditionValue:
     not_ready = [member.name for member in members if not member.ready]
     if not_ready:
-        return False, "MembersNotReady", f"not ready: {_some(not_ready)}"
+        return False, "MembersNotReady", f"not ready: {_join_limited(not_ready)}"
     if leader is None:
         return False, "NoLeader", "all members are ready, but none leads"
     others = [f"{member.name} follows {member.leader}" for member in members if member.leader != leader]
     if others:
-        return False, "LeaderNotAgreed", f"{leader} leads, but not all members follow it: {_some(others)}"
+        return (
+            False,
+            "LeaderNotAgreed",
+            f"{leader} leads, but not all members follow it: {_join_limited(others)}",
+        )
     return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready; {leader} leads"
 
 
-def _serve_shards(members: Sequence[ExternalMemberStatus], shards: int) -> ConditionValue:
+def _compute_sharded_ready_condition(members: Sequence[ExternalMemberStatus], shards: int) -> ConditionValue:
     if not_ready := [member.name for member in members if not member.ready]:
         explanation = "a member is ready once it has its data and every slot has a primary that answers"
-        return False, "MembersNotReady", f"not ready: {_some(not_ready)}; {explanation}"
+        return False, "MembersNotReady", f"not ready: {_join_limited(not_ready)}; {explanation}"
     shard_names = sorted(
         {member.part for member in members if member.part}, key=lambda shard: (len(shard), shard)
     )
@@ -213,22 +221,26 @@ def _serve_shards(members: Sequence[ExternalMemberStatus], shards: int) -> Condi
     return (
         True,
         "AllMembersReady",
-        f"{len(members)} of {len(members)} members are ready; {_some(leader_clauses)}",
+        f"{len(members)} of {len(members)} members are ready; {_join_limited(leader_clauses)}",
     )
 
 
-def _member(pod: ExternalPod, view: MemberView | None) -> ExternalMemberStatus:
+def _build_member_entry(pod: ExternalPod, view: MemberView | None) -> ExternalMemberStatus:
     status = None if view is None or not view.reachable else view.status
     if status is None:
         shard = view.status.shard if view is not None and view.status is not None else None
         return ExternalMemberStatus(
-            name=pod.name, address=pod.address, part=shard, workload=_workload(pod), reachable=False
+            name=pod.name,
+            address=pod.address,
+            part=shard,
+            workload=_to_workload_reference(pod),
+            reachable=False,
         )
     return ExternalMemberStatus(
         name=pod.name,
         address=pod.address,
         part=status.shard,
-        workload=_workload(pod),
+        workload=_to_workload_reference(pod),
         reachable=True,
         ready=status.ready,
         role=status.role,
@@ -238,17 +250,17 @@ def _member(pod: ExternalPod, view: MemberView | None) -> ExternalMemberStatus:
     )
 
 
-def _workload(pod: ExternalPod) -> WorkloadReference:
+def _to_workload_reference(pod: ExternalPod) -> WorkloadReference:
     return WorkloadReference(kind=pod.workload.kind, name=pod.workload.name)
 
 
-def _first_problem(pods: Sequence[ExternalPod]) -> str:
+def _find_first_problem(pods: Sequence[ExternalPod]) -> str:
     return next((pod.problem for pod in pods if pod.problem), "")
 
 
-def _some(items: Sequence[str]) -> str:
-    more = f" and {len(items) - MOST_NAMED} more" if len(items) > MOST_NAMED else ""
-    return ", ".join(items[:MOST_NAMED]) + more
+def _join_limited(items: Sequence[str]) -> str:
+    more = f" and {len(items) - MAX_NAMED} more" if len(items) > MAX_NAMED else ""
+    return ", ".join(items[:MAX_NAMED]) + more
 
 
 def _update_conditions(
@@ -260,7 +272,7 @@ def _update_conditions(
             conditions, kind, status, reason, message, generation=system.metadata.generation, now=now
         )
     # A run's timeout for a problem counts from the transition time, so a new reason must reset that time.
-    before = _condition(system.status)
+    before = _get_accepted_condition(system.status)
     for condition in conditions:
         if (
             condition.type == ACCEPTED
@@ -268,5 +280,5 @@ def _update_conditions(
             and before
             and before.reason != condition.reason
         ):
-            condition.last_transition_time = rfc3339(now)
+            condition.last_transition_time = format_rfc3339(now)
     return conditions

@@ -9,10 +9,10 @@ from faultlab_operator.systems.existing.problem import Unsuitable
 
 _NAME_MISMATCH: Final = (62, 64)
 """OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH."""
-_ALERT_S: Final = 1.0
+_ALERT_TIMEOUT_S: Final = 1.0
 
 
-class Trust:
+class TlsTrust:
     """A CA, and the name that the servers' certificates must have.
 
     Without a name, it is their pod's address.
@@ -26,12 +26,12 @@ class Trust:
         self.context.load_verify_locations(cadata=ca)
 
 
-def connect_options(trust: Trust | None, address: str) -> dict[str, Any]:
+def build_connect_options(trust: TlsTrust | None, address: str) -> dict[str, Any]:
     """Returns the keyword arguments with which asyncio and aiohttp connect to a server."""
     return {} if trust is None else {"ssl": trust.context, "server_hostname": trust.server_name or address}
 
 
-def wrong_name(at: str, trust: Trust) -> Unsuitable:
+def wrong_name_error(at: str, trust: TlsTrust) -> Unsuitable:
     expected_name = trust.server_name or "its pod's address, at which the lab connects"
     return Unsuitable(
         "CertificateName",
@@ -40,7 +40,7 @@ def wrong_name(at: str, trust: Trust) -> Unsuitable:
     )
 
 
-def untrusted(at: str, reason: str) -> Unsuitable:
+def untrusted_error(at: str, reason: str) -> Unsuitable:
     return Unsuitable(
         "CertificateUntrusted",
         f"{at} has a certificate that fails verification ({reason}): it must be unexpired, and signed by the CA "
@@ -48,7 +48,7 @@ def untrusted(at: str, reason: str) -> Unsuitable:
     )
 
 
-def wants_certificate(at: str) -> Unsuitable:
+def client_certificate_error(at: str) -> Unsuitable:
     return Unsuitable(
         "ClientCertificate",
         f"{at} asks for a client certificate, and the lab has none: let clients log in with a password "
@@ -56,27 +56,29 @@ def wants_certificate(at: str) -> Unsuitable:
     )
 
 
-def not_offered(at: str) -> Unsuitable:
+def no_tls_error(at: str) -> Unsuitable:
     return Unsuitable("NoTLS", f"{at} does not speak TLS: write its TLS port in spec.port, or leave tls out")
 
 
-async def check_refusal(at: str, trust: Trust, address: str, port: int) -> None:
+async def check_refusal(at: str, trust: TlsTrust, address: str, port: int) -> None:
     """Connects without sending anything, and raises Unsuitable if the server ends the session with an alert.
 
     In TLS 1.3 a server refuses a client after the handshake, and a client that writes first may see only a
     reset.
     """
     try:
-        async with asyncio.timeout(_ALERT_S):
-            reader, writer = await asyncio.open_connection(address, port, **connect_options(trust, address))
+        async with asyncio.timeout(_ALERT_TIMEOUT_S):
+            reader, writer = await asyncio.open_connection(
+                address, port, **build_connect_options(trust, address)
+            )
             with closing(writer):
                 await reader.read(1)
     except OSError as error:
-        if problem := problem_of(at, trust, error):
+        if problem := diagnose_tls_error(at, trust, error):
             raise problem from error
 
 
-def problem_of(at: str, trust: Trust | None, error: BaseException) -> Unsuitable | None:
+def diagnose_tls_error(at: str, trust: TlsTrust | None, error: BaseException) -> Unsuitable | None:
     """Returns an Unsuitable with advice if a certificate is why the connection failed, and otherwise None."""
     cause: BaseException | None = error
     while cause is not None and type(cause) not in (ssl.SSLError, ssl.SSLCertVerificationError):
@@ -85,8 +87,8 @@ def problem_of(at: str, trust: Trust | None, error: BaseException) -> Unsuitable
         return None
     if isinstance(cause, ssl.SSLCertVerificationError):
         if cause.verify_code in _NAME_MISMATCH:
-            return wrong_name(at, trust)
-        return untrusted(at, cause.verify_message)
+            return wrong_name_error(at, trust)
+        return untrusted_error(at, cause.verify_message)
     if cause.reason in ("TLSV13_ALERT_CERTIFICATE_REQUIRED", "SSLV3_ALERT_BAD_CERTIFICATE"):
-        return wants_certificate(at)
+        return client_certificate_error(at)
     return None

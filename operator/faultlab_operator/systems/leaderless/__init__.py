@@ -6,14 +6,14 @@ from typing import Any, Final
 from faultlab_operator.children.group import Plan
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile
 from faultlab_operator.systems.group import group_system
-from faultlab_operator.systems.leaderless.account import account
+from faultlab_operator.systems.leaderless.account import build_report_section
 from faultlab_operator.systems.leaderless.checks import CHECKS
 from faultlab_operator.systems.leaderless.drawing import DRAWING
-from faultlab_operator.systems.leaderless.overruled import overruled_writes
+from faultlab_operator.systems.leaderless.overruled import find_overruled_writes
 from faultlab_operator.systems.leaderless.resource import QuorumStore, QuorumStoreSpec
 
 
-def plan(spec: QuorumStoreSpec) -> Plan:
+def build_plan(spec: QuorumStoreSpec) -> Plan:
     """Returns the group's layout and the protocol's settings."""
     unchanged = {"copies", "write_quorum", "read_quorum", "versions", "read_repair", "sloppy", "hints"}
     settings = spec.model_dump(include=unchanged, by_alias=True) | {
@@ -24,17 +24,17 @@ def plan(spec: QuorumStoreSpec) -> Plan:
     return Plan("leaderless", {"node": spec.members}, settings=settings, volume="256Mi")
 
 
-def _quorums_may_miss(spec: Mapping[str, Any]) -> bool:
+def _can_reads_miss_writes(spec: Mapping[str, Any]) -> bool:
     store = QuorumStoreSpec.model_validate(spec)
     return store.sloppy or store.write_quorum + store.read_quorum <= store.copies
 
 
-SYSTEM: Final = group_system(QuorumStore, plan, endpoints="node")._replace(
+SYSTEM: Final = group_system(QuorumStore, build_plan, endpoints="node")._replace(
     load_profile=lambda _: LoadProfile(min_operations_per_fault=200, read_every_member=True, quiet_ms=2500),
     checks=Checks(
         CHECKS,
-        copies_may_lag=_quorums_may_miss,
-        dropped_on_arrival=lambda operations: overruled_writes(operations).writes,
+        copies_may_lag=_can_reads_miss_writes,
+        dropped_on_arrival=lambda operations: find_overruled_writes(operations).writes,
     ),
-    display=Display(account=account, drawing=DRAWING),
+    display=Display(account=build_report_section, drawing=DRAWING),
 )

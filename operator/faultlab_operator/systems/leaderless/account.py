@@ -8,55 +8,59 @@ from typing import Final
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.stores import Repairs
 from faultlab.contract.lesson import Figure
-from faultlab_operator.common.formatting import format_count, format_duration, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, format_history_time
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
-from faultlab_operator.systems.leaderless.checks import regressions, resurrections
-from faultlab_operator.systems.leaderless.overruled import Overruled, overruled_writes
+from faultlab_operator.systems.leaderless.checks import find_regressions, find_resurrections
+from faultlab_operator.systems.leaderless.overruled import OverruledWrites, find_overruled_writes
 from faultlab_operator.systems.leaderless.resource import QuorumStoreSpec
-from faultlab_operator.systems.leaderless.tables import tables, tally_of
-from faultlab_operator.systems.replicas import is_about, partition_remark, siblings
+from faultlab_operator.systems.leaderless.tables import build_tables, compute_histograms
+from faultlab_operator.systems.replicas import count_sibling_reads, describe_partition_writes, is_expected
 
 _FROZEN_NS: Final = NS_PER_S
 """If no write took effect for this long at the end of the load, the report says so."""
 
 
-def account(run: SystemRun) -> ReportSection:
+def build_report_section(run: SystemRun) -> ReportSection:
     """Returns the report's section.
 
     Its headline is the first two sentences, led by those that explain damage.
     """
-    spec, tally = QuorumStoreSpec.model_validate(run.settings), tally_of(run)
-    overruled, concurrent, repairs = overruled_writes(run.operations), siblings(run), _Repaired(run)
+    spec, tally = QuorumStoreSpec.model_validate(run.settings), compute_histograms(run)
+    overruled, concurrent, repairs = (
+        find_overruled_writes(run.operations),
+        count_sibling_reads(run),
+        _RepairTotals(run),
+    )
     story = (
-        *_dropped_on_arrival(overruled),
-        *_expired_tombstones(run, spec),
-        *_failed_writes_were_read(run),
+        *_explain_dropped_writes(overruled),
+        *_explain_expired_tombstones(run, spec),
+        *_explain_failed_writes_read(run),
         *concurrent.remarks,
-        *partition_remark(run),
+        *describe_partition_writes(run),
     )
     # Without hints the Merkle trees do all the repairs, and not merely those that the hints have left.
-    by_trees = [] if spec.hints else [sentence.text for sentence in repairs.by_trees()]
-    quorums = list(_quorums(run, spec, any_stale=tally.stale_reads > 0))
-    figures = [*concurrent.figures, *repairs.figures(spec)]
+    by_trees = [] if spec.hints else [sentence.text for sentence in repairs.describe_tree_repairs()]
+    quorums = list(_explain_quorums(run, spec, any_stale=tally.stale_reads > 0))
+    figures = [*concurrent.figures, *repairs.iter_figures(spec)]
     if overruled.starts_ns:
         count = len(overruled.starts_ns)
         figures.insert(0, Figure("writesDroppedOnArrival", "Writes dropped on arrival", count, harm=True))
     return ReportSection(
-        tables=tables(run, tally),
-        timed=(*repairs.by_hints(), *repairs.by_trees()),
+        tables=build_tables(run, tally),
+        timed=(*repairs.describe_hints(), *repairs.describe_tree_repairs()),
         story=(*story, *quorums),
         headline=(*story, *by_trees, *quorums)[:2],
         figures=tuple(figures),
     )
 
 
-def _dropped_on_arrival(overruled: Overruled) -> Iterator[str]:
+def _explain_dropped_writes(overruled: OverruledWrites) -> Iterator[str]:
     starts = overruled.starts_ns
     if not starts:
         return
     yield (
-        f"From {seconds(starts[0])} on, the store acknowledged {format_count(len(starts), 'write')} that it "
+        f"From {format_history_time(starts[0])} on, the store acknowledged {format_count(len(starts), 'write')} that it "
         "dropped at once, because an earlier write had a later timestamp."
     )
     last = starts[bisect_right(starts, overruled.last_effective_ns) :]
@@ -64,13 +68,13 @@ def _dropped_on_arrival(overruled: Overruled) -> Iterator[str]:
         yield f"No write at all took effect in the last {format_duration(last[-1] - last[0])} of the load."
 
 
-def _expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterator[str]:
+def _explain_expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterator[str]:
     """Yields a sentence if a deleted value came back after its tombstone had expired.
 
     A read that is merely stale can return a deleted value too, so only a read that came late enough counts.
     """
     remembered_ns = round(spec.tombstones.ms * NS_PER_MS)
-    _, pairs = resurrections(run)
+    _, pairs = find_resurrections(run)
     if any(read.start - delete.start > remembered_ns for delete, read in pairs):
         yield (
             f"Members forget a delete after {format_duration(remembered_ns)}. The old value on a copy that missed "
@@ -78,11 +82,11 @@ def _expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterator[str]:
         )
 
 
-def _failed_writes_were_read(run: SystemRun) -> Iterator[str]:
+def _explain_failed_writes_read(run: SystemRun) -> Iterator[str]:
     """Explains the reads that went back from a value whose write was never acknowledged."""
-    if not is_about(run, "readsNeverGoBack", "readWentBack"):
+    if not is_expected(run, "readsNeverGoBack", "readWentBack"):
         return
-    _, pairs = regressions(run)
+    _, pairs = find_regressions(run)
     newer = {(read.key, read.result) for read, _ in pairs if isinstance(read.result, str)}
     if not newer:
         return
@@ -96,7 +100,7 @@ def _failed_writes_were_read(run: SystemRun) -> Iterator[str]:
         )
 
 
-def _quorums(run: SystemRun, spec: QuorumStoreSpec, *, any_stale: bool) -> Iterator[str]:
+def _explain_quorums(run: SystemRun, spec: QuorumStoreSpec, *, any_stale: bool) -> Iterator[str]:
     """Yields a sentence on the trade between latency and freshness, if stale reads or slow links show it."""
     overlap = spec.write_quorum + spec.read_quorum > spec.copies
     waits = (
@@ -115,7 +119,7 @@ def _quorums(run: SystemRun, spec: QuorumStoreSpec, *, any_stale: bool) -> Itera
         yield f"{waits}: the two always share a copy, at the price of a round trip."
 
 
-class _Repaired:
+class _RepairTotals:
     """The sums of the members' reports of repairs."""
 
     def __init__(self, run: SystemRun) -> None:
@@ -129,14 +133,14 @@ class _Repaired:
                     self._total[name] += count
                     self._times[name].append(event.time_ns)
 
-    def by_hints(self) -> Iterator[Sentence]:
+    def describe_hints(self) -> Iterator[Sentence]:
         if self._total["hints"]:
             first, last = min(self._times["hints"]), max(self._times["hints"])
             hints = format_count(self._total["hints"], "hint")
-            text = f"Members delivered {hints} to the owners between {seconds(first)} and {seconds(last)}."
+            text = f"Members delivered {hints} to the owners between {format_history_time(first)} and {format_history_time(last)}."
             yield Sentence(last, text)
 
-    def by_trees(self) -> Iterator[Sentence]:
+    def describe_tree_repairs(self) -> Iterator[Sentence]:
         total = self._total
         if total["keys"]:
             yield Sentence(
@@ -146,7 +150,7 @@ class _Repaired:
                 f"bytes of records and {total['hashBytes']:,} bytes of hashes.",
             )
 
-    def figures(self, spec: QuorumStoreSpec) -> Iterator[Figure]:
+    def iter_figures(self, spec: QuorumStoreSpec) -> Iterator[Figure]:
         """Yields figures only for the repair that the store relies on: more would push the latencies off the
         tiles.
         """

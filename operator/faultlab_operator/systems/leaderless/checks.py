@@ -6,27 +6,27 @@ from typing import Final
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
-from faultlab_operator.common.formatting import format_count, seconds
+from faultlab_operator.common.formatting import format_count, format_history_time
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 
-Pair = tuple[Operation, Operation]
+Contradiction = tuple[Operation, Operation]
 """An operation, and a later read that contradicts it."""
 
 
-def _search(
-    run: SystemRun, find: Callable[[Sequence[Operation]], tuple[int, list[Pair]]]
-) -> tuple[int, list[Pair]]:
+def _search_by_key(
+    run: SystemRun, find: Callable[[Sequence[Operation]], tuple[int, list[Contradiction]]]
+) -> tuple[int, list[Contradiction]]:
     """Runs `find` on groups of whole keys, and returns the total of checked reads and all contradictions."""
     results = map_keys(find, run.operations, "comparing reads")
-    pairs: list[Pair] = []
+    pairs: list[Contradiction] = []
     for _, chunk_pairs in results:
         pairs += chunk_pairs
     pairs.sort(key=lambda pair: pair[1].start)
     return sum(checked for checked, _ in results), pairs
 
 
-def _regressions(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
+def _find_regressions_in(operations: Sequence[Operation]) -> tuple[int, list[Contradiction]]:
     """Returns the number of reads compared, and an (earlier read, later read) pair for each that went back.
 
     A read without a version found nothing. That is the oldest state, unless a tombstone may have expired.
@@ -40,7 +40,7 @@ def _regressions(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
     ]
     unfinished = sorted(reads, key=lambda read: read.end or 0, reverse=True)
     newest: dict[str | None, Operation] = {}
-    pairs: list[Pair] = []
+    pairs: list[Contradiction] = []
     for read in sorted(reads, key=lambda read: read.start):
         while (unfinished[-1].end or 0) < read.start:
             done = unfinished.pop()
@@ -51,28 +51,28 @@ def _regressions(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
     return len(reads), pairs
 
 
-def regressions(run: SystemRun) -> tuple[int, list[Pair]]:
+def find_regressions(run: SystemRun) -> tuple[int, list[Contradiction]]:
     """Returns the number of reads compared, and an (earlier, later) pair for each read that went back."""
-    return _search(run, _regressions)
+    return _search_by_key(run, _find_regressions_in)
 
 
-def reads_never_go_back(run: SystemRun) -> CheckOutcome:
+def check_reads_never_go_back(run: SystemRun) -> CheckOutcome:
     """Compares the reads of all clients by version, which only last-writer-wins reports."""
-    checked, pairs = regressions(run)
+    checked, pairs = find_regressions(run)
     figures = (Figure("readsWentBack", "Reads that went back", len(pairs), harm=True),) if checked else ()
     if not pairs:
         return CheckOutcome(checked, figures=figures)
     first, second = pairs[0]
     clause = f"{format_count(len(pairs), 'read')} went back to an older value"
     message = (
-        f"{clause}; at {seconds(first.start)} {first.last_member} returned {first.result!r} for {first.key}, "
+        f"{clause}; at {format_history_time(first.start)} {first.last_member} returned {first.result!r} for {first.key}, "
         f"and afterwards {second.last_member} the older {second.result!r}"
     )
     damage = Damage(len(pairs), "count", clause, tuple(read.start for _, read in pairs))
     return CheckOutcome(checked, Violation(message, pairs[0], damage), figures)
 
 
-def _resurrections(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
+def _find_resurrections_in(operations: Sequence[Operation]) -> tuple[int, list[Contradiction]]:
     """Finds reads of a value that was written before an acknowledged delete. Values are unique."""
     done = [op for op in operations if op.outcome == "ok"]
     written = {(op.key, op.value): op.end or 0 for op in done if op.f == "write"}
@@ -90,19 +90,19 @@ def _resurrections(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
     return checked, pairs
 
 
-def resurrections(run: SystemRun) -> tuple[int, list[Pair]]:
+def find_resurrections(run: SystemRun) -> tuple[int, list[Contradiction]]:
     """Returns the number of reads of deleted keys, and a (delete, read) pair for each old value that
     returned.
     """
-    return _search(run, _resurrections)
+    return _search_by_key(run, _find_resurrections_in)
 
 
-def deletes_kept(run: SystemRun) -> CheckOutcome:
+def check_deletes_kept(run: SystemRun) -> CheckOutcome:
     """Reports the deleted keys that came back.
 
     The damage is dated by the delete, not by the read that shows it.
     """
-    checked, pairs = resurrections(run)
+    checked, pairs = find_resurrections(run)
     undone: dict[str | None, int] = {}
     for delete, _ in pairs:
         undone.setdefault(delete.key, delete.start)
@@ -112,7 +112,7 @@ def deletes_kept(run: SystemRun) -> CheckOutcome:
     delete, read = pairs[0]
     clause = f"{format_count(len(undone), 'deleted key')} came back"
     message = (
-        f"{clause}; {read.key} was deleted at {seconds(delete.start)}, and at {seconds(read.start)} "
+        f"{clause}; {read.key} was deleted at {format_history_time(delete.start)}, and at {format_history_time(read.start)} "
         f"{read.last_member} returned its old value {read.result!r}"
     )
     damage = Damage(len(undone), "count", clause, tuple(sorted(undone.values())))
@@ -127,7 +127,7 @@ CHECKS: Final = (
         held="no read was older than an earlier one",
         violated="a read was older than an earlier one",
         anomaly="readWentBack",
-        by=OfHistory(reads_never_go_back),
+        by=OfHistory(check_reads_never_go_back),
     ),
     Check(
         name="deletesKept",
@@ -136,6 +136,6 @@ CHECKS: Final = (
         held="deleted values stayed deleted",
         violated="deleted values came back",
         anomaly="deletedValueReturned",
-        by=OfHistory(deletes_kept),
+        by=OfHistory(check_deletes_kept),
     ),
 )

@@ -4,12 +4,12 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.stores import Repairs
 from faultlab.course.facts.stores import copy_facts, repair_facts
 from faultlab.course.run import Value
-from faultlab_operator.systems.course import FinishedRun, Teaching, partition_facts
+from faultlab_operator.systems.course import FinishedRun, Teaching, compute_partition_facts
 
 
-def _facts(run: FinishedRun) -> dict[str, Value]:
+def _compute_facts(run: FinishedRun) -> dict[str, Value]:
     reports = [report for event in run.events if (report := facts_of(event, Repairs))]
-    return copy_facts(run.operations, run.fault) | repair_facts(reports) | partition_facts(run)
+    return copy_facts(run.operations, run.fault) | repair_facts(reports) | compute_partition_facts(run)
 
 
-TEACHING = Teaching(facts=_facts)
+TEACHING = Teaching(facts=_compute_facts)

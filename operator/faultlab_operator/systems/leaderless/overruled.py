@@ -7,7 +7,7 @@ from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
 
 
-class Overruled(NamedTuple):
+class OverruledWrites(NamedTuple):
     """Acknowledged writes with a lower timestamp than a write that had ended before they began."""
 
     writes: list[Operation]
@@ -20,17 +20,17 @@ class Overruled(NamedTuple):
         return [write.start for write in self.writes]
 
 
-def overruled_writes(operations: Sequence[Operation]) -> Overruled:
+def find_overruled_writes(operations: Sequence[Operation]) -> OverruledWrites:
     """Returns the overruled writes. There are none with vector clocks, whose replies have no timestamp."""
-    results = map_keys(_of_whole_keys, operations, "comparing timestamps")
+    results = map_keys(_find_overruled_in, operations, "comparing timestamps")
     writes: list[Operation] = []
     for result in results:
         writes += result.writes
     writes.sort(key=lambda write: write.start)
-    return Overruled(writes, max((result.last_effective_ns for result in results), default=0))
+    return OverruledWrites(writes, max((result.last_effective_ns for result in results), default=0))
 
 
-def _of_whole_keys(operations: Sequence[Operation]) -> Overruled:
+def _find_overruled_in(operations: Sequence[Operation]) -> OverruledWrites:
     writes = [op for op in operations if op.is_write and op.outcome == "ok" and op.version is not None]
     unfinished = sorted(writes, key=lambda write: write.end or 0, reverse=True)
     highest: dict[str | None, int] = {}
@@ -43,4 +43,4 @@ def _of_whole_keys(operations: Sequence[Operation]) -> Overruled:
             dropped.append(write)
         else:
             last_effective_ns = write.start
-    return Overruled(dropped, last_effective_ns)
+    return OverruledWrites(dropped, last_effective_ns)

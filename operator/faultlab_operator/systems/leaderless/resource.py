@@ -5,15 +5,15 @@ from typing import ClassVar, Literal
 from pydantic import Field
 
 from faultlab_operator.resources.base import Column, Rule
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.resources.group import GroupSpec, LeaderlessGroup
 
 
-def _between(field: str, minimum: str, maximum: str, *, or_zero: bool = False) -> Rule:
+def _require_duration_between(field: str, minimum: str, maximum: str, *, or_zero: bool = False) -> Rule:
     value = f"duration(self.{field})"
     zero = f" || {value} == duration('0s')" if or_zero else ""
     return Rule(
-        f"!self.{field}.matches('{cel_pattern()}') || "
+        f"!self.{field}.matches('{get_cel_pattern()}') || "
         f"({value} >= duration('{minimum}') && {value} <= duration('{maximum}')){zero}",
         f"{field} is out of range: write {minimum} to {maximum}{', or 0s to turn it off' if or_zero else ''}",
     )
@@ -60,9 +60,9 @@ class QuorumStoreSpec(GroupSpec):
             "a quorum cannot exceed the copies: write a writeQuorum and a readQuorum of at most copies",
         ),
         Rule("!self.sloppy || self.hints", "a sloppy quorum needs hints: write hints: true or sloppy: false"),
-        _between("antiEntropy", "100ms", "1h", or_zero=True),
-        _between("tombstones", "1s", "240h"),
-        _between("requestTimeout", "100ms", "2500ms"),
+        _require_duration_between("antiEntropy", "100ms", "1h", or_zero=True),
+        _require_duration_between("tombstones", "1s", "240h"),
+        _require_duration_between("requestTimeout", "100ms", "2500ms"),
     )
 
 

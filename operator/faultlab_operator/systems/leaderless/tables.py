@@ -12,7 +12,12 @@ from typing import Final
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
-from faultlab_operator.common.formatting import format_duration, milliseconds, names, percent
+from faultlab_operator.common.formatting import (
+    format_duration,
+    format_milliseconds,
+    format_percent,
+    join_names,
+)
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.contract import SystemRun
 
@@ -22,7 +27,7 @@ _BASELINE: Final = "baseline"
 
 
 @dataclass
-class Tally:
+class OperationHistograms:
     """Histograms of the operations. For a yes-or-no question the values are True and False."""
 
     by_period: dict[tuple[str, str], Counter[int]] = field(default_factory=lambda: defaultdict(Counter))
@@ -32,9 +37,9 @@ class Tally:
     stale_reads: int = 0
 
 
-def tally_of(run: SystemRun) -> Tally:
-    total = Tally()
-    for chunk in map_keys(partial(_tally, run), run.operations, "measuring staleness"):
+def compute_histograms(run: SystemRun) -> OperationHistograms:
+    total = OperationHistograms()
+    for chunk in map_keys(partial(_compute_histograms_in, run), run.operations, "measuring staleness"):
         total.stale_reads += chunk.stale_reads
         for cell, counts in chunk.by_period.items():
             total.by_period[cell] += counts
@@ -43,11 +48,11 @@ def tally_of(run: SystemRun) -> Tally:
     return total
 
 
-def tables(run: SystemRun, tally: Tally) -> tuple[TableRecord, ...]:
-    return tuple(table for table in (_by_faults(run, tally), _by_age(tally)) if table.rows)
+def build_tables(run: SystemRun, tally: OperationHistograms) -> tuple[TableRecord, ...]:
+    return tuple(table for table in (_build_period_table(run, tally), _build_age_table(tally)) if table.rows)
 
 
-def _periods(run: SystemRun) -> list[tuple[int, str | None]]:
+def _split_into_periods(run: SystemRun) -> list[tuple[int, str | None]]:
     """Returns (start time, name) for each period that begins when a fault starts or ends.
 
     The name lists the kinds of fault that are active. After a fault's end it is None, even if another fault
@@ -56,23 +61,23 @@ def _periods(run: SystemRun) -> list[tuple[int, str | None]]:
     periods: dict[int, str | None] = {end: None for _, end in run.faults}
     for at_ns, _ in run.faults:
         faults = zip(run.faults, run.fault_records, strict=True)
-        kinds = [_in_words(fault.kind) for (start, end), fault in faults if start <= at_ns < end]
-        periods[at_ns] = names(list(dict.fromkeys(kinds))) if kinds else None
+        kinds = [_split_camel_case(fault.kind) for (start, end), fault in faults if start <= at_ns < end]
+        periods[at_ns] = join_names(list(dict.fromkeys(kinds))) if kinds else None
     return sorted(periods.items())
 
 
-def _in_words(kind: str) -> str:
+def _split_camel_case(kind: str) -> str:
     """Splits a name in camel case, so that a narrow column can wrap it."""
     return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", kind).lower()
 
 
-def _tally(run: SystemRun, operations: Sequence[Operation]) -> Tally:
+def _compute_histograms_in(run: SystemRun, operations: Sequence[Operation]) -> OperationHistograms:
     stale = {read.index for read, _ in run.stale_reads(operations)}
     acknowledged: dict[str | None, list[int]] = defaultdict(list)
     for op in sorted(operations, key=lambda op: op.end or 0):
         if op.is_write and op.outcome == "ok":
             acknowledged[op.key].append(op.end or 0)
-    periods, tally = _periods(run), Tally(stale_reads=len(stale))
+    periods, tally = _split_into_periods(run), OperationHistograms(stale_reads=len(stale))
     for op in operations:
         passed = bisect_right(periods, op.start, key=lambda period: period[0])
         period = periods[passed - 1][1] if passed else _BASELINE
@@ -93,16 +98,17 @@ def _tally(run: SystemRun, operations: Sequence[Operation]) -> Tally:
     return tally
 
 
-def _by_faults(run: SystemRun, tally: Tally) -> TableRecord:
+def _build_period_table(run: SystemRun, tally: OperationHistograms) -> TableRecord:
     periods_with_data = {period for period, _ in tally.by_period}
     rows = []
-    for period in dict.fromkeys([_BASELINE, *(name for _, name in _periods(run) if name)]):
+    for period in dict.fromkeys([_BASELINE, *(name for _, name in _split_into_periods(run) if name)]):
         if period in periods_with_data:
             medians = [
-                _median(tally.by_period[period, subject]) for subject in ("write latency", "read latency")
+                _format_median(tally.by_period[period, subject])
+                for subject in ("write latency", "read latency")
             ]
             shares = [
-                _share(tally.by_period[period, subject])
+                _format_share(tally.by_period[period, subject])
                 for subject in ("stale", "write failed", "read failed")
             ]
             rows.append((period, *medians, *shares))
@@ -110,7 +116,7 @@ def _by_faults(run: SystemRun, tally: Tally) -> TableRecord:
     return TableRecord("Latency from sending to reply, staleness and availability", heads, tuple(rows))
 
 
-def _by_age(tally: Tally) -> TableRecord:
+def _build_age_table(tally: OperationHistograms) -> TableRecord:
     """Returns the share of stale reads by the time since the last write, which PBS calls t-visibility.
 
     The table has no rows if no read was stale.
@@ -120,17 +126,17 @@ def _by_age(tally: Tally) -> TableRecord:
         for age, reads in sorted(tally.stale_by_age.items()):
             bar = "█" * round(_BAR_WIDTH * reads[True] / reads.total())
             rows.append(
-                (f"from {format_duration(age * NS_PER_MS)}", f"{reads.total():,}", _share(reads), bar)
+                (f"from {format_duration(age * NS_PER_MS)}", f"{reads.total():,}", _format_share(reads), bar)
             )
     heads = ("time since the last write", "reads", "stale", "curve")
     return TableRecord("Stale reads during faults", heads, tuple(rows))
 
 
-def _median(tenths_of_ms: Counter[int]) -> str:
-    return milliseconds(median_low(tenths_of_ms.elements()) / 10) if tenths_of_ms else "-"
+def _format_median(tenths_of_ms: Counter[int]) -> str:
+    return format_milliseconds(median_low(tenths_of_ms.elements()) / 10) if tenths_of_ms else "-"
 
 
-def _share(answers: Counter[int]) -> str:
+def _format_share(answers: Counter[int]) -> str:
     if not answers[True]:
         return "none" if answers else "-"
-    return percent(answers[True] / answers.total())
+    return format_percent(answers[True] / answers.total())

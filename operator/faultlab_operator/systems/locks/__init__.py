@@ -13,63 +13,65 @@ from faultlab_operator.systems.contract import (
     SystemReconciler,
     Topology,
 )
-from faultlab_operator.systems.locks.account import account, losses_noticed_late
+from faultlab_operator.systems.locks.account import build_report_section, measure_losses_noticed_late
 from faultlab_operator.systems.locks.checks import (
     PROVES,
-    backend_of,
-    held_in_turn,
-    late_writes_refused,
-    mutual_exclusion,
-    stale_writes_refused,
+    check_exclusion_in_history,
+    check_late_writes_in_history,
+    check_mutual_exclusion,
+    check_stale_writes_refused,
+    get_event_lock,
 )
-from faultlab_operator.systems.locks.clashes import clash_of, missing_ends
-from faultlab_operator.systems.locks.contents import contents_agree, nothing_seen
+from faultlab_operator.systems.locks.clashes import extract_clash, infer_missing_ends
+from faultlab_operator.systems.locks.contents import check_contents_agree, check_no_events
 from faultlab_operator.systems.locks.members import (
     CLIENTS,
     GUARD,
     HOLDER,
     IMAGES,
     SERVER,
-    dashboard_name,
-    locker_names,
-    places,
+    build_placements,
+    get_dashboard_name,
+    get_locker_names,
 )
 from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonSpec
-from faultlab_operator.systems.locks.view import DRAWING, holds
+from faultlab_operator.systems.locks.view import DRAWING, build_holder_views
 
 if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
 
-def _reconciler(services: "Services") -> SystemReconciler:
+def _create_reconciler(services: "Services") -> SystemReconciler:
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.locks.reconciler import LockComparisonReconciler
 
     return LockComparisonReconciler(services)
 
 
-def _spec(manifest: Mapping[str, Any]) -> LockComparisonSpec:
+def _parse_spec(manifest: Mapping[str, Any]) -> LockComparisonSpec:
     return LockComparisonSpec.model_validate(manifest.get("spec") or {})
 
 
-def _places(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
-    return places(manifest["metadata"]["name"], _spec(manifest).backends)
+def _get_placements(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
+    return build_placements(manifest["metadata"]["name"], _parse_spec(manifest).backends)
 
 
-def _histories(manifest: Mapping[str, Any]) -> tuple[str, ...]:
+def _list_history_writers(manifest: Mapping[str, Any]) -> tuple[str, ...]:
     """Returns all client pods, since each writes a history."""
     name = manifest["metadata"]["name"]
     pods: list[str] = []
-    for backend in _spec(manifest).backends:
-        pods += locker_names(name, backend).values()
+    for backend in _parse_spec(manifest).backends:
+        pods += get_locker_names(name, backend).values()
     return tuple(pods)
 
 
-async def _programs(services: "Services", manifest: Mapping[str, Any]) -> set[str]:
-    from faultlab_operator.systems.locks.servers import server_programs
+async def _fetch_programs(services: "Services", manifest: Mapping[str, Any]) -> set[str]:
+    from faultlab_operator.systems.locks.servers import fetch_server_programs
 
     metadata = manifest["metadata"]
-    return await server_programs(services, metadata["namespace"], metadata["name"], _spec(manifest).backends)
+    return await fetch_server_programs(
+        services, metadata["namespace"], metadata["name"], _parse_spec(manifest).backends
+    )
 
 
 CHECKS: Final = (
@@ -79,7 +81,7 @@ CHECKS: Final = (
         held="no lock had two holders at once",
         violated="a lock had two holders at once",
         anomaly="mutualExclusionViolated",
-        by=Invariant(mutual_exclusion, held_in_turn),
+        by=Invariant(check_mutual_exclusion, check_exclusion_in_history),
     ),
     Check(
         name="staleWritesRefused",
@@ -88,8 +90,8 @@ CHECKS: Final = (
         violated="a former lock holder's write was accepted",
         anomaly="staleWriteAccepted",
         by=Invariant(
-            stale_writes_refused,
-            late_writes_refused,
+            check_stale_writes_refused,
+            check_late_writes_in_history,
             idle="nobody wrote after a later holder had entered, so there was nothing to refuse",
         ),
     ),
@@ -98,7 +100,7 @@ CHECKS: Final = (
         question="In the end, the protected data matches what the clients were told.",
         held="the stored data matches what clients were told",
         violated="the stored data differs from what clients were told",
-        by=Invariant(nothing_seen, again=contents_agree, idle="no client read the final data"),
+        by=Invariant(check_no_events, again=check_contents_agree, idle="no client read the final data"),
     ),
     Check(
         name="lossesHeardLate",
@@ -107,31 +109,31 @@ CHECKS: Final = (
         measures="the number of lost locks that a holder noticed only after others got them",
         held="clients that lost a lock found out in time",
         violated="clients that lost a lock found out too late",
-        by=Measure(losses_noticed_late, of_load=False, is_timed=True),
+        by=Measure(measure_losses_noticed_late, of_load=False, is_timed=True),
     ),
 )
 
 SYSTEM: Final = System(
     resource=LockComparison,
-    reconciler=_reconciler,
+    reconciler=_create_reconciler,
     topology=Topology(
-        members=lambda manifest: tuple(_places(manifest)),
+        members=lambda manifest: tuple(_get_placements(manifest)),
         roles=(HOLDER, CLIENTS, SERVER, GUARD),
-        places=_places,
-        parts=lambda manifest: tuple(backend.name for backend in _spec(manifest).backends),
+        places=_get_placements,
+        parts=lambda manifest: tuple(backend.name for backend in _parse_spec(manifest).backends),
         voters=lambda _members, _raw_spec: (),
         images=lambda manifest: {
-            IMAGES[backend.type] for backend in _spec(manifest).backends if backend.type in IMAGES
+            IMAGES[backend.type] for backend in _parse_spec(manifest).backends if backend.type in IMAGES
         },
-        programs=_programs,
+        programs=_fetch_programs,
     ),
-    clients=Clients(endpoints=lambda _: (), histories=_histories, dashboard=dashboard_name),
-    checks=Checks(CHECKS, part=backend_of),
+    clients=Clients(endpoints=lambda _: (), histories=_list_history_writers, dashboard=get_dashboard_name),
+    checks=Checks(CHECKS, part=get_event_lock),
     display=Display(
-        account=account,
-        live_views=holds,
-        clash=clash_of,
-        missing_marks=missing_ends,
+        account=build_report_section,
+        live_views=build_holder_views,
+        clash=extract_clash,
+        missing_marks=infer_missing_ends,
         proves=PROVES,
         drawing=DRAWING,
     ),

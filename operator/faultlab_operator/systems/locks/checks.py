@@ -23,20 +23,24 @@ from faultlab_operator.common.formatting import format_count, format_duration, f
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import Judge
-from faultlab_operator.systems.locks.contents import lower_token
-from faultlab_operator.systems.locks.figures import accepted_figure, refused_figure, two_holders_figure
-from faultlab_operator.systems.locks.holds import Tenure, first_overlap, holds_of
-from faultlab_operator.systems.locks.incidents import evidence_of
+from faultlab_operator.systems.locks.contents import find_out_of_order_token
+from faultlab_operator.systems.locks.figures import (
+    make_accepted_figure,
+    make_refused_figure,
+    make_two_holders_figure,
+)
+from faultlab_operator.systems.locks.holds import Tenure, extract_tenures, find_first_overlap
+from faultlab_operator.systems.locks.incidents import index_evidence
 
 LOCK_OPERATIONS: Final = ("acquire", "release")
-AT_THE_GUARD: Final = ("enter", "guarded")
+GUARD_OPERATIONS: Final = ("enter", "guarded")
 PROVES: Final = {
     OVERLAP: "The guard saw a client enter while another was inside with a valid lease.",
     STALE_WRITE: "The guard accepted a write from an earlier holder after a later one had entered.",
 }
 
 
-def backend_of(event: RunEvent) -> str | None:
+def get_event_lock(event: RunEvent) -> str | None:
     """Returns the name of the lock that a guard's event is about; None for any other event."""
     facts = facts_of(event, TwoHolders) or facts_of(event, LateWrite)
     if evidence := facts_of(event, GuardEvidence):
@@ -44,7 +48,7 @@ def backend_of(event: RunEvent) -> str | None:
     return None if facts is None else facts.lock
 
 
-def mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
+def check_mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
     """Reports a violation if a client entered while another could still rely on its lease.
 
     `events` are the guard's events for one lock.
@@ -60,8 +64,8 @@ def mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
     clause = f"{lock} had two holders at once"
     if len(overlap_starts) > 1:
         clause += f" {format_times(len(overlap_starts))}"
-    figures = [two_holders_figure(lock, len(overlap_starts))]
-    longest_ns = _longest_overlap_ns(overlap_starts, events)
+    figures = [make_two_holders_figure(lock, len(overlap_starts))]
+    longest_ns = _find_longest_overlap_ns(overlap_starts, events)
     if longest_ns is not None:
         clause += f"{', for up to' if len(overlap_starts) > 1 else ' for'} {format_duration(longest_ns)}"
         label = f"Longest time with two holders ({lock})"
@@ -75,8 +79,8 @@ def mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
     return CheckOutcome(checked, Violation(message, offending, damage), tuple(figures))
 
 
-def _longest_overlap_ns(
-    began: Sequence[tuple[RunEvent, TwoHolders]], events: Sequence[RunEvent]
+def _find_longest_overlap_ns(
+    overlap_starts: Sequence[tuple[RunEvent, TwoHolders]], events: Sequence[RunEvent]
 ) -> int | None:
     """Returns the length of the longest overlap; None unless the guard reported the end of every overlap.
 
@@ -88,7 +92,7 @@ def _longest_overlap_ns(
         if event.type == OVERLAP_ENDED
     }
     longest_ns = 0
-    for event, holders in began:
+    for event, holders in overlap_starts:
         end_ns = ended.get(holders)
         if end_ns is None or event.time_ns is None:
             return None
@@ -96,7 +100,7 @@ def _longest_overlap_ns(
     return longest_ns
 
 
-def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
+def check_stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
     """Reports a violation if the register that compares tokens accepted a former holder's write.
 
     `events` are the guard's events for one lock.
@@ -107,8 +111,8 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
     accepted = [(event, write) for event, write in late if write.accepted]
     lock, refused = late[0][1].lock, len(late) - len(accepted)
     if not accepted:
-        return CheckOutcome(len(late), figures=(refused_figure(lock, refused),))
-    first, evidence = accepted[0][1], evidence_of(events)
+        return CheckOutcome(len(late), figures=(make_refused_figure(lock, refused),))
+    first, evidence = accepted[0][1], index_evidence(events)
     message = (
         f"{lock} let an earlier holder write after a later one had entered, {format_times(len(accepted))}; first: "
         f"{first.writer} wrote after {first.latest} had entered"
@@ -122,15 +126,15 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
     clause = f"{lock} accepted {format_count(len(accepted), 'write')} from a holder that had lost the lock"
     damage = Damage(len(accepted), "count", clause, tuple(sorted(onsets_ns)))
     violation = Violation(message, [event for event, _ in accepted], damage)
-    return CheckOutcome(len(late), violation, (accepted_figure(lock, len(accepted)),))
+    return CheckOutcome(len(late), violation, (make_accepted_figure(lock, len(accepted)),))
 
 
-def held_in_turn(history: Sequence[Event], judge: Judge) -> CheckRecord:
+def check_exclusion_in_history(history: Sequence[Event], judge: Judge) -> CheckRecord:
     """Checks in the clients' history that one lock's tenures follow each other, with growing tokens."""
     events = [event for event in history if event.f in LOCK_OPERATIONS]
     record = judge(events, "fenced-mutex")
     if record.result == "fail":
-        record = _two_holders(events, judge) or record
+        record = _reduce_to_two_holders(events, judge) or record
     if record.result == "unknown":
         return msgspec.structs.replace(record, operations=0)
     tenure_count = sum(1 for event in history if event.f == "acquire" and event.type == "ok")
@@ -140,10 +144,10 @@ def held_in_turn(history: Sequence[Event], judge: Judge) -> CheckRecord:
     return msgspec.structs.replace(record, operations=tenure_count, message=message)
 
 
-def _two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord | None:
+def _reduce_to_two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord | None:
     """Returns the failure reduced to the first two overlapping tenures, if the checker rejects them alone."""
     operations = pair_events(events)
-    pair = first_overlap(holds_of(operations))
+    pair = find_first_overlap(extract_tenures(operations))
     if pair is None:
         return None
     values = [[tenure.name, tenure.token] for tenure in pair]
@@ -171,22 +175,22 @@ def _as_evidence(tenure: Tenure) -> dict[str, Any]:
     }
 
 
-def late_writes_refused(history: Sequence[Event], _judge: Judge) -> CheckRecord:
+def check_late_writes_in_history(history: Sequence[Event], _judge: Judge) -> CheckRecord:
     """Checks in the clients' history that the register that compares tokens accepted no late write."""
     name = "staleWritesRefused"
     try:
-        operations = pair_events([event for event in history if event.f in AT_THE_GUARD])
+        operations = pair_events([event for event in history if event.f in GUARD_OPERATIONS])
     except HistoryError as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
-    writes = Writes(operations)
+    writes = GuardedWrites(operations)
     # The register refuses a write only after it has seen a greater token, so every refused write was late.
-    late = [write for write in writes.answered if writes.is_late(write) or not _is_taken(write)]
-    accepted = [write for write in late if _is_taken(write)]
-    lower = lower_token(history)
+    late = [write for write in writes.answered if writes.is_late(write) or not _is_accepted(write)]
+    accepted = [write for write in late if _is_accepted(write)]
+    lower = find_out_of_order_token(history)
     if lower is not None:
         message = f"the register that compares tokens has the write of {lower} after one with a greater token"
         return CheckRecord(name, "fail", max(1, len(late)), 0.0, message)
-    unclear = [write for write in writes.answered if _is_taken(write) and writes.is_late(write) is None]
+    unclear = [write for write in writes.answered if _is_accepted(write) and writes.is_late(write) is None]
     in_flight = [write for write in writes.unanswered if writes.is_overtaken(write)]
     if accepted:
         writer = accepted[0].value
@@ -199,7 +203,7 @@ def late_writes_refused(history: Sequence[Event], _judge: Judge) -> CheckRecord:
     return CheckRecord(name, "pass", len(late), 0.0, f"{count_text} refused for an old token")
 
 
-class Writes:
+class GuardedWrites:
     """The writes to the data that one lock protects, and the holders that had entered by then."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
@@ -209,17 +213,17 @@ class Writes:
         self.unanswered = [op for op in operations if op.f == "guarded" and op.outcome == "info"]
         self._entered = entered
         self._starts = [op.start for op in entered]
-        self._of = {op.value: op for op in entered}
-        self._longest = max((op.end - op.start for op in entered if op.end is not None), default=0)
+        self._entry_by_tenure = {op.value: op for op in entered}
+        self._longest_entry_ns = max((op.end - op.start for op in entered if op.end is not None), default=0)
 
     def is_late(self, write: Operation) -> bool | None:
         """Returns whether a later holder had entered before the write came; None if the order is unknown."""
-        own_entry = self._of.get(write.value)
+        own_entry = self._entry_by_tenure.get(write.value)
         assert write.end is not None, "an answered write has an end"
         if own_entry is None or own_entry.end is None:
             return None
         unclear = False
-        first = bisect_left(self._starts, own_entry.start - self._longest)
+        first = bisect_left(self._starts, own_entry.start - self._longest_entry_ns)
         for other in self._entered[first : bisect_left(self._starts, write.end)]:
             if other is own_entry or (other.end is not None and other.end < own_entry.start):
                 continue
@@ -233,6 +237,6 @@ class Writes:
         return any(entered.start > write.start for entered in self._entered)
 
 
-def _is_taken(write: Operation) -> bool:
+def _is_accepted(write: Operation) -> bool:
     """Returns whether the register that compares fencing tokens accepted the write."""
     return isinstance(write.result, list) and bool(write.result[-1])

@@ -10,13 +10,13 @@ from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
     POD_SECURITY,
     Object,
-    child_labels,
-    child_metadata,
-    config_map,
-    http_probe,
-    selector_labels,
+    build_child_labels,
+    build_child_metadata,
+    build_config_map,
+    build_http_probe,
+    build_selector_labels,
 )
-from faultlab_operator.children.members import headless_service, member_pod
+from faultlab_operator.children.members import build_headless_service, build_member_pod
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.containers import Resources
@@ -27,13 +27,13 @@ from faultlab_operator.systems.locks.members import (
     HOLDER,
     IMAGES,
     PORTS,
-    dashboard_name,
-    dashboard_pod_name,
-    guard_name,
-    host,
-    locker_names,
-    server_names,
-    url,
+    build_lock_url,
+    get_dashboard_name,
+    get_dashboard_pod_name,
+    get_guard_name,
+    get_host,
+    get_locker_names,
+    list_server_names,
 )
 from faultlab_operator.systems.locks.resource import Backend, LockComparison
 
@@ -42,30 +42,30 @@ SERVER_USER: Final = 1000
 """The uid of the servers. Their images run as root, which the Pod Security level `restricted` forbids."""
 
 
-def labels_of(comparison: LockComparison, component: str) -> dict[str, str]:
+def build_labels(comparison: LockComparison, component: str) -> dict[str, str]:
     name = comparison.metadata.name
-    return child_labels(APP, component, name, comparison.kind_name, name)
+    return build_child_labels(APP, component, name, comparison.kind_name, name)
 
 
-def server_children(
+def build_server_children(
     comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
     """Returns all of a comparison's objects except those of the clients."""
     metadata, kind = comparison.metadata, comparison.kind_name
-    selector = selector_labels(APP, "", metadata.name)
+    selector = build_selector_labels(APP, "", metadata.name)
     del selector["app.kubernetes.io/component"]
-    service = headless_service(
-        child_metadata(metadata.name, kind, metadata, labels_of(comparison, APP)), selector
+    service = build_headless_service(
+        build_child_metadata(metadata.name, kind, metadata, build_labels(comparison, APP)), selector
     )
     return [
         service,
-        *_guard(comparison, image, pulls),
-        *(_servers(comparison, backend) for backend in comparison.spec.backends),
-        *_dashboard(comparison, image, pulls),
+        *_build_guard(comparison, image, pulls),
+        *(_build_servers(comparison, backend) for backend in comparison.spec.backends),
+        *_build_dashboard(comparison, image, pulls),
     ]
 
 
-def client_children(
+def build_client_children(
     comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
     """Returns a ConfigMap and a Pod for each backend's clients, and for its holder.
@@ -73,25 +73,25 @@ def client_children(
     The Pods have no controller, because a recreated pod would come back without its history.
     """
     children: list[Object] = []
-    dashboard = f"{host(comparison, dashboard_pod_name(comparison.metadata.name))}:{PEER_PORT}"
+    dashboard = f"{get_host(comparison, get_dashboard_pod_name(comparison.metadata.name))}:{PEER_PORT}"
     for backend in comparison.spec.backends:
-        for role, pod in locker_names(comparison.metadata.name, backend).items():
-            labels = labels_of(comparison, role)
+        for role, pod in get_locker_names(comparison.metadata.name, backend).items():
+            labels = build_labels(comparison, role)
             kind, metadata = comparison.kind_name, comparison.metadata
-            config = _lockers(comparison, backend, role, pod)
+            config = _build_lockers_config(comparison, backend, role, pod)
             children += [
-                config_map(f"{pod}-config", kind, metadata, labels, config),
+                build_config_map(f"{pod}-config", kind, metadata, labels, config),
                 {
                     "apiVersion": "v1",
                     "kind": "Pod",
-                    "metadata": child_metadata(pod, kind, metadata, labels),
-                    "spec": _locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard),
+                    "metadata": build_child_metadata(pod, kind, metadata, labels),
+                    "spec": _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard),
                 },
             ]
     return children
 
 
-def _lockers(comparison: LockComparison, backend: Backend, role: str, pod: str) -> LockersConfig:
+def _build_lockers_config(comparison: LockComparison, backend: Backend, role: str, pod: str) -> LockersConfig:
     spec = comparison.spec
     is_holder = role == HOLDER
     steps = None if is_holder else spec.steps
@@ -105,8 +105,8 @@ def _lockers(comparison: LockComparison, backend: Backend, role: str, pod: str) 
     return LockersConfig(
         name=pod,
         backend=backend.name,
-        url=url(comparison, backend),
-        guard=f"{host(comparison, guard_name(comparison.metadata.name))}:{CLIENT_PORT}",
+        url=build_lock_url(comparison, backend),
+        guard=f"{get_host(comparison, get_guard_name(comparison.metadata.name))}:{CLIENT_PORT}",
         clients=clients,
         steps=() if steps is None else tuple(steps.clients),
         step_ms=0 if steps is None else round(steps.every.ms),
@@ -120,34 +120,34 @@ def _lockers(comparison: LockComparison, backend: Backend, role: str, pod: str) 
     )
 
 
-def _guard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
+def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
     """Builds the guard's children, as a group with a single member."""
-    metadata, kind, labels = comparison.metadata, comparison.kind_name, labels_of(comparison, GUARD)
-    name, pod = f"{metadata.name}-{GUARD}", guard_name(metadata.name)
-    member = GroupMember(pod, host(comparison, pod), role=GUARD)
-    selector = selector_labels(APP, GUARD, metadata.name)
+    metadata, kind, labels = comparison.metadata, comparison.kind_name, build_labels(comparison, GUARD)
+    name, pod = f"{metadata.name}-{GUARD}", get_guard_name(metadata.name)
+    member = GroupMember(pod, get_host(comparison, pod), role=GUARD)
+    selector = build_selector_labels(APP, GUARD, metadata.name)
     files = [("config", "/config", {"configMap": {"name": f"{name}-config"}})]
-    spec = member_pod(GUARD, image, pulls, files, selector, Resources(), 2)
+    spec = build_member_pod(GUARD, image, pulls, files, selector, Resources(), 2)
     spec["volumes"].append({"name": "data", "emptyDir": {}})
     config = GroupConfig(metadata.name, (member,))
     return [
-        config_map(f"{name}-config", kind, metadata, labels, config),
-        _stateful_set(comparison, GUARD, 1, spec),
+        build_config_map(f"{name}-config", kind, metadata, labels, config),
+        _build_stateful_set(comparison, GUARD, 1, spec),
     ]
 
 
-def _dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
+def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
     """Builds the children of Locust's dashboard. It writes no history, so it may restart."""
-    metadata, labels = comparison.metadata, labels_of(comparison, DASHBOARD)
+    metadata, labels = comparison.metadata, build_labels(comparison, DASHBOARD)
     backends = {}
     for backend in comparison.spec.backends:
-        for pod_name in locker_names(metadata.name, backend).values():
+        for pod_name in get_locker_names(metadata.name, backend).values():
             backends[pod_name] = backend.name
-    config_name = f"{dashboard_name(metadata.name)}-config"
+    config_name = f"{get_dashboard_name(metadata.name)}-config"
     container = {
         "name": DASHBOARD,
         "image": image,
-        "imagePullPolicy": pulls.of(image),
+        "imagePullPolicy": pulls.for_image(image),
         "command": ["faultlab-node", "lock-dashboard", "--config", "/config/config.json"],
         "ports": [
             {"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"},
@@ -156,7 +156,7 @@ def _dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> l
         ],
         "resources": {"requests": {"cpu": "50m", "memory": "96Mi"}, "limits": {"memory": "512Mi"}},
         "securityContext": CONTAINER_SECURITY,
-        "readinessProbe": http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
+        "readinessProbe": build_http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [
             {"name": "config", "mountPath": "/config", "readOnly": True},
@@ -173,24 +173,26 @@ def _dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> l
     }
     config = DashboardConfig(metadata.name, metadata.namespace, backends)
     return [
-        config_map(config_name, comparison.kind_name, metadata, labels, config),
-        _stateful_set(comparison, DASHBOARD, 1, pod),
+        build_config_map(config_name, comparison.kind_name, metadata, labels, config),
+        _build_stateful_set(comparison, DASHBOARD, 1, pod),
     ]
 
 
-def _servers(comparison: LockComparison, backend: Backend) -> Object:
+def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
     """Returns the RaftCluster or the StatefulSet that runs a backend's servers."""
     if backend.type == "raft":
         metadata = comparison.metadata
         return {
             "apiVersion": API_VERSION,
             "kind": "RaftCluster",
-            "metadata": child_metadata(
-                f"{metadata.name}-raft", comparison.kind_name, metadata, labels_of(comparison, "raft")
+            "metadata": build_child_metadata(
+                f"{metadata.name}-raft", comparison.kind_name, metadata, build_labels(comparison, "raft")
             ),
             "spec": {"replicas": backend.count},
         }
-    command = _etcd(comparison, backend) if backend.type == "etcd" else _redis(backend)
+    command = (
+        _build_etcd_command(comparison, backend) if backend.type == "etcd" else _build_redis_command(backend)
+    )
     port = PORTS[backend.type]
     probe: Object = {"tcpSocket": {"port": port}, "periodSeconds": 1}
     if backend.type == "etcd":
@@ -220,10 +222,10 @@ def _servers(comparison: LockComparison, backend: Backend) -> Object:
         "containers": [container],
         "volumes": [{"name": "data", "emptyDir": {}}, {"name": "tmp", "emptyDir": {}}],
     }
-    return _stateful_set(comparison, backend.name, backend.count, spec)
+    return _build_stateful_set(comparison, backend.name, backend.count, spec)
 
 
-def _redis(backend: Backend) -> list[str]:
+def _build_redis_command(backend: Backend) -> list[str]:
     """Returns the command of a Redis server. The servers are independent, and know nothing of each other."""
     persistence_options = ["--appendonly", "no"]
     if backend.persistence != "none":
@@ -231,9 +233,9 @@ def _redis(backend: Backend) -> list[str]:
     return ["redis-server", "--dir", "/data", "--protected-mode", "no", "--save", "", *persistence_options]
 
 
-def _etcd(comparison: LockComparison, backend: Backend) -> list[str]:
-    names = server_names(comparison.metadata.name, backend)
-    peers = ",".join(f"{name}=http://{host(comparison, name)}:2380" for name in names)
+def _build_etcd_command(comparison: LockComparison, backend: Backend) -> list[str]:
+    names = list_server_names(comparison.metadata.name, backend)
+    peers = ",".join(f"{name}=http://{get_host(comparison, name)}:2380" for name in names)
     own_host = f"$(POD_NAME).{comparison.metadata.name}.{comparison.metadata.namespace}.svc"
     return [
         "etcd",
@@ -247,24 +249,26 @@ def _etcd(comparison: LockComparison, backend: Backend) -> list[str]:
     ]
 
 
-def _stateful_set(comparison: LockComparison, component: str, replicas: int, pod: Any) -> Object:
+def _build_stateful_set(comparison: LockComparison, component: str, replicas: int, pod: Any) -> Object:
     """Returns a StatefulSet whose pods start in parallel, since etcd's members need each other."""
-    metadata, labels = comparison.metadata, labels_of(comparison, component)
+    metadata, labels = comparison.metadata, build_labels(comparison, component)
     return {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
-        "metadata": child_metadata(f"{metadata.name}-{component}", comparison.kind_name, metadata, labels),
+        "metadata": build_child_metadata(
+            f"{metadata.name}-{component}", comparison.kind_name, metadata, labels
+        ),
         "spec": {
             "serviceName": metadata.name,
             "replicas": replicas,
             "podManagementPolicy": "Parallel",
-            "selector": {"matchLabels": selector_labels(APP, component, metadata.name)},
+            "selector": {"matchLabels": build_selector_labels(APP, component, metadata.name)},
             "template": {"metadata": {"labels": labels}, "spec": pod},
         },
     }
 
 
-def _locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:
+def _build_locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:
     return {
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": 5,
@@ -275,7 +279,7 @@ def _locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dash
             {
                 "name": CLIENTS,
                 "image": image,
-                "imagePullPolicy": pulls.of(image),
+                "imagePullPolicy": pulls.for_image(image),
                 "command": ["faultlab-node", "lockers", "--config", "/config/config.json"],
                 "args": ["--dashboard", dashboard],
                 "ports": [
@@ -287,7 +291,7 @@ def _locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dash
                     "limits": {"memory": f"{256 + 2 * clients}Mi"},
                 },
                 "securityContext": CONTAINER_SECURITY,
-                "readinessProbe": http_probe("/readyz", "admin", period_s=1, failures=2),
+                "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
                 "terminationMessagePolicy": "FallbackToLogsOnError",
                 "volumeMounts": [
                     {"name": "config", "mountPath": "/config", "readOnly": True},

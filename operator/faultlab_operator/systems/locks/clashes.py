@@ -12,7 +12,7 @@ from faultlab.history.events import Event
 from faultlab_operator.common.times import NS_PER_MS
 
 
-def clash_of(event: HasFacts) -> Clash | None:
+def extract_clash(event: HasFacts) -> Clash | None:
     """Returns the two holders whose overlap the event begins or ends; None for any other event."""
     facts = facts_of(event, TwoHolders)
     if facts is None:
@@ -24,7 +24,7 @@ def clash_of(event: HasFacts) -> Clash | None:
     return Clash(f"{facts.lock} {facts.entered} {facts.inside}", facts.lock, holders)
 
 
-def missing_ends(marks: Sequence[Mark], history: Iterable[Event], since_ms: int) -> Iterator[Mark]:
+def infer_missing_ends(marks: Sequence[Mark], history: Iterable[Event], since_ms: int) -> Iterator[Mark]:
     """Yields end marks, from the history, for the overlaps whose end the guard did not report, as in older
     runs.
 

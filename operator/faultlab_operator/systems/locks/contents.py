@@ -18,26 +18,26 @@ from faultlab_operator.systems.contract import Finding, Judge
 NAME: Final = "contentsAgree"
 
 
-def nothing_seen(_events: Sequence[RunEvent]) -> tuple[int, Finding | None]:
+def check_no_events(_events: Sequence[RunEvent]) -> tuple[int, Finding | None]:
     """Returns no finding: the guard reports no events about its data, so only the history is checked."""
     return 0, None
 
 
-def contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord:
+def check_contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord:
     """Checks that each register contains the writes that it acknowledged, no others, and in their order."""
     try:
         guarded_events = [event for event in history if event.f == "guarded"]
         writes = {op.value: op for op in pair_events(guarded_events)}
     except HistoryError as error:
         return CheckRecord(NAME, "unknown", 0, 0.0, f"the history is not well formed: {error}")
-    read = _last_read(history)
+    read = _find_last_read(history)
     if read is None:
         return CheckRecord(NAME, "pass", 0, 0.0, "nobody read the final data")
     began_ns, contents = read
     for reply_index, (register_name, register) in enumerate(
         (("open", contents.open), ("fenced", contents.fenced)), start=1
     ):
-        difference = _difference(register, writes, reply_index, began_ns)
+        difference = _describe_difference(register, writes, reply_index, began_ns)
         if difference:
             return CheckRecord(NAME, "fail", len(writes), 0.0, f"the {register_name} register {difference}")
     count = f"{contents.open.writes} and {contents.fenced.writes} writes"
@@ -46,9 +46,9 @@ def contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord:
     )
 
 
-def lower_token(history: Sequence[Event]) -> str | None:
+def find_out_of_order_token(history: Sequence[Event]) -> str | None:
     """Returns the first tenure in the fenced ledger that wrote after one with a greater token, if any."""
-    read = _last_read(history)
+    read = _find_last_read(history)
     if read is None:
         return None
     acquired = [event.value for event in history if event.f == "acquire" and event.type == "ok"]
@@ -61,7 +61,7 @@ def lower_token(history: Sequence[Event]) -> str | None:
     return None
 
 
-def _last_read(history: Sequence[Event]) -> tuple[int, Contents] | None:
+def _find_last_read(history: Sequence[Event]) -> tuple[int, Contents] | None:
     """Returns the start time and the result of the last successful read of the data, if there is one."""
     last_read, began_ns = None, dict[int | str, int]()
     for event in history:
@@ -74,26 +74,32 @@ def _last_read(history: Sequence[Event]) -> tuple[int, Contents] | None:
     return last_read
 
 
-def _difference(kept: GuardedRegister, writes: dict[str, Operation], place: int, read_ns: int) -> str | None:
+def _describe_difference(
+    register: GuardedRegister, writes: dict[str, Operation], reply_index: int, read_ns: int
+) -> str | None:
     """Returns how a register differs from the replies that its writers got, or None if it does not.
 
     `reply_index` is the register's index in the reply to a write, and `read_ns` is when the final read began.
     """
-    if kept.writes and not kept.ledger:
-        return f"counts {format_count(kept.writes, 'write')}, but its ledger is empty"
-    if kept.ledger and kept.value != kept.ledger[-1]:
-        return f"has the value {kept.value}, and {kept.ledger[-1]} wrote last"
-    return _wrong_write(kept, writes, place) or _missing_write(kept, writes, place, read_ns)
+    if register.writes and not register.ledger:
+        return f"counts {format_count(register.writes, 'write')}, but its ledger is empty"
+    if register.ledger and register.value != register.ledger[-1]:
+        return f"has the value {register.value}, and {register.ledger[-1]} wrote last"
+    return _describe_wrong_write(register, writes, reply_index) or _describe_missing_write(
+        register, writes, reply_index, read_ns
+    )
 
 
-def _wrong_write(kept: GuardedRegister, writes: dict[str, Operation], place: int) -> str | None:
+def _describe_wrong_write(
+    register: GuardedRegister, writes: dict[str, Operation], reply_index: int
+) -> str | None:
     """Describes the first write in the ledger that was never sent, was refused or is out of order."""
     latest_ns, latest_tenure = 0, ""
-    for tenure in kept.ledger:
+    for tenure in register.ledger:
         write = writes.get(tenure)
         if write is None:
             return f"has a write of {tenure}, which was never sent"
-        if write.outcome == "ok" and not write.result[place]:
+        if write.outcome == "ok" and not write.result[reply_index]:
             return f"has a write of {tenure}, which was refused"
         if write.end is not None and write.outcome == "ok" and write.end < latest_ns:
             return f"has the write of {tenure} after that of {latest_tenure}, which was sent later"
@@ -102,18 +108,18 @@ def _wrong_write(kept: GuardedRegister, writes: dict[str, Operation], place: int
     return None
 
 
-def _missing_write(
-    kept: GuardedRegister, writes: dict[str, Operation], place: int, read_ns: int
+def _describe_missing_write(
+    register: GuardedRegister, writes: dict[str, Operation], reply_index: int, read_ns: int
 ) -> str | None:
     """Describes the first write that was acknowledged before the final read and is not in the ledger."""
     since_ns = 0
-    if kept.writes > len(kept.ledger):
+    if register.writes > len(register.ledger):
         # The ledger has dropped its oldest entries, so writes from before its first cannot be checked.
-        oldest = writes[kept.ledger[0]]
+        oldest = writes[register.ledger[0]]
         since_ns = read_ns if oldest.end is None else oldest.end
-    in_ledger = set(kept.ledger)
+    in_ledger = set(register.ledger)
     for tenure, write in writes.items():
-        accepted = write.outcome == "ok" and write.result[place]
+        accepted = write.outcome == "ok" and write.result[reply_index]
         if (
             accepted
             and tenure not in in_ledger

@@ -10,25 +10,25 @@ from faultlab.course.run import Message, Value
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_times
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.systems.course import FinishedRun, Moment, Teaching
+from faultlab_operator.systems.course import Cue, FinishedRun, Teaching
 from faultlab_operator.systems.locks import course_leases
 from faultlab_operator.systems.locks.course_pause import (
-    APART_NS,
+    CLOCK_MARGIN_NS,
+    find_holder_pause,
     find_member,
+    find_write,
     is_accepted,
-    pause_of,
-    write_of,
 )
-from faultlab_operator.systems.locks.holds import Tenure, holds_of, waits_of
+from faultlab_operator.systems.locks.holds import Tenure, extract_tenures, extract_waits
 from faultlab_operator.systems.locks.members import CLIENTS, GUARD, HOLDER
 
 
-def _facts(run: FinishedRun) -> dict[str, Value]:
-    waits = waits_of(run.operations, holds_of(run.operations))
+def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    waits = extract_waits(run.operations, extract_tenures(run.operations))
     facts: dict[str, Value] = {
         "lock_wait_s": round(max((wait.length_ns for wait in waits), default=0) / NS_PER_S, 2)
     }
-    if pause := pause_of(run):
+    if pause := find_holder_pause(run):
         until_ns = pause.tenure.until_ns or pause.fault.end_ns
         late = [pause.write] if pause.write and pause.others else []
         facts |= {
@@ -41,77 +41,81 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
     return facts
 
 
-def _moments(run: FinishedRun) -> Iterator[Moment]:
-    pause = pause_of(run)
+def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
+    pause = find_holder_pause(run)
     if pause is None:
         return
     fault, tenure, others, write = pause
-    yield Moment(
+    yield Cue(
         pause.began_ns,
-        f"{tenure.pod} gets the lock{_with_token(tenure)}, checks its lease, and is about to write.",
+        f"{tenure.pod} gets the lock{_format_token_suffix(tenure)}, checks its lease, and is about to write.",
     )
     if tenure.expired and tenure.until_ns is not None and tenure.until_ns < fault.end_ns:
-        yield Moment(tenure.until_ns, f"The lease of {tenure.pod} runs out.")
+        yield Cue(tenure.until_ns, f"The lease of {tenure.pod} runs out.")
     if others:
         first, last = others[0], others[-1]
-        yield Moment(first.from_ns, f"{first.pod} gets the lock{_with_token(first)}.")
-        if first_write := write_of(run, first):
-            yield _written(run, first, first_write, first_write.completed or first_write.start)
+        yield Cue(first.from_ns, f"{first.pod} gets the lock{_format_token_suffix(first)}.")
+        if first_write := find_write(run, first):
+            yield _narrate_write(run, first, first_write, first_write.completed or first_write.start)
         if last is not first:
             more = format_times(len(others) - 1)
-            yield Moment(last.from_ns, f"{last.pod} has released the lock and taken it again {more}.")
+            yield Cue(last.from_ns, f"{last.pod} has released the lock and taken it again {more}.")
     else:
         waiting = find_member(run, CLIENTS)
-        yield Moment(fault.end_ns - APART_NS, f"{waiting} has been asking for the lock, and has not got it.")
+        yield Cue(
+            fault.end_ns - CLOCK_MARGIN_NS, f"{waiting} has been asking for the lock, and has not got it."
+        )
     if write is not None:
-        yield _written(run, tenure, write, pause.written_ns)
+        yield _narrate_write(run, tenure, write, pause.written_ns)
 
 
-def _written(run: FinishedRun, tenure: Tenure, write: Operation, at_ns: int) -> Moment:
+def _narrate_write(run: FinishedRun, tenure: Tenure, write: Operation, at_ns: int) -> Cue:
     guard, result = find_member(run, f"{GUARD}-0"), "accepts" if is_accepted(write) else "refuses"
     label = "write" if tenure.token is None else f"write, token {tenure.token}"
     messages = (
         Message(source=tenure.pod, target=guard, label=label),
         Message(source=guard, target=tenure.pod, label="OK" if is_accepted(write) else "refused"),
     )
-    return Moment(at_ns, f"{tenure.pod} writes{_with_token(tenure)}, and the storage {result} it.", messages)
+    return Cue(
+        at_ns, f"{tenure.pod} writes{_format_token_suffix(tenure)}, and the storage {result} it.", messages
+    )
 
 
-def _with_token(tenure: Tenure) -> str:
+def _format_token_suffix(tenure: Tenure) -> str:
     return "" if tenure.token is None else f" with token {tenure.token}"
 
 
-def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
+def _get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     if member.endswith(f"-{GUARD}-0"):
-        return _storage_caption(run, at_ns)
-    return _client_caption(run, member, at_ns)
+        return _get_storage_caption(run, at_ns)
+    return _get_client_caption(run, member, at_ns)
 
 
-def _storage_caption(run: FinishedRun, at_ns: int) -> str:
+def _get_storage_caption(run: FinishedRun, at_ns: int) -> str:
     """Says whose write the storage accepted last; empty before the first."""
-    tenures = holds_of(run.operations)
+    tenures = extract_tenures(run.operations)
     writes = [op for op in run.operations if op.f == "guarded" and op.outcome == "ok" and is_accepted(op)]
     writes = [write for write in writes if (write.completed or 0) <= at_ns and write.value in tenures]
     if not writes:
         return ""
     last = tenures[max(writes, key=lambda write: write.completed or 0).value]
-    writer = _names(run).get(last.pod, "")[-1:]
+    writer = _get_display_names(run).get(last.pod, "")[-1:]
     return f"value of {writer}" if last.token is None else f"{writer}, token {last.token}"
 
 
-def _client_caption(run: FinishedRun, member: str, at_ns: int) -> str:
+def _get_client_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Says that the client has the lock, or that its lease ran out during the pause; otherwise empty."""
-    pause = pause_of(run)
+    pause = find_holder_pause(run)
     # A paused client learns nothing, so it keeps relying on the lock whatever happens to its lease.
     if pause and member == pause.tenure.pod and pause.began_ns <= at_ns <= pause.fault.end_ns:
         return "lease ran out" if pause.has_run_out(at_ns) else "has the lock"
-    for tenure in holds_of(run.operations).values():
+    for tenure in extract_tenures(run.operations).values():
         if tenure.pod == member and tenure.from_ns <= at_ns < (tenure.until_ns or at_ns + 1):
             return "has the lock"
     return ""
 
 
-def _names(run: FinishedRun) -> dict[str, str]:
+def _get_display_names(run: FinishedRun) -> dict[str, str]:
     return {
         find_member(run, HOLDER): "client-A",
         find_member(run, CLIENTS): "client-B",
@@ -120,11 +124,11 @@ def _names(run: FinishedRun) -> dict[str, str]:
 
 
 TEACHING = Teaching(
-    facts=_facts,
-    moments=_moments,
-    caption=_caption,
-    state=course_leases.state,
-    names=_names,
+    facts=_compute_facts,
+    moments=_iter_cues,
+    caption=_get_caption,
+    state=course_leases.draw_panels,
+    names=_get_display_names,
     roles={HOLDER: "client", CLIENTS: "client", GUARD: "storage"},
-    retold=(OVERLAP, STALE_WRITE),
+    covered_events=(OVERLAP, STALE_WRITE),
 )

@@ -9,41 +9,43 @@ from faultlab_operator.common.formatting import format_count, format_times
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.course import FinishedRun
 from faultlab_operator.systems.locks.course_pause import (
-    Pause,
+    HolderPause,
+    find_holder_pause,
     find_member,
+    find_write,
     is_accepted,
-    pause_of,
-    write_of,
 )
-from faultlab_operator.systems.locks.holds import Tenure, holds_of
+from faultlab_operator.systems.locks.holds import Tenure, extract_tenures
 from faultlab_operator.systems.locks.members import CLIENTS, GUARD, HOLDER
 
 _MARGIN_NS: Final = 200 * NS_PER_MS
 """How far the timeline extends after the late write."""
 
 
-def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
+def draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
     """Yields the panels for this time: who believes it has the lock, and sometimes a timeline and the
     servers.
 
     The timeline appears once the paused tenure has begun, and the servers if the run has a kill or a
     partition.
     """
-    pause = pause_of(run)
+    pause = find_holder_pause(run)
     if pause and pause.began_ns <= at_ns:
-        yield _timeline(run, pause, at_ns)
-    rows = tuple(_belief(run, find_member(run, client), pause, at_ns) for client in (HOLDER, CLIENTS))
+        yield _draw_timeline(run, pause, at_ns)
+    rows = tuple(
+        _build_belief_row(run, find_member(run, client), pause, at_ns) for client in (HOLDER, CLIENTS)
+    )
     yield Table(title="Who has the lock", columns=("", "believes", "its lease", "token"), rows=rows)
     if any(fault.record.action == "kill" or fault.record.cut_edges for fault in run.faults):
-        yield _servers(run, at_ns)
+        yield _draw_servers(run, at_ns)
 
 
-def _belief(run: FinishedRun, client: str, pause: Pause | None, at_ns: int) -> Row:
+def _build_belief_row(run: FinishedRun, client: str, pause: HolderPause | None, at_ns: int) -> Row:
     """Returns the row that says whether a client believes it has the lock.
 
     A paused client learns nothing, so it relies on the lock until its write is answered.
     """
-    tenures = [tenure for tenure in holds_of(run.operations).values() if tenure.pod == client]
+    tenures = [tenure for tenure in extract_tenures(run.operations).values() if tenure.pod == client]
     current = next(
         (tenure for tenure in tenures if tenure.from_ns <= at_ns < (tenure.until_ns or at_ns + 1)), None
     )
@@ -58,7 +60,7 @@ def _belief(run: FinishedRun, client: str, pause: Pause | None, at_ns: int) -> R
     return make_row(client, Cell(text="it has the lock", tone="main"), lease, token)
 
 
-def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
+def _draw_timeline(run: FinishedRun, pause: HolderPause, at_ns: int) -> Timeline:
     length_s = ceil((pause.written_ns + _MARGIN_NS - pause.began_ns) / NS_PER_S)
     now_ns = min(at_ns, pause.written_ns)
 
@@ -81,7 +83,7 @@ def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
     lanes = [
         make_lane(
             f"{tenure.pod}'s lease",
-            f"{_tokens([tenure])}, {lease}",
+            f"{_format_tokens([tenure])}, {lease}",
             "main",
             (pause.began_ns, tenure.until_ns),
         )
@@ -94,7 +96,7 @@ def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
             lanes.append(make_lane(f"{tenure.pod} is paused", "", "warn", interval))
         elif fault.record.action == "kill":
             lanes += [make_lane(f"{pod} is down", "", "bad", interval) for pod in fault.record.pods or ()]
-    held = f"{format_times(len(others))}, {_tokens(others)}" if others else "not so far"
+    held = f"{format_times(len(others))}, {_format_tokens(others)}" if others else "not so far"
     lanes.append(
         make_lane(
             f"{other} has the lock",
@@ -104,7 +106,7 @@ def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
         )
     )
     if pause.write and pause.written_ns <= at_ns:
-        text, tone = _late_write(run, pause)
+        text, tone = _describe_late_write(run, pause)
         lanes.append(make_lane(f"{tenure.pod} writes", text, tone, (pause.written_ns, pause.written_ns)))
     return Timeline(
         title=f"Since {tenure.pod} got the lock",
@@ -114,20 +116,20 @@ def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
     )
 
 
-def _tokens(tenures: Sequence[Tenure]) -> str:
+def _format_tokens(tenures: Sequence[Tenure]) -> str:
     first, last = tenures[0].token, tenures[-1].token
     if first is None:
         return "no token"
     return f"token {first}" if first == last else f"tokens {first} to {last}"
 
 
-def _late_write(run: FinishedRun, pause: Pause) -> tuple[str, Tone]:
+def _describe_late_write(run: FinishedRun, pause: HolderPause) -> tuple[str, Tone]:
     """Returns the text and tone for what the storage did with the paused holder's write."""
     assert pause.write is not None
     written = [
         tenure
         for tenure in pause.others
-        if (write := write_of(run, tenure)) and is_accepted(write) and write.start < pause.write.start
+        if (write := find_write(run, tenure)) and is_accepted(write) and write.start < pause.write.start
     ]
     if not is_accepted(pause.write):
         detail = f": the storage has seen token {written[-1].token}" if written else ""
@@ -135,12 +137,12 @@ def _late_write(run: FinishedRun, pause: Pause) -> tuple[str, Tone]:
     if not written:
         return "accepted; nobody else has written meanwhile", "good"
     return (
-        f"accepted with {_tokens([pause.tenure])}, after {format_count(len(written), 'write')} of {written[-1].pod}",
+        f"accepted with {_format_tokens([pause.tenure])}, after {format_count(len(written), 'write')} of {written[-1].pod}",
         "bad",
     )
 
 
-def _servers(run: FinishedRun, at_ns: int) -> Table:
+def _draw_servers(run: FinishedRun, at_ns: int) -> Table:
     """Returns a table of the lock's servers: whether the holder reaches each, and whether it was killed.
 
     The run does not record the servers' keys, but the holder's key can only be on servers that it reaches.
@@ -159,7 +161,7 @@ def _servers(run: FinishedRun, at_ns: int) -> Table:
         process = Cell(text="has run all along")
         for kill in begun:
             if kill.record.action == "kill" and server in (kill.record.pods or ()):
-                process = Cell(text="is down", tone="bad") if at_ns < kill.end_ns else _restarted(run)
+                process = Cell(text="is down", tone="bad") if at_ns < kill.end_ns else _describe_restart(run)
         rows.append(make_row(server, Cell(text="no", tone="warn") if is_cut else "yes", process))
     note = f"A client needs {len(servers) // 2 + 1} of the {len(servers)}."
     return Table(
@@ -167,7 +169,7 @@ def _servers(run: FinishedRun, at_ns: int) -> Table:
     )
 
 
-def _restarted(run: FinishedRun) -> Cell:
+def _describe_restart(run: FinishedRun) -> Cell:
     backend = (run.spec.get("backends") or [{}])[0]
     if backend.get("type") in ("redis", "redlock") and backend.get("persistence", "none") == "none":
         return Cell(text="restarted without its keys", tone="bad")

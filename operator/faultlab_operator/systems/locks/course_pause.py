@@ -5,17 +5,17 @@ from typing import Final, NamedTuple
 from faultlab.course.errors import CourseError
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.systems.course import FinishedRun, Injected
-from faultlab_operator.systems.locks.holds import Tenure, holds_of
+from faultlab_operator.systems.course import FinishedRun, InjectedFault
+from faultlab_operator.systems.locks.holds import Tenure, extract_tenures
 
-APART_NS: Final = 5 * NS_PER_MS
+CLOCK_MARGIN_NS: Final = 5 * NS_PER_MS
 """The recorded times of a pause are slightly off, so the holder's own steps are kept this far outside it."""
 
 
-class Pause(NamedTuple):
+class HolderPause(NamedTuple):
     """A pause of the client that had the lock."""
 
-    fault: Injected
+    fault: InjectedFault
     tenure: Tenure
     """The tenure that the pause interrupted."""
     others: list[Tenure]
@@ -26,21 +26,21 @@ class Pause(NamedTuple):
     @property
     def began_ns(self) -> int:
         """When the interrupted tenure began."""
-        return min(self.tenure.from_ns, self.fault.start_ns - APART_NS)
+        return min(self.tenure.from_ns, self.fault.start_ns - CLOCK_MARGIN_NS)
 
     @property
     def written_ns(self) -> int:
         """When the holder got the reply to its write."""
-        return max((self.write and self.write.completed) or 0, self.fault.end_ns + APART_NS)
+        return max((self.write and self.write.completed) or 0, self.fault.end_ns + CLOCK_MARGIN_NS)
 
     def has_run_out(self, at_ns: int) -> bool:
         """Returns whether the lease of the interrupted tenure has expired by this time."""
         return self.tenure.expired and (self.tenure.until_ns or 0) <= at_ns
 
 
-def pause_of(run: FinishedRun) -> Pause | None:
+def find_holder_pause(run: FinishedRun) -> HolderPause | None:
     """Returns the first pause that hit a holder of the lock, or None."""
-    tenures = holds_of(run.operations).values()
+    tenures = extract_tenures(run.operations).values()
     for fault in run.faults:
         middle_ns = (fault.start_ns + fault.end_ns) // 2
         of_targets = [
@@ -48,14 +48,14 @@ def pause_of(run: FinishedRun) -> Pause | None:
         ]
         if fault.record.action == "pause" and of_targets:
             interrupted = of_targets[-1]
-            write = write_of(run, interrupted)
+            write = find_write(run, interrupted)
             resumed_ns = fault.end_ns if write is None else min(write.start, fault.end_ns)
             others = [tenure for tenure in tenures if interrupted.from_ns < tenure.from_ns < resumed_ns]
-            return Pause(fault, interrupted, others, write)
+            return HolderPause(fault, interrupted, others, write)
     return None
 
 
-def write_of(run: FinishedRun, tenure: Tenure) -> Operation | None:
+def find_write(run: FinishedRun, tenure: Tenure) -> Operation | None:
     """Returns the answered write to the storage that was made during a tenure, or None."""
     writes = (op for op in run.operations if op.f == "guarded" and op.outcome == "ok")
     return next((write for write in writes if write.value == tenure.name), None)

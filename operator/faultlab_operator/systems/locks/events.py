@@ -3,13 +3,13 @@
 from typing import Final
 
 from faultlab.contract.member import MemberEvent
-from faultlab_operator.children.status_types import Announcement
+from faultlab_operator.children.status_types import StatusEvent
 from faultlab_operator.core import Key
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.services import Services
 
 PUBLISHED_EVENTS: Final = ("Overlap", "StaleWrite")
-MOST: Final = 32
+MAX_EVENTS_PER_RECONCILE: Final = 32
 """The most events that one reconcile posts. The event recorder has its own limit."""
 
 
@@ -32,9 +32,9 @@ class LockEventPublisher:
         # Only the guard reports these events, so they come in order of time.
         violations = [event for event in received if event.type in PUBLISHED_EVENTS]
         new = [event for event in violations if parse_rfc3339(event.wall_time) > since]
-        for event in new[-MOST:]:
+        for event in new[-MAX_EVENTS_PER_RECONCILE:]:
             message = f"{event.message}, at {event.wall_time}"
-            await self._services.announce(key, Announcement("Warning", event.type, message), uid=uid)
+            await self._services.post_event(key, StatusEvent("Warning", event.type, message), uid=uid)
         if new:
             self._last_posted[key] = new[-1]
 

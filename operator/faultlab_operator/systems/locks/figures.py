@@ -3,13 +3,13 @@
 from faultlab.contract.lesson import Figure
 
 
-def two_holders_figure(lock: str, count: int) -> Figure:
+def make_two_holders_figure(lock: str, count: int) -> Figure:
     return Figure(f"twoHolders.{lock}", f"Times with two holders ({lock})", count, harm=True)
 
 
-def accepted_figure(lock: str, count: int) -> Figure:
+def make_accepted_figure(lock: str, count: int) -> Figure:
     return Figure(f"lateWritesAccepted.{lock}", f"Late writes accepted ({lock})", count, harm=True)
 
 
-def refused_figure(lock: str, count: int) -> Figure:
+def make_refused_figure(lock: str, count: int) -> Figure:
     return Figure(f"lateWritesRefused.{lock}", f"Late writes refused ({lock})", count)

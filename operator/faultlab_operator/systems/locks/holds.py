@@ -41,22 +41,22 @@ class Wait(NamedTuple):
         return self.until_ns - self.from_ns
 
 
-def holds_of(operations: Sequence[Operation]) -> dict[str, Tenure]:
+def extract_tenures(operations: Sequence[Operation]) -> dict[str, Tenure]:
     """Returns the tenures of one lock by name, in the order in which they began."""
     releases = {op.value[0]: op for op in operations if op.f == "release"}
     acquired = [op for op in operations if op.f == "acquire" and op.outcome == "ok"]
     tenures: dict[str, Tenure] = {}
-    for op in sorted(acquired, key=_ended):
+    for op in sorted(acquired, key=_get_end_ns):
         name, token = op.result
         release = releases.get(name)
-        until_ns = None if release is None else _began(release)
+        until_ns = None if release is None else _get_start_ns(release)
         # Clients record an expired lease as a release that takes no time.
         expired = release is not None and release.completed == until_ns
-        tenures[name] = Tenure(name, op.last_member or "", token, _ended(op), until_ns, expired)
+        tenures[name] = Tenure(name, op.last_member or "", token, _get_end_ns(op), until_ns, expired)
     return tenures
 
 
-def first_overlap(tenures: Mapping[str, Tenure]) -> tuple[Tenure, Tenure] | None:
+def find_first_overlap(tenures: Mapping[str, Tenure]) -> tuple[Tenure, Tenure] | None:
     """Returns the first two successive tenures that overlap by their recorded ends, or None."""
     ended = [
         tenure
@@ -66,16 +66,16 @@ def first_overlap(tenures: Mapping[str, Tenure]) -> tuple[Tenure, Tenure] | None
     return next((pair for pair in pairwise(ended) if pair[1].from_ns < (pair[0].until_ns or 0)), None)
 
 
-def waits_of(operations: Sequence[Operation], tenures: Mapping[str, Tenure]) -> list[Wait]:
+def extract_waits(operations: Sequence[Operation], tenures: Mapping[str, Tenure]) -> list[Wait]:
     """Returns all waits for one lock since its first tenure. Before that, its servers were still starting."""
     attempts: list[list[Operation]] = []
     latest: dict[int | str, list[Operation]] = {}
     # After an unknown outcome a client retries as a new process, so only its pod identifies it.
     unsure: defaultdict[str | None, deque[list[Operation]]] = defaultdict(deque)
     acquires = [op for op in operations if op.f == "acquire"]
-    unknown = deque(sorted((op for op in acquires if op.outcome == "info"), key=_ended))
+    unknown = deque(sorted((op for op in acquires if op.outcome == "info"), key=_get_end_ns))
     for op in acquires:
-        while unknown and unknown[0].process in latest and _ended(unknown[0]) < _began(op):
+        while unknown and unknown[0].process in latest and _get_end_ns(unknown[0]) < _get_start_ns(op):
             given_up = unknown.popleft()
             unsure[given_up.last_member].append(latest[given_up.process])
         series = latest.get(op.process)
@@ -87,7 +87,12 @@ def waits_of(operations: Sequence[Operation], tenures: Mapping[str, Tenure]) -> 
         latest[op.process] = series
     since_ns = min((tenure.from_ns for tenure in tenures.values()), default=None)
     waits = [
-        Wait(series[0].last_member or "", _began(series[0]), _ended(series[-1]), series[-1].outcome == "ok")
+        Wait(
+            series[0].last_member or "",
+            _get_start_ns(series[0]),
+            _get_end_ns(series[-1]),
+            series[-1].outcome == "ok",
+        )
         for series in attempts
     ]
     if since_ns is None:
@@ -95,7 +100,7 @@ def waits_of(operations: Sequence[Operation], tenures: Mapping[str, Tenure]) -> 
     return [wait._replace(from_ns=max(wait.from_ns, since_ns)) for wait in waits if wait.until_ns >= since_ns]
 
 
-def availability(tenures: Mapping[str, Tenure], waits: Sequence[Wait]) -> float:
+def compute_availability(tenures: Mapping[str, Tenure], waits: Sequence[Wait]) -> float:
     """Returns the share of time outside of stalls, from the first tenure to the end of the last wait.
 
     In a stall, somebody waits and nobody gets the lock for longer than UNUSUAL_S, whether or not it is held.
@@ -123,13 +128,13 @@ def _is_retry(op: Operation, previous: Operation) -> bool:
 
     With steps, an acquire's value is the number of clients, so a new step begins a new wait.
     """
-    soon = _began(op) - _ended(previous) <= UNUSUAL_NS
+    soon = _get_start_ns(op) - _get_end_ns(previous) <= UNUSUAL_NS
     return previous.outcome != "ok" and op.value == previous.value and soon
 
 
-def _began(op: Operation) -> int:
+def _get_start_ns(op: Operation) -> int:
     return op.start + op.widened[0]
 
 
-def _ended(op: Operation) -> int:
-    return _began(op) if op.completed is None else op.completed
+def _get_end_ns(op: Operation) -> int:
+    return _get_start_ns(op) if op.completed is None else op.completed

@@ -9,14 +9,14 @@ from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
 from faultlab.contract.locks import OVERLAP
 from faultlab.contract.run import RunEvent
-from faultlab_operator.common.formatting import format_count, seconds
+from faultlab_operator.common.formatting import format_count, format_history_time
 from faultlab_operator.systems.locks.holds import UNUSUAL_NS, Tenure, Wait
 
 MAX_PER_KIND: Final = 2
 """The most sentences of each kind about one lock. The table has the totals."""
 
 
-class Kind(IntEnum):
+class IncidentKind(IntEnum):
     """The kinds of incident, the most important first."""
 
     TWO_HOLDERS = 0
@@ -29,14 +29,14 @@ class Incident(NamedTuple):
     """One thing that went wrong."""
 
     time_ns: int
-    kind: Kind
+    kind: IncidentKind
     text: str
 
 
 Evidence: TypeAlias = Mapping[TwoHolders | LateWrite, GuardEvidence]
 
 
-def evidence_of(events: Sequence[RunEvent]) -> Evidence:
+def index_evidence(events: Sequence[RunEvent]) -> Evidence:
     """Returns the guard's evidence, by the overlap or the late write that it is about."""
     by_subject: dict[TwoHolders | LateWrite, GuardEvidence] = {}
     for _, evidence in with_facts(events, GuardEvidence):
@@ -45,7 +45,7 @@ def evidence_of(events: Sequence[RunEvent]) -> Evidence:
     return by_subject
 
 
-def overlaps(
+def describe_overlaps(
     tenures: Mapping[str, Tenure], events: Sequence[RunEvent], evidence: Evidence
 ) -> Iterator[Incident]:
     """Yields one incident for each tenure during which other clients got the lock, however many did."""
@@ -56,18 +56,18 @@ def overlaps(
     for (event, two), *more in list(by_first.values())[:MAX_PER_KIND]:
         # A delayed client may reach the guard after one that got the lock later.
         first, second = sorted((tenures[two.inside], tenures[two.entered]), key=lambda tenure: tenure.from_ns)
-        ends_ns = _lease_end(first, event, evidence.get(two) if first.name == two.inside else None)
-        valid = "was still valid" if ends_ns is None else f"was valid until {seconds(ends_ns)}"
+        ends_ns = _find_lease_end_ns(first, event, evidence.get(two) if first.name == two.inside else None)
+        valid = "was still valid" if ends_ns is None else f"was valid until {format_history_time(ends_ns)}"
         again = f" That happened {format_count(len(more), 'more time')} during this hold." if more else ""
         yield Incident(
             second.from_ns,
-            Kind.TWO_HOLDERS,
-            f"{two.lock}: at {seconds(second.from_ns)} {second.pod} got the lock although {first.pod} had "
-            f"held it since {seconds(first.from_ns)} and its lease {valid}.{again}",
+            IncidentKind.TWO_HOLDERS,
+            f"{two.lock}: at {format_history_time(second.from_ns)} {second.pod} got the lock although {first.pod} had "
+            f"held it since {format_history_time(first.from_ns)} and its lease {valid}.{again}",
         )
 
 
-def late_writes(
+def describe_late_writes(
     tenures: Mapping[str, Tenure], events: Sequence[RunEvent], evidence: Evidence
 ) -> Iterator[Incident]:
     """Yields an incident for each write that arrived after a later holder had entered, with its effect."""
@@ -80,15 +80,15 @@ def late_writes(
         )
         yield Incident(
             event.time_ns,
-            Kind.WRITE_ACCEPTED if accepted else Kind.WRITE_REFUSED,
-            f"{write.lock}: at {seconds(event.time_ns)} a late write from {writer.pod} was "
-            f"{_effect(writer, write_evidence, accepted=accepted)}. "
-            f"The writer got the lock at {seconds(writer.from_ns)}; "
-            f"{_handover(writer, successor, _lease_end(writer, event, write_evidence))}.",
+            IncidentKind.WRITE_ACCEPTED if accepted else IncidentKind.WRITE_REFUSED,
+            f"{write.lock}: at {format_history_time(event.time_ns)} a late write from {writer.pod} was "
+            f"{_describe_write_effect(writer, write_evidence, accepted=accepted)}. "
+            f"The writer got the lock at {format_history_time(writer.from_ns)}; "
+            f"{_describe_handover(writer, successor, _find_lease_end_ns(writer, event, write_evidence))}.",
         )
 
 
-def long_waits(
+def describe_long_waits(
     lock: str, tenures: Mapping[str, Tenure], waits: Sequence[Wait], faults: Sequence[tuple[int, int]]
 ) -> Iterator[Incident]:
     """Yields an incident for the longest wait during each fault, if it was unusually long."""
@@ -103,25 +103,25 @@ def long_waits(
         outcome = "got the lock" if wait.granted else "was still without the lock"
         yield Incident(
             wait.until_ns,
-            Kind.LONG_WAIT,
-            f"{lock}: at {seconds(wait.until_ns)} a client of {wait.pod} {outcome} after waiting "
-            f"{seconds(wait.length_ns)}; meanwhile {_meanwhile(wait, tenures)}.",
+            IncidentKind.LONG_WAIT,
+            f"{lock}: at {format_history_time(wait.until_ns)} a client of {wait.pod} {outcome} after waiting "
+            f"{format_history_time(wait.length_ns)}; meanwhile {_describe_holders_during(wait, tenures)}.",
         )
 
 
-def _meanwhile(wait: Wait, tenures: Mapping[str, Tenure]) -> str:
+def _describe_holders_during(wait: Wait, tenures: Mapping[str, Tenure]) -> str:
     earlier = [tenure for tenure in tenures.values() if tenure.from_ns < wait.until_ns]
     grants = Counter(tenure.pod for tenure in earlier if tenure.from_ns > wait.from_ns)
     clauses = [f"{pod} got it {format_count(count, 'time')}" for pod, count in grants.most_common()]
     clauses += [
-        f"{tenure.pod} held it from {seconds(tenure.from_ns)} to {seconds(tenure.until_ns)}"
+        f"{tenure.pod} held it from {format_history_time(tenure.from_ns)} to {format_history_time(tenure.until_ns)}"
         for tenure in earlier
         if tenure.until_ns is not None and tenure.until_ns - max(tenure.from_ns, wait.from_ns) > UNUSUAL_NS
     ][:1]
     return " and ".join(clauses) or "nobody else got it"
 
 
-def _lease_end(tenure: Tenure, event: RunEvent, evidence: GuardEvidence | None) -> int | None:
+def _find_lease_end_ns(tenure: Tenure, event: RunEvent, evidence: GuardEvidence | None) -> int | None:
     """Returns when the lease ended. Without the guard's evidence, this is known only if it expired before the
     release."""
     if evidence is not None and evidence.lease_left_ms is not None and event.time_ns is not None:
@@ -129,23 +129,25 @@ def _lease_end(tenure: Tenure, event: RunEvent, evidence: GuardEvidence | None) 
     return tenure.until_ns if tenure.expired else None
 
 
-def _handover(own: Tenure, successor: Tenure, ends_ns: int | None) -> str:
+def _describe_handover(writer: Tenure, successor: Tenure, ends_ns: int | None) -> str:
     """Describes when the successor got the lock, and whether the writer's lease was still valid then."""
-    got = f"{successor.pod} got it at {seconds(successor.from_ns)}"
-    until_ns = ends_ns if own.until_ns is None else own.until_ns
+    got = f"{successor.pod} got it at {format_history_time(successor.from_ns)}"
+    until_ns = ends_ns if writer.until_ns is None else writer.until_ns
     if until_ns is None:
         return got
     if successor.from_ns < until_ns:
-        until = "" if ends_ns is None else f" (until {seconds(ends_ns)})"
+        until = "" if ends_ns is None else f" (until {format_history_time(ends_ns)})"
         return f"{got}, while the writer's lease was still valid{until}"
-    ended = "its lease ran out" if own.expired or own.until_ns is None else "it released it"
-    return f"{ended} at {seconds(until_ns)}, and {got}"
+    ended = "its lease ran out" if writer.expired or writer.until_ns is None else "it released it"
+    return f"{ended} at {format_history_time(until_ns)}, and {got}"
 
 
-def _effect(own: Tenure, evidence: GuardEvidence | None, *, accepted: bool) -> str:
+def _describe_write_effect(writer: Tenure, evidence: GuardEvidence | None, *, accepted: bool) -> str:
     if evidence is None:
         return "accepted" if accepted else "refused because a higher token had been seen"
     before = "empty" if evidence.before is None else f'"{evidence.before}"'
     if accepted:
         return f'accepted and changed the value from {before} to "{evidence.after}"'
-    return f"refused (token {own.token} is lower than {evidence.highest_token}), so the value stayed {before}"
+    return (
+        f"refused (token {writer.token} is lower than {evidence.highest_token}), so the value stayed {before}"
+    )

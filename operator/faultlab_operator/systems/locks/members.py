@@ -21,53 +21,53 @@ IMAGES: Final = {"redis": _REDIS_IMAGE, "redlock": _REDIS_IMAGE, "etcd": "quay.i
 PORTS: Final = {"redis": 6379, "redlock": 6379, "etcd": 2379, "raft": CLIENT_PORT}
 
 
-def server_names(name: str, backend: Backend) -> tuple[str, ...]:
+def list_server_names(name: str, backend: Backend) -> tuple[str, ...]:
     return tuple(f"{name}-{backend.name}-{index}" for index in range(backend.count))
 
 
-def locker_names(name: str, backend: Backend) -> dict[str, str]:
+def get_locker_names(name: str, backend: Backend) -> dict[str, str]:
     """Returns the names of a backend's client pods, by role."""
     return {role: f"{name}-{backend.name}-{role}" for role in (CLIENTS, HOLDER)}
 
 
-def guard_name(name: str) -> str:
+def get_guard_name(name: str) -> str:
     return f"{name}-{GUARD}-0"
 
 
-def dashboard_name(name: str) -> str:
+def get_dashboard_name(name: str) -> str:
     """Returns the name of the dashboard's StatefulSet."""
     return f"{name}-{DASHBOARD}"
 
 
-def dashboard_pod_name(name: str) -> str:
-    return f"{dashboard_name(name)}-0"
+def get_dashboard_pod_name(name: str) -> str:
+    return f"{get_dashboard_name(name)}-0"
 
 
-def places(name: str, backends: list[Backend]) -> dict[str, Place]:
+def build_placements(name: str, backends: list[Backend]) -> dict[str, Place]:
     """Returns the role and lock of every member, in display order: guard, servers, clients."""
     servers: dict[str, Place] = {}
     lockers: dict[str, Place] = {}
     for backend in backends:
-        for pod in server_names(name, backend):
+        for pod in list_server_names(name, backend):
             servers[pod] = Place(SERVER, backend.name)
-        for role, pod in locker_names(name, backend).items():
+        for role, pod in get_locker_names(name, backend).items():
             lockers[pod] = Place(role, backend.name)
-    return {guard_name(name): Place(GUARD), **servers, **lockers}
+    return {get_guard_name(name): Place(GUARD), **servers, **lockers}
 
 
-def host(comparison: LockComparison, pod: str) -> str:
+def get_host(comparison: LockComparison, pod: str) -> str:
     """Returns the DNS name of the pod of a server, the guard or the dashboard."""
     metadata = comparison.metadata
     service = f"{metadata.name}-raft" if pod.startswith(f"{metadata.name}-raft-") else metadata.name
     return f"{pod}.{service}.{metadata.namespace}.svc"
 
 
-def url(comparison: LockComparison, backend: Backend) -> str:
+def build_lock_url(comparison: LockComparison, backend: Backend) -> str:
     """Returns the lock's URL in the format of `faultlab.locks`."""
     port = PORTS[backend.type]
-    servers = server_names(comparison.metadata.name, backend)
+    servers = list_server_names(comparison.metadata.name, backend)
     options = "?restarts=delayed" if backend.restarts == "delayed" else ""
     if backend.client:
         options = f"?client={backend.client}"
-    addresses = ",".join(f"{host(comparison, server)}:{port}" for server in servers)
+    addresses = ",".join(f"{get_host(comparison, server)}:{port}" for server in servers)
     return f"{backend.type}://{addresses}{options}"

@@ -6,28 +6,28 @@ from typing import Final
 from pydantic import ValidationError
 
 from faultlab_operator.children.apply import REAPPLY_S, follow_pods
-from faultlab_operator.children.ownership import controller_uid, is_terminating
+from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.children.status_types import ConditionValue
-from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Refused
-from faultlab_operator.kube.conditions import condition_is
-from faultlab_operator.members.loads import hub_name_of
+from faultlab_operator.kube.conditions import has_condition
+from faultlab_operator.members.loads import make_hub_name
 from faultlab_operator.services import Services
-from faultlab_operator.systems.locks.children import client_children, server_children
+from faultlab_operator.systems.locks.children import build_client_children, build_server_children
 from faultlab_operator.systems.locks.events import LockEventPublisher
 from faultlab_operator.systems.locks.members import (
     GUARD,
-    dashboard_pod_name,
-    guard_name,
-    locker_names,
-    places,
+    build_placements,
+    get_dashboard_pod_name,
+    get_guard_name,
+    get_locker_names,
 )
 from faultlab_operator.systems.locks.resource import LockComparison
-from faultlab_operator.systems.locks.status import LocksStatus, comparison_status
+from faultlab_operator.systems.locks.status import LocksStatus, build_comparison_status
 
-UNSETTLED_S: Final = 0.5
+NOT_READY_REQUEUE_S: Final = 0.5
 POLL_INTERVAL_S: Final = 2.0
 """The poll interval for the counts of a Ready comparison."""
 
@@ -37,7 +37,7 @@ class LockComparisonReconciler:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._applied: dict[tuple[str, str], float] = {}
+        self._next_apply_at: dict[tuple[str, str], float] = {}
         """When each stage (`servers` or `clients`) is due to be applied again, by the comparison's uid and
         stage.
         """
@@ -53,26 +53,26 @@ class LockComparisonReconciler:
         obj = services.cache.get(*key)
         if obj is None or is_terminating(obj):
             services.members.forget(key)
-            services.loads.forget(key.namespace, hub_name_of(dashboard_pod_name(key.name)))
+            services.loads.forget(key.namespace, make_hub_name(get_dashboard_pod_name(key.name)))
             self._events.forget(key)
             return None
         try:
             comparison = LockComparison.parse(obj)
         except ValidationError as error:
-            raise BadSpec(f"{key}: {model_problem(error)}") from error
-        names = tuple(places(key.name, comparison.spec.backends))
+            raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
+        names = tuple(build_placements(key.name, comparison.spec.backends))
         pods = {name: services.cache.get("Pod", key.namespace, name) for name in names}
-        blocker = await self._converge(key, comparison, pods)
+        blocker = await self._apply_children(key, comparison, pods)
         self._follow(key, comparison, pods)
         self._follow_dashboard(key)
         ready = {name: pod is not None and _is_ready(pod) for name, pod in pods.items()}
-        views = services.members.statuses(key)
-        status = comparison_status(comparison, ready, views, blocker, services.clock.now())
+        views = services.members.get_views(key)
+        status = build_comparison_status(comparison, ready, views, blocker, services.clock.now())
         await services.kube.patch_status(*key, status.wire(), uid=comparison.metadata.uid)
         await self._events.post(key, str(comparison.metadata.uid))
-        return POLL_INTERVAL_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
+        return POLL_INTERVAL_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
 
-    async def _converge(
+    async def _apply_children(
         self, key: Key, comparison: LockComparison, pods: dict[str, Object | None]
     ) -> ConditionValue | None:
         """Applies the servers, and the clients once the servers are ready.
@@ -82,50 +82,50 @@ class LockComparisonReconciler:
         uid, settings = comparison.metadata.uid, self._services.settings
         name = f"{key.name}-{GUARD}"
         guard_set = self._services.cache.get("StatefulSet", key.namespace, name)
-        if guard_set is not None and controller_uid(guard_set) != uid:
+        if guard_set is not None and get_controller_uid(guard_set) != uid:
             return False, "WaitingForPredecessor", f"another StatefulSet {name} has to go first"
         lockers: set[str] = set()
         for backend in comparison.spec.backends:
-            lockers.update(locker_names(key.name, backend).values())
+            lockers.update(get_locker_names(key.name, backend).values())
         servers = [pod for name, pod in pods.items() if name not in lockers]
         try:
             if self._is_due(uid, "servers"):
-                for child in server_children(comparison, settings.image, settings.pulls):
+                for child in build_server_children(comparison, settings.image, settings.pull_policies):
                     await self._services.kube.apply(child)
-                self._note(uid, "servers")
+                self._mark_applied(uid, "servers")
             if all(pod is not None and _is_ready(pod) for pod in servers) and self._is_due(uid, "clients"):
-                for child in client_children(comparison, settings.image, settings.pulls):
+                for child in build_client_children(comparison, settings.image, settings.pull_policies):
                     # A pod that has ended is not created again, because it would begin another history.
                     if child["kind"] != "Pod" or pods[child["metadata"]["name"]] is None:
                         await self._services.kube.apply(child)
-                self._note(uid, "clients", for_good=True)
+                self._mark_applied(uid, "clients", only_once=True)
         except Refused as error:
             return False, "ChildRefused", f"the API server refused a child: {error}"
         return None
 
-    def _is_due(self, uid: str, what: str) -> bool:
-        return self._services.clock.monotonic() >= self._applied.get((uid, what), 0.0)
+    def _is_due(self, uid: str, stage: str) -> bool:
+        return self._services.clock.monotonic() >= self._next_apply_at.get((uid, stage), 0.0)
 
-    def _note(self, uid: str, what: str, *, for_good: bool = False) -> None:
+    def _mark_applied(self, uid: str, stage: str, *, only_once: bool = False) -> None:
         now = self._services.clock.monotonic()
-        self._applied[uid, what] = now + (float("inf") if for_good else REAPPLY_S)
+        self._next_apply_at[uid, stage] = now + (float("inf") if only_once else REAPPLY_S)
 
     def _follow(self, key: Key, comparison: LockComparison, pods: dict[str, Object | None]) -> None:
         """Makes the hub follow the guard and the client pods. Only their clients talk to the servers."""
-        followed = [guard_name(key.name)]
+        followed = [get_guard_name(key.name)]
         for backend in comparison.spec.backends:
-            followed += locker_names(key.name, backend).values()
+            followed += get_locker_names(key.name, backend).values()
         existing_pods = [pod for name in followed if (pod := pods[name]) is not None]
         follow_pods(self._services, key, followed, existing_pods, LocksStatus)
 
     def _follow_dashboard(self, key: Key) -> None:
         """Makes the loads hub follow Locust's dashboard. Neither the clients nor Ready wait for it."""
-        name, hub = dashboard_pod_name(key.name), self._services.loads
+        name, hub = get_dashboard_pod_name(key.name), self._services.loads
         pod = self._services.cache.get("Pod", key.namespace, name) or {}
         if address := (pod.get("status") or {}).get("podIP"):
-            hub.follow(key.namespace, hub_name_of(name), address, notify=False)
+            hub.follow(key.namespace, make_hub_name(name), address, notify=False)
         else:
-            hub.forget(key.namespace, hub_name_of(name))
+            hub.forget(key.namespace, make_hub_name(name))
 
 
 def _is_ready(pod: Object) -> bool:

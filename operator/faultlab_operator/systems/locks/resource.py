@@ -11,12 +11,12 @@ from faultlab_operator.resources.base import (
     Resource,
     Rule,
     Status,
-    system_name_rules,
+    build_system_name_rules,
 )
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 BackendType = Literal["redis", "redlock", "etcd", "raft"]
-SERVERS: Final[dict[str, int]] = {"redis": 1, "redlock": 5, "etcd": 3, "raft": 3}
+DEFAULT_SERVER_COUNTS: Final[dict[str, int]] = {"redis": 1, "redlock": 5, "etcd": 3, "raft": 3}
 """The number of servers of each type of backend, unless the spec gives one."""
 
 
@@ -84,7 +84,7 @@ class Backend(Model):
 
     @property
     def count(self) -> int:
-        return self.servers or self.members or SERVERS[self.type]
+        return self.servers or self.members or DEFAULT_SERVER_COUNTS[self.type]
 
 
 class Holder(Model):
@@ -162,18 +162,18 @@ class LockComparisonSpec(Model):
             "a backend is there twice: write each type once for each client",
         ),
         Rule(
-            f"!self.lease.matches('{cel_pattern()}') || (duration(self.lease) >= duration('2s') && "
+            f"!self.lease.matches('{get_cel_pattern()}') || (duration(self.lease) >= duration('2s') && "
             "duration(self.lease) <= duration('5m'))",
             "lease must be at least 2s, which is the least that etcd grants, and at most 5m",
         ),
         Rule(
-            f"!self.lease.matches('{cel_pattern()}') || !self.workPerHold.matches('{cel_pattern()}') || "
+            f"!self.lease.matches('{get_cel_pattern()}') || !self.workPerHold.matches('{get_cel_pattern()}') || "
             "duration(self.workPerHold) <= duration('1h')",
             "workPerHold must be at most 1h",
         ),
         Rule(
-            f"self.holder.extend || !self.lease.matches('{cel_pattern()}') || "
-            f"!self.holder.workPerHold.matches('{cel_pattern()}') || "
+            f"self.holder.extend || !self.lease.matches('{get_cel_pattern()}') || "
+            f"!self.holder.workPerHold.matches('{get_cel_pattern()}') || "
             "duration(self.holder.workPerHold) < duration(self.lease)",
             "the holder's lease is over before its work is: write holder.extend: true, or a lease that is "
             "longer than holder.workPerHold",
@@ -260,7 +260,7 @@ class LockComparison(Resource):
         Column("Message", '.status.conditions[?(@.type=="Ready")].message', wide=True),
         AGE,
     )
-    root_rules: ClassVar[tuple[Rule, ...]] = (*system_name_rules(40),)
+    root_rules: ClassVar[tuple[Rule, ...]] = (*build_system_name_rules(40),)
 
     spec: LockComparisonSpec = Field(default_factory=LockComparisonSpec)
     status: LockComparisonStatus = Field(default_factory=LockComparisonStatus)

@@ -7,9 +7,9 @@ import aiohttp
 
 from faultlab_operator.core import Key
 from faultlab_operator.systems.existing import redis
-from faultlab_operator.systems.existing.etcd import Etcd
+from faultlab_operator.systems.existing.etcd import EtcdClient
 from faultlab_operator.systems.existing.problem import Unsuitable
-from faultlab_operator.systems.locks.members import PORTS, server_names
+from faultlab_operator.systems.locks.members import PORTS, list_server_names
 from faultlab_operator.systems.locks.resource import Backend
 
 if TYPE_CHECKING:
@@ -18,18 +18,18 @@ if TYPE_CHECKING:
 TIMEOUT_S: Final = 2.0
 
 
-async def server_programs(
+async def fetch_server_programs(
     services: "Services", namespace: str, comparison: str, backends: list[Backend]
 ) -> set[str]:
     """Returns entries such as `redis 7.2.11`, for the servers that answer."""
-    raft = services.members.statuses(Key("RaftCluster", namespace, f"{comparison}-raft"))
+    raft = services.members.get_views(Key("RaftCluster", namespace, f"{comparison}-raft"))
     servers: dict[str, Backend] = {}
     for backend in backends:
-        servers |= dict.fromkeys(server_names(comparison, backend), backend)
+        servers |= dict.fromkeys(list_server_names(comparison, backend), backend)
     raft_programs = {view.status.software for name, view in raft.items() if view.status and name in servers}
     other_programs = await asyncio.gather(
         *(
-            _ask(services, namespace, name, backend)
+            _fetch_program(services, namespace, name, backend)
             for name, backend in servers.items()
             if backend.type != "raft"
         )
@@ -37,7 +37,7 @@ async def server_programs(
     return {*raft_programs, *filter(None, other_programs)}
 
 
-async def _ask(services: "Services", namespace: str, name: str, backend: Backend) -> str | None:
+async def _fetch_program(services: "Services", namespace: str, name: str, backend: Backend) -> str | None:
     pod = services.cache.get("Pod", namespace, name) or {}
     address, port = (pod.get("status") or {}).get("podIP"), PORTS[backend.type]
     if not address:
@@ -45,7 +45,7 @@ async def _ask(services: "Services", namespace: str, name: str, backend: Backend
     try:
         async with asyncio.timeout(TIMEOUT_S):
             if backend.type == "etcd":
-                status = await Etcd(services.http, port, None).fetch_status(name, address)
+                status = await EtcdClient(services.http, port, None).fetch_status(name, address)
             else:
                 status = await redis.fetch_status(name, address, port, None)
     except (OSError, Unsuitable, aiohttp.ClientError):

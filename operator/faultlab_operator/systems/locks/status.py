@@ -11,7 +11,7 @@ from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.systems.locks.members import guard_name, locker_names
+from faultlab_operator.systems.locks.members import get_guard_name, get_locker_names
 from faultlab_operator.systems.locks.resource import (
     Backend,
     BackendStatus,
@@ -28,11 +28,11 @@ class LocksStatus(LockersStatus, frozen=True, rename="camel", kw_only=True):
     """The guard's counts, by backend."""
 
 
-def comparison_status(
+def build_comparison_status(
     comparison: LockComparison,
     pods: Mapping[str, bool],
     views: Mapping[str, MemberView],
-    waiting: ConditionValue | None,
+    blocker: ConditionValue | None,
     now: datetime,
 ) -> LockComparisonStatus:
     """Builds the comparison's status.
@@ -42,15 +42,17 @@ def comparison_status(
     """
     missing = [name for name, ready in pods.items() if not ready]
     condition: ConditionValue
-    if waiting:
-        condition = waiting
+    if blocker:
+        condition = blocker
     elif missing:
         condition = (False, "MembersNotReady", f"not ready: {', '.join(missing)}")
     else:
         condition = (True, "AllMembersReady", f"{len(pods)} of {len(pods)} members are ready")
-    guard = _describe(views.get(guard_name(comparison.metadata.name)))
+    guard = _get_locks_status(views.get(get_guard_name(comparison.metadata.name)))
     counts = {lock: msgspec.convert(raw, LockCounts) for lock, raw in guard.shows.items()} if guard else {}
-    backends = [_backend(comparison, backend, counts, views) for backend in comparison.spec.backends]
+    backends = [
+        _build_backend_status(comparison, backend, counts, views) for backend in comparison.spec.backends
+    ]
     return LockComparisonStatus(
         observed_generation=comparison.metadata.generation,
         conditions=set_condition(
@@ -62,29 +64,32 @@ def comparison_status(
         ),
         backends=backends,
         ready_members=f"{len(pods) - len(missing)}/{len(pods)}",
-        overlaps=_by_backend(backends, lambda backend: backend.overlaps),
-        stale_writes=_by_backend(backends, lambda backend: backend.stale_writes),
-        stale_refused=_by_backend(backends, lambda backend: backend.stale_refused),
-        holds=_by_backend(backends, lambda backend: backend.holds),
-        acquire_p50=_by_backend(backends, lambda backend: backend.acquire_p50_ms),
-        acquire_p99=_by_backend(backends, lambda backend: backend.acquire_p99_ms),
-        available=_by_backend(backends, lambda backend: backend.available_percent),
+        overlaps=_format_by_backend(backends, lambda backend: backend.overlaps),
+        stale_writes=_format_by_backend(backends, lambda backend: backend.stale_writes),
+        stale_refused=_format_by_backend(backends, lambda backend: backend.stale_refused),
+        holds=_format_by_backend(backends, lambda backend: backend.holds),
+        acquire_p50=_format_by_backend(backends, lambda backend: backend.acquire_p50_ms),
+        acquire_p99=_format_by_backend(backends, lambda backend: backend.acquire_p99_ms),
+        available=_format_by_backend(backends, lambda backend: backend.available_percent),
     )
 
 
-def _describe(view: MemberView | None) -> LocksStatus | None:
+def _get_locks_status(view: MemberView | None) -> LocksStatus | None:
     status: MemberStatus | None = None if view is None else view.status
     return status if isinstance(status, LocksStatus) else None
 
 
-def _backend(
+def _build_backend_status(
     comparison: LockComparison,
     backend: Backend,
     counts: Mapping[str, LockCounts],
     views: Mapping[str, MemberView],
 ) -> BackendStatus:
     count = counts.get(backend.name, LockCounts())
-    lockers = [_describe(views.get(pod)) for pod in locker_names(comparison.metadata.name, backend).values()]
+    lockers = [
+        _get_locks_status(views.get(pod))
+        for pod in get_locker_names(comparison.metadata.name, backend).values()
+    ]
     reporting = [locker for locker in lockers if locker is not None]
     return BackendStatus(
         type=backend.name,
@@ -102,11 +107,15 @@ def _backend(
     )
 
 
-def _by_backend(backends: Sequence[BackendStatus], what: Callable[[BackendStatus], float | None]) -> str:
+def _format_by_backend(
+    backends: Sequence[BackendStatus], get_value: Callable[[BackendStatus], float | None]
+) -> str:
     """Formats the backends' nonzero values for a column: `redlock 1`, or `0` if there are none."""
-    entries = [f"{backend.type} {_short(number)}" for backend in backends if (number := what(backend))]
+    entries = [
+        f"{backend.type} {_format_rounded(number)}" for backend in backends if (number := get_value(backend))
+    ]
     return ", ".join(entries) or "0"
 
 
-def _short(number: float) -> str:
+def _format_rounded(number: float) -> str:
     return str(number if isinstance(number, int) else round(number, 1))

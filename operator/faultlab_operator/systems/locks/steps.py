@@ -6,14 +6,19 @@ from typing import Final, NamedTuple
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, milliseconds, names
+from faultlab_operator.common.formatting import format_count, format_milliseconds, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.locks.members import CLIENTS
 from faultlab_operator.systems.locks.resource import Steps
-from faultlab_operator.systems.locks.throughput import Pace, measured, pace_of, step_of
+from faultlab_operator.systems.locks.throughput import (
+    LockThroughput,
+    find_step_window,
+    measure_throughput,
+    trim_ramp_up,
+)
 
-HEADS: Final = (
+HEADINGS: Final = (
     "lock",
     "clients",
     "holds per second",
@@ -30,59 +35,65 @@ EXPLANATION: Final = (
 )
 
 
-class Step(NamedTuple):
+class StepResult(NamedTuple):
     """How one lock performed with one number of clients."""
 
     lock: str
     clients: int
-    seen: bool
+    reached: bool
     """Whether the run got as far as this step."""
-    pace: Pace | None
+    throughput: LockThroughput | None
     """The lock's throughput; None if nobody got the lock while the step was measured."""
 
 
-def of_clients(operations: Sequence[Operation]) -> list[Operation]:
+def select_client_operations(operations: Sequence[Operation]) -> list[Operation]:
     """Returns the operations of the competing clients, without those of the holder, whose workload may
     differ.
     """
     return [op for op in operations if str(op.last_member).endswith(f"-{CLIENTS}")]
 
 
-def measure_steps(run: SystemRun, steps: Steps) -> list[Step]:
+def measure_steps(run: SystemRun, steps: Steps) -> list[StepResult]:
     """Returns a result for each lock and step, ordered by lock and then as in the spec."""
-    results: list[Step] = []
+    results: list[StepResult] = []
     every_ns = round(steps.every.seconds * NS_PER_S)
     for lock in run.parts:
-        client_operations = of_clients([op for op in run.operations if op.key == lock])
+        client_operations = select_client_operations([op for op in run.operations if op.key == lock])
         for clients in steps.clients:
-            window, throughput = step_of(client_operations, clients, every_ns), None
+            window, throughput = find_step_window(client_operations, clients, every_ns), None
             if window is not None:
                 within = [op for op in client_operations if window[0] <= op.start <= window[1]]
-                throughput = pace_of(within, clients, measured(window, every_ns))
-            results.append(Step(lock, clients, window is not None, throughput))
+                throughput = measure_throughput(within, clients, trim_ramp_up(window, every_ns))
+            results.append(StepResult(lock, clients, window is not None, throughput))
     return results
 
 
-def step_table(steps: Sequence[Step]) -> TableRecord:
+def build_step_table(steps: Sequence[StepResult]) -> TableRecord:
     rows = []
     for lock, clients, reached, throughput in steps:
         if throughput is None:
             rows.append((lock, str(clients), "none" if reached else "not seen", "", "", "", ""))
             continue
-        waits = milliseconds(throughput.acquire_p50_ms), milliseconds(throughput.acquire_p99_ms)
+        waits = format_milliseconds(throughput.acquire_p50_ms), format_milliseconds(throughput.acquire_p99_ms)
         shares = f"{throughput.fairness:.2f}", f"{throughput.wakes_per_release:.1f}"
         holds = f"{throughput.holds_per_second:.{0 if throughput.holds_per_second >= 10 else 1}f}"
         rows.append((lock, str(clients), holds, *waits, *shares))
-    return TableRecord("More and more clients want the same lock", HEADS, tuple(rows))
+    return TableRecord("More and more clients want the same lock", HEADINGS, tuple(rows))
 
 
-def step_remarks(steps: Sequence[Step]) -> Iterator[str]:
+def describe_steps(steps: Sequence[StepResult]) -> Iterator[str]:
     """Yields a sentence on steps in which nobody got the lock, and one on fairness in the largest."""
-    stalled = [step for step in steps if step.seen and step.pace is None]
+    stalled = [step for step in steps if step.reached and step.throughput is None]
     if stalled:
-        stalled_text = names([f"{step.lock} with {format_count(step.clients, 'client')}" for step in stalled])
+        stalled_text = join_names(
+            [f"{step.lock} with {format_count(step.clients, 'client')}" for step in stalled]
+        )
         yield f"In the measured part of a step, no competing client got the lock at all: {stalled_text}."
-    fairness = {step.lock: step.pace.fairness for step in _most_crowded(steps) if step.pace is not None}
+    fairness = {
+        step.lock: step.throughput.fairness
+        for step in _select_largest_steps(steps)
+        if step.throughput is not None
+    }
     most = max(fairness, key=fairness.__getitem__, default="")
     least = min(fairness, key=fairness.__getitem__, default="")
     if fairness and f"{fairness[most]:.2f}" != f"{fairness[least]:.2f}":
@@ -92,9 +103,9 @@ def step_remarks(steps: Sequence[Step]) -> Iterator[str]:
         )
 
 
-def step_figures(steps: Sequence[Step]) -> Iterator[Figure]:
+def iter_step_figures(steps: Sequence[StepResult]) -> Iterator[Figure]:
     """Yields a figure for each lock's throughput with the most clients."""
-    for lock, clients, reached, throughput in _most_crowded(steps):
+    for lock, clients, reached, throughput in _select_largest_steps(steps):
         if reached:
             label = f"Holds with {format_count(clients, 'client')} ({lock})"
             yield Figure(
@@ -105,6 +116,6 @@ def step_figures(steps: Sequence[Step]) -> Iterator[Figure]:
             )
 
 
-def _most_crowded(steps: Sequence[Step]) -> list[Step]:
+def _select_largest_steps(steps: Sequence[StepResult]) -> list[StepResult]:
     most = max((step.clients for step in steps), default=0)
     return [step for step in steps if step.clients == most]

@@ -9,14 +9,14 @@ from faultlab.history.operations import Operation
 
 NS_PER_S: Final = 1_000_000_000
 
-WHOLE: Final = 0.9
+MIN_COMPLETE_SHARE: Final = 0.9
 """The share of a step in which clients must be active for the step to count as complete."""
 
 Window = tuple[int, int]
 """A start and an end, in nanoseconds on the history's clock."""
 
 
-class Pace(NamedTuple):
+class LockThroughput(NamedTuple):
     """The throughput and latency of one lock in one run."""
 
     holds_per_second: float
@@ -29,7 +29,7 @@ class Pace(NamedTuple):
     """How many waiting clients wake up per release."""
 
 
-def common_window(operations: Sequence[Operation], locks: Sequence[str]) -> tuple[int, int]:
+def find_common_window(operations: Sequence[Operation], locks: Sequence[str]) -> tuple[int, int]:
     """Returns the window in which the clients of all locks were active; it is empty if there was none.
 
     Comparisons use this window, because the lock that starts first has the machine to itself for a while.
@@ -46,7 +46,7 @@ def common_window(operations: Sequence[Operation], locks: Sequence[str]) -> tupl
     return since_ns, max(since_ns, min(ends_ns))
 
 
-def step_of(operations: Sequence[Operation], clients: int, every_ns: int) -> Window | None:
+def find_step_window(operations: Sequence[Operation], clients: int, every_ns: int) -> Window | None:
     """Returns the window of the last complete step with this many clients, or else of the longest; or None.
 
     The last is preferred, because a system may still be starting in the first. A client that waits beyond a
@@ -63,17 +63,21 @@ def step_of(operations: Sequence[Operation], clients: int, every_ns: int) -> Win
     lasted_ns = round(every_ns * (1 - RAMP_DOWN_SHARE))
     within = [(start_ns, min(end_ns, start_ns + lasted_ns)) for start_ns, end_ns in steps]
     return max(
-        within, key=lambda step: (min(step[1] - step[0], round(lasted_ns * WHOLE)), step), default=None
+        within,
+        key=lambda step: (min(step[1] - step[0], round(lasted_ns * MIN_COMPLETE_SHARE)), step),
+        default=None,
     )
 
 
-def measured(step: Window, every_ns: int) -> Window:
+def trim_ramp_up(step: Window, every_ns: int) -> Window:
     """Returns the step's window without the time in which clients arrive, unless that is all of it."""
     from_ns = step[0] + round(every_ns * RAMP_UP_SHARE)
     return (from_ns, step[1]) if from_ns < step[1] else step
 
 
-def pace_of(operations: Sequence[Operation], clients: int, during: Window) -> Pace | None:
+def measure_throughput(
+    operations: Sequence[Operation], clients: int, during: Window
+) -> LockThroughput | None:
     """Measures the grants within `during`; returns None if there were none.
 
     `operations` are those of the competing clients, ordered by their start.
@@ -82,7 +86,7 @@ def pace_of(operations: Sequence[Operation], clients: int, during: Window) -> Pa
     grants_by_client, wakes = Counter[str](), 0.0
     for op in operations:
         if op.f == WAIT:
-            wakes += _share(op, during) * op.result
+            wakes += _compute_overlap_share(op, during) * op.result
         if op.f != "acquire":
             continue
         since_ns = first_request_ns.setdefault(op.process, op.start)
@@ -94,23 +98,23 @@ def pace_of(operations: Sequence[Operation], clients: int, during: Window) -> Pa
     if not waits:
         return None
     waits.sort()
-    return Pace(
+    return LockThroughput(
         len(waits) * NS_PER_S / (during[1] - during[0]),
         waits[len(waits) // 2] / 1e6,
         waits[int(len(waits) * 0.99)] / 1e6,
-        jain([*grants_by_client.values(), *[0] * (clients - len(grants_by_client))]),
+        compute_jain_index([*grants_by_client.values(), *[0] * (clients - len(grants_by_client))]),
         wakes / len(waits),
     )
 
 
-def _share(operation: Operation, during: Window) -> float:
+def _compute_overlap_share(operation: Operation, during: Window) -> float:
     """Returns the share of the operation's duration that lies within the window."""
     end_ns = operation.end or operation.start
     shared_ns = min(end_ns, during[1]) - max(operation.start, during[0])
     return max(0, shared_ns) / max(1, end_ns - operation.start)
 
 
-def jain(shares: Sequence[float]) -> float:
+def compute_jain_index(shares: Sequence[float]) -> float:
     """Returns Jain's fairness index (R. Jain, D. Chiu, W. Hawe: A Quantitative Measure of Fairness, 1984)."""
     squares = sum(share * share for share in shares)
     return sum(shares) ** 2 / (len(shares) * squares) if squares else 0.0

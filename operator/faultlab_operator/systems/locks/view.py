@@ -24,7 +24,7 @@ DRAWING: Final = Drawing(
 )
 
 
-def holds(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Holds, ...]:
+def build_holder_views(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Holds, ...]:
     """Returns the current holders of the locks, as the guard reports them.
 
     The clients' own statuses are not used. Clients are polled one by one, so they can show two holders where

@@ -6,11 +6,11 @@ from faultlab_operator.children.group import Plan
 from faultlab_operator.systems.checks import Check, OfHistory
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile
 from faultlab_operator.systems.group import group_system
-from faultlab_operator.systems.multileader.account import account, no_conflicts
+from faultlab_operator.systems.multileader.account import build_report_section, check_no_conflicts
 from faultlab_operator.systems.multileader.resource import MultiLeaderStore, MultiLeaderStoreSpec
 
 
-def plan(spec: MultiLeaderStoreSpec) -> Plan:
+def build_plan(spec: MultiLeaderStoreSpec) -> Plan:
     """Returns the group's layout and the protocol's settings."""
     settings = spec.model_dump(include={"conflicts", "delivery"})
     return Plan("multileader", {"site": spec.sites}, settings=settings, volume="256Mi")
@@ -23,12 +23,12 @@ CHECKS: Final = (
         held="no writes conflicted",
         violated="sites wrote the same key concurrently",
         anomaly="writesConflicted",
-        by=OfHistory(no_conflicts),
+        by=OfHistory(check_no_conflicts),
     ),
 )
 
-SYSTEM: Final = group_system(MultiLeaderStore, plan, endpoints="site")._replace(
+SYSTEM: Final = group_system(MultiLeaderStore, build_plan, endpoints="site")._replace(
     load_profile=lambda _: LoadProfile(min_operations_per_fault=200, read_every_member=True, quiet_ms=2500),
     checks=Checks(CHECKS, copies_may_lag=lambda _: True),
-    display=Display(account=account),
+    display=Display(account=build_report_section),
 )

@@ -12,7 +12,7 @@ from faultlab.contract.run import RunEvent
 Resolution = Literal["won", "lost", "kept", "merged"]
 
 
-class Fate(NamedTuple):
+class ConflictOutcome(NamedTuple):
     """What became of a conflicting write."""
 
     write: Write
@@ -23,7 +23,7 @@ class Fate(NamedTuple):
     """The write that displaced this one, if it lost."""
 
 
-def fates(events: Iterable[RunEvent], conflicts: str) -> list[Fate]:
+def resolve_conflicts(events: Iterable[RunEvent], conflicts: str) -> list[ConflictOutcome]:
     """Returns the outcome of each conflicting write, by timestamp. `conflicts` is the store's setting."""
     rivals: dict[Write, set[str]] = defaultdict(set)
     for event, reported in with_facts(events, Conflicts):
@@ -32,14 +32,16 @@ def fates(events: Iterable[RunEvent], conflicts: str) -> list[Fate]:
     by_key: dict[str, list[Write]] = defaultdict(list)
     for write in sorted(rivals, key=lambda write: -write.timestamp):
         by_key[write.key].append(write)
-    outcomes: list[Fate] = []
+    outcomes: list[ConflictOutcome] = []
     for key_writes in by_key.values():
-        for write, outcome, winner in _resolve(key_writes, conflicts):
-            outcomes.append(Fate(write, outcome, tuple(sorted(rivals[write])), winner))
+        for write, outcome, winner in _resolve_key(key_writes, conflicts):
+            outcomes.append(ConflictOutcome(write, outcome, tuple(sorted(rivals[write])), winner))
     return sorted(outcomes, key=lambda fate: fate.write.timestamp)
 
 
-def _resolve(newest_first: list[Write], conflicts: str) -> Iterator[tuple[Write, Resolution, Write | None]]:
+def _resolve_key(
+    newest_first: list[Write], conflicts: str
+) -> Iterator[tuple[Write, Resolution, Write | None]]:
     """Yields (write, resolution, winner) for the conflicting writes of one key.
 
     With last-writer-wins, the final value was based on an earlier write, that write on another, and so on.

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from faultlab.history.operations import Operation
 
 
-class Counters(NamedTuple):
+class CounterTotals(NamedTuple):
     """The final values of a run's counters, beside the increments that clients sent."""
 
     keys: int
@@ -18,7 +18,7 @@ class Counters(NamedTuple):
     """Increments that may or may not have happened."""
 
 
-def final_counters(operations: Sequence[Operation]) -> Counters | None:
+def compute_counter_totals(operations: Sequence[Operation]) -> CounterTotals | None:
     """Returns the totals; None unless every counter was read after the last write, and those reads agree."""
     keys: set[str | None] = set()
     acknowledged = unknown = quiet_ns = 0
@@ -38,4 +38,4 @@ def final_counters(operations: Sequence[Operation]) -> Counters | None:
     values = [set(final[key].values()) for key in keys]
     if any(len(key_values) != 1 for key_values in values):
         return None
-    return Counters(len(keys), sum(key_values.pop() for key_values in values), acknowledged, unknown)
+    return CounterTotals(len(keys), sum(key_values.pop() for key_values in values), acknowledged, unknown)

@@ -10,17 +10,17 @@ from faultlab.contract.run import RunEvent
 from faultlab_operator.children.group import Plan
 from faultlab_operator.systems.checks import Check, CheckOutcome, Invariant, Violation
 from faultlab_operator.systems.contract import Checks, Display, ReportSection, SystemRun
-from faultlab_operator.systems.damage import onsets
+from faultlab_operator.systems.damage import sample_onsets
 from faultlab_operator.systems.group import group_system
 from faultlab_operator.systems.paxos.resource import PaxosGroup, PaxosGroupSpec
 
 
-def _plan(spec: PaxosGroupSpec) -> Plan:
+def _build_plan(spec: PaxosGroupSpec) -> Plan:
     roles = {"proposer": spec.proposers, "acceptor": spec.acceptors, "learner": spec.learners}
     return Plan("paxos", roles, "acceptor", None if spec.testing is None else spec.testing.break_rule)
 
 
-def single_value_chosen(events: Sequence[RunEvent]) -> CheckOutcome:
+def check_single_value_chosen(events: Sequence[RunEvent]) -> CheckOutcome:
     """Reports a violation if any members learned that different values were chosen."""
     learned = list(with_facts(events, ChosenValue))
     by_value: dict[str, RunEvent] = {}
@@ -32,13 +32,16 @@ def single_value_chosen(events: Sequence[RunEvent]) -> CheckOutcome:
     message = f"{first.subject} has learned {first_value!r}, and {second.subject} {second_value!r}"
     more = f" (and {len(others)} more were learned)" if others else ""
     damage = Damage(
-        len(by_value), "count", f"{len(by_value)} different values were chosen", onsets([second.time_ns])
+        len(by_value),
+        "count",
+        f"{len(by_value)} different values were chosen",
+        sample_onsets([second.time_ns]),
     )
     violation = Violation(f"more than one value was chosen: {message}{more}", [first, second], damage)
     return CheckOutcome(len(learned), violation, (Figure("valuesChosen", "Values chosen", len(by_value)),))
 
 
-def _account(run: SystemRun) -> ReportSection:
+def _build_report_section(run: SystemRun) -> ReportSection:
     learned = list(with_facts(run.events, ChosenValue))
     values = list(dict.fromkeys(chosen.value for _, chosen in learned))
     if not values:
@@ -58,13 +61,13 @@ CHECKS: Final = (
         held="only one value was chosen",
         violated="two values were chosen",
         anomaly="twoValuesChosen",
-        by=Invariant(single_value_chosen),
+        by=Invariant(check_single_value_chosen),
     ),
 )
 
 # Clients ask proposers, because a learner may not know the chosen value yet.
-SYSTEM: Final = group_system(PaxosGroup, _plan, endpoints="proposer")._replace(
+SYSTEM: Final = group_system(PaxosGroup, _build_plan, endpoints="proposer")._replace(
     speaks=lambda _: "paxos",
     checks=Checks(CHECKS),
-    display=Display(account=_account),
+    display=Display(account=_build_report_section),
 )

@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from faultlab.course.facts.consensus import decision_facts
 from faultlab.course.run import Message
-from faultlab_operator.systems.course import CLIENTS, FinishedRun, Moment, Teaching
+from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun, Teaching
 
 
-def _moments(run: FinishedRun) -> Iterator[Moment]:
+def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
     """Yields a cue for the first proposal that got another client's value, and for the next with a third
     value.
     """
@@ -20,7 +20,7 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
     for op in (first, *later[:1]):
         arrow = Message(source=op.last_member or "", target=CLIENTS, label=str(op.result))
         text = f"A client proposes {op.value}, and is told that {op.result} is chosen."
-        yield Moment(op.completed or op.start, text, (arrow,))
+        yield Cue(op.completed or op.start, text, (arrow,))
 
 
-TEACHING = Teaching(facts=lambda run: decision_facts(run.operations), moments=_moments, term="ballot")
+TEACHING = Teaching(facts=lambda run: decision_facts(run.operations), moments=_iter_cues, term="ballot")

@@ -7,24 +7,24 @@ from faultlab.contract.facts.stores import Fencing
 from faultlab.contract.run import RunEvent
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile, SystemReconciler
 from faultlab_operator.systems.group import group_system
-from faultlab_operator.systems.postgres.account import account
+from faultlab_operator.systems.postgres.account import build_report_section
 from faultlab_operator.systems.postgres.checks import CHECKS
 from faultlab_operator.systems.postgres.drawing import DRAWING
-from faultlab_operator.systems.postgres.plan import ROLE, plan
+from faultlab_operator.systems.postgres.plan import ROLE, build_plan
 from faultlab_operator.systems.postgres.resource import ReplicatedStore
 
 if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
 
-def _reconciler(services: "Services") -> SystemReconciler:
+def _create_reconciler(services: "Services") -> SystemReconciler:
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.postgres.reconciler import ReplicatedStoreReconciler
 
     return ReplicatedStoreReconciler(services)
 
 
-def _load_options(store: ReplicatedStore) -> dict[str, str]:
+def _get_load_options(store: ReplicatedStore) -> dict[str, str]:
     clients = store.spec.clients
     return {
         "user": "faultlab",
@@ -33,19 +33,19 @@ def _load_options(store: ReplicatedStore) -> dict[str, str]:
     }
 
 
-def _fences(event: RunEvent) -> tuple[str, ...]:
+def _get_fenced_members(event: RunEvent) -> tuple[str, ...]:
     fencing = facts_of(event, Fencing)
     return () if fencing is None else fencing.members
 
 
-SYSTEM: Final = group_system(ReplicatedStore, plan, endpoints=ROLE)._replace(
-    reconciler=_reconciler,
+SYSTEM: Final = group_system(ReplicatedStore, build_plan, endpoints=ROLE)._replace(
+    reconciler=_create_reconciler,
     speaks=lambda _: "postgres",
     decides_by_majority=False,
-    load_options=_load_options,
+    load_options=_get_load_options,
     # A client whose commit waits sends about one operation a second. Two leaders may hold different data.
     load_profile=lambda _: LoadProfile(min_operations_per_fault=50, read_every_member=True),
-    fences=_fences,
+    fences=_get_fenced_members,
     checks=Checks(CHECKS),
-    display=Display(account=account, drawing=DRAWING),
+    display=Display(account=build_report_section, drawing=DRAWING),
 )

@@ -8,26 +8,30 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.postgres.leaders import Split, split_ns, splits
+from faultlab_operator.systems.postgres.leaders import (
+    SplitBrain,
+    compute_split_duration_ns,
+    find_split_brains,
+)
 
 STALL_NS: Final = 3 * NS_PER_S
 """The shortest wait that counts as a stall: no slow disk or busy machine explains it."""
 
 
-def acknowledged(run: SystemRun) -> list[Operation]:
+def select_acknowledged_writes(run: SystemRun) -> list[Operation]:
     return [op for op in run.operations if op.is_write and op.outcome == "ok"]
 
 
-def shown(read: Operation) -> set[str]:
+def parse_read_values(read: Operation) -> set[str]:
     """Returns the appended values that a read returned, each with its comma."""
     return {f"{value}," for value in str(read.result or "").split(",") if value}
 
 
-def final_lists(run: SystemRun) -> dict[str, dict[str | None, set[str]]]:
+def collect_final_lists(run: SystemRun) -> dict[str, dict[str | None, set[str]]]:
     """Returns the values of each list by member and key, from the reads after the last write.
 
     All of these reads start at a leader.
@@ -38,50 +42,54 @@ def final_lists(run: SystemRun) -> dict[str, dict[str | None, set[str]]]:
     by_member: dict[str, dict[str | None, set[str]]] = defaultdict(dict)
     for op in run.operations:
         if not op.is_write and op.outcome == "ok" and op.start > quiet_ns and op.key in lists:
-            by_member[str(op.last_member)][op.key] = shown(op)
+            by_member[str(op.last_member)][op.key] = parse_read_values(op)
     return dict(by_member)
 
 
-def missing_at(lists: dict[str | None, set[str]], appends: Iterable[Operation]) -> list[Operation]:
+def find_missing_appends(lists: dict[str | None, set[str]], appends: Iterable[Operation]) -> list[Operation]:
     """Returns the appends that these lists lack. Appends to a list that was not read are not counted."""
     return [op for op in appends if op.f == "append" and op.key in lists and op.value not in lists[op.key]]
 
 
-def missing_everywhere(run: SystemRun, appends: Iterable[Operation]) -> list[Operation]:
+def find_lost_appends(run: SystemRun, appends: Iterable[Operation]) -> list[Operation]:
     """Returns the appends that no member's final lists contain."""
     merged: dict[str | None, set[str]] = defaultdict(set)
-    for lists in final_lists(run).values():
+    for lists in collect_final_lists(run).values():
         for key, values in lists.items():
             merged[key] |= values
-    return missing_at(merged, appends)
+    return find_missing_appends(merged, appends)
 
 
-def diverged(run: SystemRun) -> dict[str, list[Operation]]:
+def find_diverged_writes(run: SystemRun) -> dict[str, list[Operation]]:
     """Returns the acknowledged appends that each leader lacks, if a split brain lasted to the end."""
-    if not splits(run):
+    if not find_split_brains(run):
         return {}
-    final, writes = final_lists(run), acknowledged(run)
+    final, writes = collect_final_lists(run), select_acknowledged_writes(run)
     leaders = sorted(final.keys() & {event.subject for event in run.events if event.type == "LeaderElected"})
-    lacking = {member: missing_at(final[member], writes) for member in leaders}
+    lacking = {member: find_missing_appends(final[member], writes) for member in leaders}
     return lacking if len(lacking) > 1 and any(lacking.values()) else {}
 
 
-def single_leader(run: SystemRun) -> CheckOutcome:
+def check_single_leader(run: SystemRun) -> CheckOutcome:
     """Reports a violation if a leader acknowledged writes after it had been replaced.
 
     The damage is the time with two leaders, and its onsets are the writes that the replaced leader took.
     """
-    writes, split_brains, lacking = acknowledged(run), splits(run), diverged(run)
+    writes, split_brains, lacking = (
+        select_acknowledged_writes(run),
+        find_split_brains(run),
+        find_diverged_writes(run),
+    )
     late_writes: list[Operation] = []
     for split in split_brains:
         late_writes += split.writes
     deposed_writes = sorted(late_writes, key=lambda write: write.start)
-    length_ms = split_ns(split_brains) / NS_PER_MS
+    length_ms = compute_split_duration_ns(split_brains) / NS_PER_MS
     figures = [
         Figure("splitBrain", "Time with two leaders", length_ms, "ms", harm=True),
         Figure("writesAtReplacedLeader", "Writes to a replaced leader", len(deposed_writes), harm=True),
     ]
-    if final_lists(run):
+    if collect_final_lists(run):
         diverged_indexes: set[int] = set()
         for missing in lacking.values():
             diverged_indexes.update(write.index for write in missing)
@@ -91,59 +99,63 @@ def single_leader(run: SystemRun) -> CheckOutcome:
         return CheckOutcome(len(writes), figures=tuple(figures) if writes else ())
     message = (
         f"{format_count(len(deposed_writes), 'write')} went to a leader that had been replaced; at "
-        f"{seconds(deposed_writes[0].start)} {split_brains[0].leader} acknowledged one although "
+        f"{format_history_time(deposed_writes[0].start)} {split_brains[0].leader} acknowledged one although "
         f"{split_brains[0].successor} had been promoted"
     )
-    clause = _split_clause(split_brains, writes, lacking)
+    clause = _describe_split_damage(split_brains, writes, lacking)
     damage = Damage(length_ms, "ms", clause, tuple(write.start for write in deposed_writes))
     return CheckOutcome(len(writes), Violation(message, deposed_writes, damage), tuple(figures))
 
 
-def _split_clause(found: list[Split], writes: list[Operation], lacking: dict[str, list[Operation]]) -> str:
-    length = format_duration(split_ns(found))
-    if not any(_others_took_writes(split, writes) for split in found):
+def _describe_split_damage(
+    split_brains: list[SplitBrain], writes: list[Operation], lacking: dict[str, list[Operation]]
+) -> str:
+    length = format_duration(compute_split_duration_ns(split_brains))
+    if not any(_did_others_take_writes(split, writes) for split in split_brains):
         return f"a leader that had been replaced took writes for {length}"
     clause = f"{'several' if len(lacking) > 2 else 'two'} leaders took writes at once for {length}"
     if not lacking:
         return clause
     counts = [f"{len(missing):,}" for missing in lacking.values()]
-    return f"{clause}, and lack {names(counts)} acknowledged writes"
+    return f"{clause}, and lack {join_names(counts)} acknowledged writes"
 
 
-def _others_took_writes(split: Split, writes: list[Operation]) -> bool:
+def _did_others_take_writes(split: SplitBrain, writes: list[Operation]) -> bool:
     start, end = split.span_ns
     return any(start <= write.start <= end and write.last_member != split.leader for write in writes)
 
 
-def read_then_lost(run: SystemRun) -> list[tuple[Operation, Operation]]:
+def find_read_then_lost(run: SystemRun) -> list[tuple[Operation, Operation]]:
     """Returns (append, read) for each lost append, with the first read that returned it."""
-    lost = {(op.key, op.value): op for op in missing_everywhere(run, run.operations)}
+    lost = {(op.key, op.value): op for op in find_lost_appends(run, run.operations)}
     keys = {key for key, _ in lost}
     pairs: list[tuple[Operation, Operation]] = []
     for read in run.operations:
         if not read.is_write and read.outcome == "ok" and read.key in keys:
             pairs += [
-                (lost.pop((read.key, value)), read) for value in shown(read) if (read.key, value) in lost
+                (lost.pop((read.key, value)), read)
+                for value in parse_read_values(read)
+                if (read.key, value) in lost
             ]
     return sorted(pairs, key=lambda pair: (pair[1].start, pair[0].start))
 
 
-def observed_writes_kept(run: SystemRun) -> CheckOutcome:
+def check_observed_writes_kept(run: SystemRun) -> CheckOutcome:
     """Reports a violation if an append that a client had read is gone in the end.
 
     Only appends are judged, because a register's later writes hide its earlier ones.
     """
     checked = 0
-    for lists in final_lists(run).values():
+    for lists in collect_final_lists(run).values():
         checked += sum(map(len, lists.values()))
-    pairs = read_then_lost(run)
+    pairs = find_read_then_lost(run)
     figures = (Figure("observedWritesLost", "Writes read and then lost", len(pairs), harm=True),)
     if not pairs:
         return CheckOutcome(checked, figures=figures if checked else ())
     write, read = pairs[0]
     clause = f"{format_count(len(pairs), 'write')} that clients had read {'was' if len(pairs) == 1 else 'were'} lost"
     message = (
-        f"{clause}; {read.last_member} returned {value_of(write)} in {read.key} at {seconds(read.start)}, "
+        f"{clause}; {read.last_member} returned {format_appended_value(write)} in {read.key} at {format_history_time(read.start)}, "
         "and the final reads do not"
     )
     starts_ns = tuple(sorted(write.start for write, _ in pairs))
@@ -165,14 +177,14 @@ class Stall(NamedTuple):
         return self.end_ns - self.start_ns
 
 
-def longest_stall(run: SystemRun) -> Stall | None:
+def find_longest_stall(run: SystemRun) -> Stall | None:
     """Returns the longest wait for a write, or None if it was shorter than `STALL_NS`."""
-    longest = _longest_wait(run)
+    longest = _find_longest_wait(run)
     return longest if longest and longest.length_ns >= STALL_NS else None
 
 
-def _longest_wait(run: SystemRun) -> Stall | None:
-    successes = sorted(op.completed or op.start for op in acknowledged(run))
+def _find_longest_wait(run: SystemRun) -> Stall | None:
+    successes = sorted(op.completed or op.start for op in select_acknowledged_writes(run))
     # Group the writes by the index of the first success at or after their start.
     waiting: dict[int, list[Operation]] = defaultdict(list)
     for op in run.operations:
@@ -188,12 +200,12 @@ def _longest_wait(run: SystemRun) -> Stall | None:
     return max(stalls, key=lambda stall: stall.length_ns, default=None)
 
 
-def writes_never_stall(run: SystemRun) -> CheckOutcome:
+def check_writes_never_stall(run: SystemRun) -> CheckOutcome:
     """Reports a violation if writes waited `STALL_NS` or longer.
 
     The figure is the longest wait in any case.
     """
-    checked, wait = sum(op.is_write for op in run.operations), _longest_wait(run)
+    checked, wait = sum(op.is_write for op in run.operations), _find_longest_wait(run)
     if wait is None:
         return CheckOutcome(checked)
     length_ms, stalled = wait.length_ns / NS_PER_MS, wait.length_ns >= STALL_NS
@@ -203,11 +215,13 @@ def writes_never_stall(run: SystemRun) -> CheckOutcome:
     damage = Damage(
         length_ms, "ms", f"writes stalled for {format_duration(wait.length_ns)}", (wait.start_ns,)
     )
-    message = f"writes waited for {format_duration(wait.length_ns)}, from {seconds(wait.start_ns)} on"
+    message = (
+        f"writes waited for {format_duration(wait.length_ns)}, from {format_history_time(wait.start_ns)} on"
+    )
     return CheckOutcome(checked, Violation(message, wait.writes, damage), figures)
 
 
-def value_of(append: Operation) -> str:
+def format_appended_value(append: Operation) -> str:
     return repr(str(append.value).removesuffix(","))
 
 
@@ -218,7 +232,7 @@ CHECKS: Final = (
         held="only one leader took writes at a time",
         violated="two leaders took writes at once",
         anomaly="splitBrain",
-        by=OfHistory(single_leader),
+        by=OfHistory(check_single_leader),
     ),
     Check(
         name="observedWritesKept",
@@ -226,7 +240,7 @@ CHECKS: Final = (
         held="what clients had read was kept",
         violated="writes that clients had read were lost",
         anomaly="observedWritesLost",
-        by=OfHistory(observed_writes_kept),
+        by=OfHistory(check_observed_writes_kept),
     ),
     Check(
         name="writesNeverStall",
@@ -234,6 +248,6 @@ CHECKS: Final = (
         held="writes did not stall",
         violated="writes stalled",
         anomaly="writesStalled",
-        by=OfHistory(writes_never_stall),
+        by=OfHistory(check_writes_never_stall),
     ),
 )

@@ -16,7 +16,7 @@ from faultlab.course.texts import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.course import FinishedRun
 
-_REPORTS_APART_NS: Final = NS_PER_S
+_MAX_REPORT_INTERVAL_NS: Final = NS_PER_S
 """A member whose writes grow reports more often than this."""
 _NOTE: Final = (
     "Writes are numbered, and t1 is the term of the leader that took them. Dashed writes are on one server "
@@ -24,7 +24,7 @@ _NOTE: Final = (
 )
 
 
-class _Position(NamedTuple):
+class _LogPosition(NamedTuple):
     epoch: str
     """`TERM/LEADER` of the log's last segment."""
     writes: int
@@ -34,22 +34,22 @@ _Reports = Mapping[str, list[tuple[int, Progress]]]
 """Each member's progress reports, as (time in ns, progress)."""
 
 
-def caption(run: FinishedRun, member: str, at_ns: int) -> str:
+def get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Returns roughly how many writes the server has at this time, as text."""
-    position = _positions(_reports(run), at_ns).get(member)
+    position = _estimate_positions(_collect_reports(run), at_ns).get(member)
     return "" if position is None else f"~{position.writes:,} writes"
 
 
-def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
+def draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
     """Yields the servers' logs side by side and, once the fault has begun, the outcomes of later writes."""
-    reports = _reports(run)
+    reports = _collect_reports(run)
     if len(reports) > 1:
-        yield Logs(title="Each server's log", note=_NOTE, logs=tuple(_logs(reports, at_ns)))
+        yield Logs(title="Each server's log", note=_NOTE, logs=tuple(_draw_logs(reports, at_ns)))
     if reports and run.fault and run.fault[0] <= at_ns:
-        yield _answers(run, run.fault[0], at_ns)
+        yield _draw_write_outcomes(run, run.fault[0], at_ns)
 
 
-def _reports(run: FinishedRun) -> _Reports:
+def _collect_reports(run: FinishedRun) -> _Reports:
     reports: dict[str, list[tuple[int, Progress]]] = {}
     for event, facts in with_facts(run.events, ReplicaState):
         progress = msgspec.convert(facts.picture or {}, Progress)
@@ -58,7 +58,7 @@ def _reports(run: FinishedRun) -> _Reports:
     return reports
 
 
-def _position(reports: _Reports, member: str, at_ns: int) -> _Position | None:
+def _estimate_position(reports: _Reports, member: str, at_ns: int) -> _LogPosition | None:
     """Estimates a member's log position at a time between two of its reports; None before the first."""
     member_reports = reports.get(member, [])
     index = bisect_right(member_reports, at_ns, key=lambda report: report[0])
@@ -68,48 +68,53 @@ def _position(reports: _Reports, member: str, at_ns: int) -> _Position | None:
     epoch, writes = before.epoch or "", before.writes or 0
     after_ns, after = member_reports[min(index, len(member_reports) - 1)]
     # After a longer silence, the log began to grow only shortly before the next report.
-    since_ns = max(before_ns, after_ns - _REPORTS_APART_NS)
+    since_ns = max(before_ns, after_ns - _MAX_REPORT_INTERVAL_NS)
     if after.epoch != epoch or not since_ns < at_ns < after_ns:
-        return _Position(epoch, writes)
+        return _LogPosition(epoch, writes)
     growth = (after.writes or 0) - writes
     grown = round(growth * (at_ns - since_ns) / (after_ns - since_ns))
     # A replica keeps up with its leader until it is cut off. An even growth would show a lag before that.
-    if (leader := _leader_of(epoch)) != member and leader in reports:
-        then, now = (_position({leader: reports[leader]}, leader, time_ns) for time_ns in (since_ns, at_ns))
+    if (leader := _get_epoch_leader(epoch)) != member and leader in reports:
+        then, now = (
+            _estimate_position({leader: reports[leader]}, leader, time_ns) for time_ns in (since_ns, at_ns)
+        )
         if then and now and then.epoch == now.epoch == epoch:
             grown = max(grown, min(now.writes - then.writes, growth))
-    return _Position(epoch, writes + grown)
+    return _LogPosition(epoch, writes + grown)
 
 
-def _leader_of(epoch: str) -> str:
+def _get_epoch_leader(epoch: str) -> str:
     return epoch.partition("/")[2]
 
 
-def _positions(reports: _Reports, at_ns: int) -> dict[str, _Position]:
+def _estimate_positions(reports: _Reports, at_ns: int) -> dict[str, _LogPosition]:
     """Estimates every member's log position at a time.
 
     Members report at different times, so a leader is moved up wherever a replica would seem to be ahead of
     it.
     """
     positions = {
-        member: estimate for member in sorted(reports) if (estimate := _position(reports, member, at_ns))
+        member: estimate
+        for member in sorted(reports)
+        if (estimate := _estimate_position(reports, member, at_ns))
     }
     # Whatever a replica has, the leader of its epoch had first.
     for position in list(positions.values()):
-        leader = _leader_of(position.epoch)
+        leader = _get_epoch_leader(position.epoch)
         if leader in positions and positions[leader].epoch == position.epoch:
             positions[leader] = max(positions[leader], position)
     return positions
 
 
-def _logs(reports: _Reports, at_ns: int) -> Iterator[Log]:
-    promotions: dict[str, _Position] = {}
+def _draw_logs(reports: _Reports, at_ns: int) -> Iterator[Log]:
+    promotions: dict[str, _LogPosition] = {}
     for member_reports in reports.values():
         for _, progress in member_reports:
             if progress.epoch and progress.parent and progress.writes_at_promotion is not None:
-                promotions[progress.epoch] = _Position(progress.parent, progress.writes_at_promotion)
+                promotions[progress.epoch] = _LogPosition(progress.parent, progress.writes_at_promotion)
     segments_by_member = {
-        member: _parts(position, promotions) for member, position in _positions(reports, at_ns).items()
+        member: _split_into_segments(position, promotions)
+        for member, position in _estimate_positions(reports, at_ns).items()
     }
     # All logs are cut wherever any segment ends, so that their entries line up.
     ends = {0}
@@ -118,15 +123,17 @@ def _logs(reports: _Reports, at_ns: int) -> Iterator[Log]:
     for member, segments in segments_by_member.items():
         entries: list[Entry] = []
         for before, last in pairwise(sorted(ends)):
-            if epoch := _epoch_of(segments, last):
-                copies = sum(_epoch_of(other, last) == epoch for other in segments_by_member.values())
+            if epoch := _find_epoch(segments, last):
+                copies = sum(_find_epoch(other, last) == epoch for other in segments_by_member.values())
                 text = "" if copies > 1 else f"~{last - before:,} only here"
                 term = int(epoch.partition("/")[0])
                 entries.append(Entry(first=before + 1, last=last, text=text, term=term, settled=copies > 1))
         yield Log(name=member, entries=tuple(entries), position=f"at {segments[-1].writes:,}")
 
 
-def _parts(position: _Position, promotions: Mapping[str, _Position]) -> list[_Position]:
+def _split_into_segments(
+    position: _LogPosition, promotions: Mapping[str, _LogPosition]
+) -> list[_LogPosition]:
     """Returns where each epoch ends in a log, oldest first.
 
     Up to a promotion, it is the former leader's log.
@@ -134,15 +141,15 @@ def _parts(position: _Position, promotions: Mapping[str, _Position]) -> list[_Po
     segments = [position]
     for _ in promotions:
         if parent := promotions.get(segments[0].epoch):
-            segments.insert(0, _Position(parent.epoch, min(parent.writes, segments[0].writes)))
+            segments.insert(0, _LogPosition(parent.epoch, min(parent.writes, segments[0].writes)))
     return segments
 
 
-def _epoch_of(parts: list[_Position], write: int) -> str | None:
-    return next((segment.epoch for segment in parts if write <= segment.writes), None)
+def _find_epoch(segments: list[_LogPosition], write: int) -> str | None:
+    return next((segment.epoch for segment in segments if write <= segment.writes), None)
 
 
-def _answers(run: FinishedRun, since_ns: int, at_ns: int) -> Table:
+def _draw_write_outcomes(run: FinishedRun, since_ns: int, at_ns: int) -> Table:
     sent = [op for op in run.operations if op.is_write and since_ns <= op.start <= at_ns]
     rows = []
     for member in run.members:

@@ -11,7 +11,7 @@ _REPORT_DELAY_NS: Final = 3 * NS_PER_S
 """A server takes writes up to this long before its failover agent reports the promotion."""
 
 
-class Split(NamedTuple):
+class SplitBrain(NamedTuple):
     """A leader that kept acknowledging writes after it had been replaced."""
 
     leader: str
@@ -25,7 +25,7 @@ class Split(NamedTuple):
         return self.writes[0].start, max(write.completed or 0 for write in self.writes)
 
 
-def splits(run: SystemRun) -> list[Split]:
+def find_split_brains(run: SystemRun) -> list[SplitBrain]:
     """Returns a split brain for each term of a leader that outlasted its replacement, ordered by start."""
     promotions = sorted(
         (event.time_ns, str(event.subject))
@@ -34,7 +34,7 @@ def splits(run: SystemRun) -> list[Split]:
     )
     if len(promotions) < 2:
         return []
-    by_term: dict[tuple[str, int], Split] = {}
+    by_term: dict[tuple[str, int], SplitBrain] = {}
     for write in run.operations:
         if not write.is_write or write.outcome != "ok":
             continue
@@ -44,16 +44,16 @@ def splits(run: SystemRun) -> list[Split]:
             at for at, member in promotions if member == leader and at < write.start + _REPORT_DELAY_NS
         ]
         if before and promoted_at and promoted_at[-1] < before[-1][0]:
-            by_term.setdefault((leader, promoted_at[-1]), Split(leader, before[-1][1], [])).writes.append(
-                write
-            )
+            by_term.setdefault(
+                (leader, promoted_at[-1]), SplitBrain(leader, before[-1][1], [])
+            ).writes.append(write)
     return list(by_term.values())
 
 
-def split_ns(found: list[Split]) -> int:
+def compute_split_duration_ns(split_brains: list[SplitBrain]) -> int:
     """Returns the total time in which any replaced leader took writes."""
     total, counted_until = 0, None
-    for start, end in sorted(split.span_ns for split in found):
+    for start, end in sorted(split.span_ns for split in split_brains):
         begin = start if counted_until is None else max(start, counted_until)
         total += max(0, end - begin)
         counted_until = max(begin, end)

@@ -18,7 +18,7 @@ _POSTGRES_UID: Final = 999
 """The Debian image's own user. In other images `server.sh` gives it a name."""
 
 
-def plan(spec: ReplicatedStoreSpec, name: str = "") -> Plan:
+def build_plan(spec: ReplicatedStoreSpec, name: str = "") -> Plan:
     """Returns the layout. The server's settings list the members, which takes the resource's `name`."""
     settings = FailoverAgentSettings(
         mode=spec.failover.mode,
@@ -26,14 +26,14 @@ def plan(spec: ReplicatedStoreSpec, name: str = "") -> Plan:
         acks=spec.acks,
         retry_ms=round(spec.wal_retrieve_retry_interval.ms),
     )
-    arguments = (f"--{setting}={value}" for setting, value in server_settings(spec, name).items())
+    arguments = (f"--{setting}={value}" for setting, value in build_server_settings(spec, name).items())
     server = Server(
         spec.server_image,
         ("bash", "/config/server.sh", *arguments),
         env={"PASSWORD_FILE": PEER_KEY_FILE},
         user=_POSTGRES_UID,
         in_front=True,
-        files={"server.sh": _script()},
+        files={"server.sh": _read_server_script()},
         resources=spec.server_resources,
     )
     return Plan(
@@ -45,7 +45,7 @@ def plan(spec: ReplicatedStoreSpec, name: str = "") -> Plan:
     )
 
 
-def server_settings(spec: ReplicatedStoreSpec, name: str) -> dict[str, object]:
+def build_server_settings(spec: ReplicatedStoreSpec, name: str) -> dict[str, object]:
     """Returns PostgreSQL's settings.
 
     They are the same on all members, so that a promoted server waits for replicas from its first commit on.
@@ -75,5 +75,5 @@ def server_settings(spec: ReplicatedStoreSpec, name: str) -> dict[str, object]:
 
 
 @cache
-def _script() -> str:
+def _read_server_script() -> str:
     return files(__package__).joinpath("server.sh").read_text()

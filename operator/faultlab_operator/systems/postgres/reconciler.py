@@ -15,18 +15,18 @@ from faultlab.contract.postgres import FailoverAgentStatus, Fence
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.group_reconciler import GroupReconciler
 from faultlab_operator.children.status_types import ConditionValue
-from faultlab_operator.common.formatting import in_term, names
+from faultlab_operator.common.formatting import format_term_suffix, join_names
 from faultlab_operator.core import Key
 from faultlab_operator.resources.group import Group, GroupStatus, Member
 from faultlab_operator.services import Services
-from faultlab_operator.systems.postgres.plan import plan
+from faultlab_operator.systems.postgres.plan import build_plan
 from faultlab_operator.systems.postgres.resource import ReplicatedStore
 
 log = logging.getLogger(__name__)
 
 _GRACE_S: Final = 1
 """A fenced pod's grace period. With 0 the pod would be deleted before the kubelet confirms that it ended."""
-_CONFIRM_WITHIN_S: Final = 2.0
+_CONFIRM_TIMEOUT_S: Final = 2.0
 
 
 class ReplicatedStoreReconciler(GroupReconciler):
@@ -35,8 +35,8 @@ class ReplicatedStoreReconciler(GroupReconciler):
     status_type = FailoverAgentStatus
 
     def __init__(self, services: Services) -> None:
-        super().__init__(services, ReplicatedStore, lambda store: plan(store.spec, store.metadata.name))
-        self._doomed: dict[Key, dict[Fence, dict[str, str]]] = {}
+        super().__init__(services, ReplicatedStore, lambda store: build_plan(store.spec, store.metadata.name))
+        self._pods_to_fence: dict[Key, dict[Fence, dict[str, str]]] = {}
         """The uids of the pods to end, by store, fencing request and member.
 
         Their successors start as replicas.
@@ -44,24 +44,24 @@ class ReplicatedStoreReconciler(GroupReconciler):
 
     def _forget(self, key: Key) -> None:
         super()._forget(key)
-        self._doomed.pop(key, None)
+        self._pods_to_fence.pop(key, None)
 
-    def _readiness(self, members: list[Member]) -> ConditionValue:
+    def _compute_ready_condition(self, members: list[Member]) -> ConditionValue:
         leaders = [member.name for member in members if member.leader == member.name]
         if len(leaders) > 1:
             advice = "delete the pod of the one whose writes are to be dropped"
-            return False, "SeveralLeaders", f"{names(leaders)} each take writes; {advice}"
-        return super()._readiness(members)
+            return False, "SeveralLeaders", f"{join_names(leaders)} each take writes; {advice}"
+        return super()._compute_ready_condition(members)
 
-    async def _act(
+    async def _on_status(
         self, key: Key, group: Group, views: Mapping[str, MemberView], status: GroupStatus
     ) -> None:
         """Posts an Event for a new leader, and carries out the fencing that an election's winner requests."""
         assert isinstance(group, ReplicatedStore)
         uid = str(group.metadata.uid)
         if status.leader and (status.leader, status.term) != (group.status.leader, group.status.term):
-            event = "Normal", "LeaderElected", f"{status.leader} leads{in_term(status.term)}"
-            await self._services.announce(key, event, uid=uid)
+            event = "Normal", "LeaderElected", f"{status.leader} leads{format_term_suffix(status.term)}"
+            await self._services.post_event(key, event, uid=uid)
         if group.spec.failover.mode != "fenced":
             return
         requests = {
@@ -69,39 +69,39 @@ class ReplicatedStoreReconciler(GroupReconciler):
             for name, view in views.items()
             if view.reachable and isinstance(view.status, FailoverAgentStatus) and view.status.fence
         }
-        known = self._doomed.get(key, {})
-        self._doomed[key] = to_fence = {fence: known[fence] for fence in requests if fence in known}
+        known = self._pods_to_fence.get(key, {})
+        self._pods_to_fence[key] = to_fence = {fence: known[fence] for fence in requests if fence in known}
         for fence, winner in requests.items():
             if fence not in to_fence:
                 members = [member for member in fence.members if member in views]
                 to_fence[fence] = await self._end_pods(key, members)
-                message = f"ending the pod of {names(members)}, as {winner} asks{in_term(fence.term)}"
-                await self._services.announce(key, ("Warning", "Fencing", message), uid=uid)
-            if all(self._pod_uid(key, member) != pod_uid for member, pod_uid in to_fence[fence].items()):
-                await self._confirm(key, winner, fence)
+                message = f"ending the pod of {join_names(members)}, as {winner} asks{format_term_suffix(fence.term)}"
+                await self._services.post_event(key, ("Warning", "Fencing", message), uid=uid)
+            if all(self._get_pod_uid(key, member) != pod_uid for member, pod_uid in to_fence[fence].items()):
+                await self._confirm_fencing(key, winner, fence)
 
     async def _end_pods(self, key: Key, members: list[str]) -> dict[str, str]:
         """Deletes the members' pods, and returns their uids by member."""
-        pods = {member: uid for member in members if (uid := self._pod_uid(key, member))}
+        pods = {member: uid for member in members if (uid := self._get_pod_uid(key, member))}
         for member, uid in pods.items():
             await self._services.kube.delete("Pod", key.namespace, member, uid=uid, grace_seconds=_GRACE_S)
         return pods
 
-    def _pod_uid(self, key: Key, member: str) -> str | None:
+    def _get_pod_uid(self, key: Key, member: str) -> str | None:
         pod = self._services.cache.get("Pod", key.namespace, member)
         return None if pod is None else str(pod["metadata"]["uid"])
 
-    async def _confirm(self, key: Key, winner: str, fence: Fence) -> None:
+    async def _confirm_fencing(self, key: Key, winner: str, fence: Fence) -> None:
         """Tells the winner that the fenced pods have ended.
 
         A lost confirmation is repeated at the next pass.
         """
         try:
             async with self._services.http.post(
-                f"{self._services.members.admin_url(key, winner)}/fenced",
+                f"{self._services.members.get_admin_url(key, winner)}/fenced",
                 data=msgspec.json.encode(fence),
-                headers={KEY_HEADER: self._keys.proof(key)},
-                timeout=aiohttp.ClientTimeout(total=_CONFIRM_WITHIN_S),
+                headers={KEY_HEADER: self._keys.compute_admin_token(key)},
+                timeout=aiohttp.ClientTimeout(total=_CONFIRM_TIMEOUT_S),
             ) as response:
                 response.raise_for_status()
         except (aiohttp.ClientError, OSError, TimeoutError) as error:

@@ -7,7 +7,7 @@ from pydantic import Field
 from faultlab_operator.resources.base import Column, Model, Rule
 from faultlab_operator.resources.containers import Image, ResourceList, Resources
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.resources.group import Group, GroupSpec, between
+from faultlab_operator.resources.group import Group, GroupSpec, require_duration_between
 
 SERVER_IMAGE: Final = "postgres:18-bookworm"
 
@@ -28,7 +28,7 @@ class Failover(Model):
         "stops after two thirds of it.",
     )
 
-    rules: ClassVar[tuple[Rule, ...]] = (between("after", "2s", "10m"),)
+    rules: ClassVar[tuple[Rule, ...]] = (require_duration_between("after", "2s", "10m"),)
 
 
 class Clients(Model):
@@ -45,7 +45,7 @@ class Clients(Model):
         "with reads: serializable, which read at replicas.",
     )
 
-    rules: ClassVar[tuple[Rule, ...]] = (between("cancelAfter", "0s", "1m"),)
+    rules: ClassVar[tuple[Rule, ...]] = (require_duration_between("cancelAfter", "0s", "1m"),)
 
 
 class ReplicatedStoreSpec(GroupSpec):
@@ -104,9 +104,9 @@ class ReplicatedStoreSpec(GroupSpec):
             "self.synchronousCommit != 'remote_apply' || self.replication != 'async'",
             "remote_apply has no effect while commits wait for no replica: write replication: sync or quorum",
         ),
-        between("walSenderTimeout", "1s", "10m"),
-        between("walReceiverTimeout", "1s", "10m"),
-        between("walRetrieveRetryInterval", "100ms", "5s"),
+        require_duration_between("walSenderTimeout", "1s", "10m"),
+        require_duration_between("walReceiverTimeout", "1s", "10m"),
+        require_duration_between("walRetrieveRetryInterval", "100ms", "5s"),
     )
 
     @property

@@ -13,10 +13,10 @@ from typing import Final
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
 from faultlab_operator.systems.checks import Check, CheckOutcome, Invariant, Violation
-from faultlab_operator.systems.damage import counted_damage, onsets
+from faultlab_operator.systems.damage import counted_damage, sample_onsets
 
 
-def election_safety(events: Sequence[RunEvent]) -> CheckOutcome:
+def check_election_safety(events: Sequence[RunEvent]) -> CheckOutcome:
     """Reports a violation if a term had two leaders: different members, or one member in two incarnations.
 
     An event without an incarnation is what the operator found when the run began; the member may have
@@ -29,7 +29,9 @@ def election_safety(events: Sequence[RunEvent]) -> CheckOutcome:
             count += 1
             elected.setdefault(event.term, {}).setdefault((event.subject, event.incarnation), event)
     offending = [
-        (term, list(winners.values())) for term, winners in sorted(elected.items()) if _are_two(winners)
+        (term, list(winners.values()))
+        for term, winners in sorted(elected.items())
+        if _has_several_winners(winners)
     ]
     if not offending:
         return CheckOutcome(count)
@@ -46,23 +48,23 @@ def election_safety(events: Sequence[RunEvent]) -> CheckOutcome:
     return CheckOutcome(
         count,
         Violation(message, proof, damage),
-        (_figure("termsWithTwoLeaders", "Terms with two leaders", damage),),
+        (_make_figure("termsWithTwoLeaders", "Terms with two leaders", damage),),
     )
 
 
-def _figure(name: str, label: str, damage: Damage) -> Figure:
+def _make_figure(name: str, label: str, damage: Damage) -> Figure:
     """Returns the figure of a violated invariant. Others get none, since zeros would crowd out the rest."""
     return Figure(name, label, damage.size, harm=True)
 
 
-def _are_two(winners: Collection[tuple[str | None, str | None]]) -> bool:
+def _has_several_winners(winners: Collection[tuple[str | None, str | None]]) -> bool:
     """Returns whether these (member, incarnation) pairs belong to more than one process."""
     members = {member for member, _ in winners}
     incarnations = {incarnation for _, incarnation in winners if incarnation != ""}
     return len(members) > 1 or len(incarnations) > 1
 
 
-def log_matching(events: Sequence[RunEvent]) -> CheckOutcome:
+def check_log_matching(events: Sequence[RunEvent]) -> CheckOutcome:
     """Reports a violation if two `Applied` checkpoints at one index differ in their digest or term."""
     first_at: dict[int, RunEvent] = {}
     count = 0
@@ -77,17 +79,19 @@ def log_matching(events: Sequence[RunEvent]) -> CheckOutcome:
                 if first.subject != event.subject
                 else f"{event.subject} applied another log up to index {event.index} than before its restart"
             )
-            logs = _different_logs(events)
-            damage = Damage(logs, "count", f"members applied {logs} different logs", onsets([event.time_ns]))
+            logs = _count_different_logs(events)
+            damage = Damage(
+                logs, "count", f"members applied {logs} different logs", sample_onsets([event.time_ns])
+            )
             return CheckOutcome(
                 count,
                 Violation(message, [first, event], damage),
-                (_figure("differentLogs", "Different logs", damage),),
+                (_make_figure("differentLogs", "Different logs", damage),),
             )
     return CheckOutcome(count)
 
 
-def _different_logs(events: Sequence[RunEvent]) -> int:
+def _count_different_logs(events: Sequence[RunEvent]) -> int:
     """Returns the greatest number of different checkpoints at one index."""
     by_index: dict[int, set[tuple[str | None, int | None]]] = {}
     for event in events:
@@ -96,7 +100,7 @@ def _different_logs(events: Sequence[RunEvent]) -> int:
     return max(map(len, by_index.values()))
 
 
-def member_invariants(events: Sequence[RunEvent]) -> CheckOutcome:
+def check_member_invariants(events: Sequence[RunEvent]) -> CheckOutcome:
     """Reports a violation if any member emitted `InvariantViolated` about itself."""
     violated = [event for event in events if event.type == "InvariantViolated"]
     if not violated:
@@ -117,7 +121,7 @@ CHECKS: Final = (
         held="no term had two leaders",
         violated="two leaders were elected at once",
         anomaly="electionSafety",
-        by=Invariant(election_safety),
+        by=Invariant(check_election_safety),
     ),
     Check(
         name="logMatching",
@@ -125,7 +129,7 @@ CHECKS: Final = (
         held="all members applied the same log",
         violated="two members hold different data",
         anomaly="logMatching",
-        by=Invariant(log_matching),
+        by=Invariant(check_log_matching),
     ),
     Check(
         name="memberInvariants",
@@ -133,6 +137,6 @@ CHECKS: Final = (
         held="no member reported a violated invariant",
         violated="a member reported a violated invariant",
         anomaly="invariantViolated",
-        by=Invariant(member_invariants),
+        by=Invariant(check_member_invariants),
     ),
 )

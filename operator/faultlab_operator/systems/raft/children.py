@@ -11,33 +11,33 @@ from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab_operator.children.common import (
     CONFIG_HASH,
     Object,
-    child_labels,
-    child_metadata,
-    config_map,
-    digest,
-    selector_labels,
+    build_child_labels,
+    build_child_metadata,
+    build_config_map,
+    build_selector_labels,
+    compute_digest,
 )
 from faultlab_operator.children.members import (
     PEER_KEY_FILE,
-    data_claim,
-    headless_service,
-    member_files,
-    member_pod,
+    build_data_claim,
+    build_headless_service,
+    build_member_pod,
+    list_member_mounts,
 )
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
-from faultlab_operator.resources.quantity import quantity
+from faultlab_operator.resources.quantity import parse_quantity
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 APP: Final = "raft"
 COMPONENT: Final = "member"
-STOPS_WITHIN_S: Final = 4
+EXIT_TIME_S: Final = 4
 """The time that a member needs to exit after its leadership transfer, which takes up to an election
 timeout."""
 CLIENTS_FOLDER: Final = "/etc/faultlab/clients"
-USERS: Final = "users.json"
+USERS_KEY: Final = "users.json"
 """The key in the Secret that `clientAuth` names."""
 DEFAULT_LOG_BYTES: Final = 64 * 2**20
-LOG_SHARE: Final = 8
+VOLUME_TO_LOG_RATIO: Final = 8
 """The volume must be this many times the log's growth between two snapshots.
 
 If snapshots are late, the log grows to four times that before writes are refused. The other half of the
@@ -53,36 +53,38 @@ class Membership:
     """The members' addresses, with ids for those that joined later."""
     initial_state: Literal["new", "existing"]
     pods: int
-    spare: int
+    max_unavailable: int
     """The number of pods that can be evicted at once without losing the majority."""
 
 
-def founding(cluster: RaftCluster, replicas: int) -> Membership:
+def build_initial_membership(cluster: RaftCluster, replicas: int) -> Membership:
     """Returns the membership of a new cluster, in which no member has ever run."""
-    return Membership(peer_addresses(cluster, replicas), "new", replicas, spare_of(replicas))
+    return Membership(
+        list_peer_addresses(cluster, replicas), "new", replicas, count_tolerated_failures(replicas)
+    )
 
 
-def spare_of(voters: int) -> int:
+def count_tolerated_failures(voters: int) -> int:
     """Returns how many of this many voters can fail while a majority remains."""
     return max(0, (voters - 1) // 2)
 
 
-def member_names(name: str, replicas: int) -> tuple[str, ...]:
+def list_member_names(name: str, replicas: int) -> tuple[str, ...]:
     """Returns the members' names, which are also their pods' names."""
     return tuple(f"{name}-{index}" for index in range(replicas))
 
 
-def peer_addresses(cluster: RaftCluster, replicas: int | None = None) -> tuple[PeerAddress, ...]:
+def list_peer_addresses(cluster: RaftCluster, replicas: int | None = None) -> tuple[PeerAddress, ...]:
     """Returns each member's name and DNS name. `replicas` defaults to the number in the spec."""
-    names = member_names(cluster.metadata.name, cluster.spec.replicas if replicas is None else replicas)
-    return tuple(PeerAddress(name=member, host=member_host(cluster, member)) for member in names)
+    names = list_member_names(cluster.metadata.name, cluster.spec.replicas if replicas is None else replicas)
+    return tuple(PeerAddress(name=member, host=get_member_host(cluster, member)) for member in names)
 
 
-def member_host(cluster: RaftCluster, member: str) -> str:
+def get_member_host(cluster: RaftCluster, member: str) -> str:
     return f"{member}.{cluster.metadata.name}.{cluster.metadata.namespace}.svc"
 
 
-def raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfig:
+def build_raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfig:
     """Returns the configuration that all members read."""
     spec = cluster.spec
     return RaftConfig(
@@ -97,34 +99,34 @@ def raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfig:
         pre_vote=spec.pre_vote,
         check_quorum=spec.check_quorum,
         priorities=spec.leader_priority,
-        snapshot_log_bytes=snapshot_log_bytes(cluster),
-        max_uncommitted_bytes=int(quantity(spec.max_uncommitted)),
+        snapshot_log_bytes=compute_snapshot_log_bytes(cluster),
+        max_uncommitted_bytes=int(parse_quantity(spec.max_uncommitted)),
         peer_key_file=PEER_KEY_FILE,
-        client_auth_file=f"{CLIENTS_FOLDER}/{USERS}" if spec.client_auth is not None else None,
+        client_auth_file=f"{CLIENTS_FOLDER}/{USERS_KEY}" if spec.client_auth is not None else None,
         break_rule=spec.testing.break_rule if spec.testing is not None else None,
         logical_clocks=spec.logical_clocks or msgspec.UNSET,
     )
 
 
-def snapshot_log_bytes(cluster: RaftCluster) -> int:
+def compute_snapshot_log_bytes(cluster: RaftCluster) -> int:
     """Returns the spec's log size for snapshots, or else one that fits the volume."""
     log_size = cluster.spec.snapshot.log_size
     if log_size is not None:
-        return int(quantity(log_size))
-    return min(DEFAULT_LOG_BYTES, int(quantity(cluster.spec.storage.size)) // LOG_SHARE)
+        return int(parse_quantity(log_size))
+    return min(DEFAULT_LOG_BYTES, int(parse_quantity(cluster.spec.storage.size)) // VOLUME_TO_LOG_RATIO)
 
 
-def raft_labels(cluster: RaftCluster) -> dict[str, str]:
+def build_raft_labels(cluster: RaftCluster) -> dict[str, str]:
     name = cluster.metadata.name
-    return child_labels(APP, COMPONENT, name, "RaftCluster", name)
+    return build_child_labels(APP, COMPONENT, name, "RaftCluster", name)
 
 
-def raft_selector(cluster: RaftCluster) -> dict[str, str]:
+def build_raft_selector(cluster: RaftCluster) -> dict[str, str]:
     """Returns the labels that select the member pods."""
-    return selector_labels(APP, COMPONENT, cluster.metadata.name)
+    return build_selector_labels(APP, COMPONENT, cluster.metadata.name)
 
 
-def raft_children(
+def build_raft_children(
     cluster: RaftCluster,
     image: str,
     membership: Membership | None = None,
@@ -135,43 +137,43 @@ def raft_children(
     The ConfigMap comes first, because a pod that joins finds its id there. `membership` defaults to that of a
     new cluster. The Secret with the members' key is not included: it is created once and never written again.
     """
-    membership = membership or founding(cluster, cluster.spec.replicas)
-    config = config_map(
+    membership = membership or build_initial_membership(cluster, cluster.spec.replicas)
+    config = build_config_map(
         f"{cluster.metadata.name}-config",
         "RaftCluster",
         cluster.metadata,
-        raft_labels(cluster),
-        raft_config(cluster, membership),
+        build_raft_labels(cluster),
+        build_raft_config(cluster, membership),
     )
     return [
         config,
-        headless_service(_metadata(cluster, cluster.metadata.name), raft_selector(cluster)),
-        _stateful_set(cluster, image, pulls, membership.pods),
-        _budget(cluster, membership.spare),
+        build_headless_service(_build_metadata(cluster, cluster.metadata.name), build_raft_selector(cluster)),
+        _build_stateful_set(cluster, image, pulls, membership.pods),
+        _build_disruption_budget(cluster, membership.max_unavailable),
     ]
 
 
-def template_hash(cluster: RaftCluster, pod_spec: Object) -> str:
+def compute_template_hash(cluster: RaftCluster, pod_spec: Object) -> str:
     """Hashes everything whose change restarts a member, which excludes the membership."""
-    return digest(raft_config(cluster, Membership((), "new", 0, 0)), pod_spec)
+    return compute_digest(build_raft_config(cluster, Membership((), "new", 0, 0)), pod_spec)
 
 
-def config_hash_of(stateful_set: Mapping[str, Any]) -> str:
+def get_config_hash(stateful_set: Mapping[str, Any]) -> str:
     """Returns the hash that pods of the StatefulSet's current template carry; "" if it was removed."""
     return str((stateful_set["spec"]["template"]["metadata"].get("annotations") or {}).get(CONFIG_HASH, ""))
 
 
-def _stateful_set(cluster: RaftCluster, image: str, pulls: PullPolicies, pods: int) -> Object:
+def _build_stateful_set(cluster: RaftCluster, image: str, pulls: PullPolicies, pods: int) -> Object:
     """Returns the members' StatefulSet.
 
     Its pods start in parallel, because members need each other to become ready. Its update strategy is
     OnDelete, because the operator does the rollout.
     """
-    spec, storage = _pod_spec(cluster, image, pulls), cluster.spec.storage
+    spec, storage = _build_pod_spec(cluster, image, pulls), cluster.spec.storage
     return {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
-        "metadata": _metadata(cluster, cluster.metadata.name),
+        "metadata": _build_metadata(cluster, cluster.metadata.name),
         "spec": {
             "serviceName": cluster.metadata.name,
             "replicas": pods,
@@ -180,54 +182,54 @@ def _stateful_set(cluster: RaftCluster, image: str, pulls: PullPolicies, pods: i
             # A later cluster of this name must not start from this log. Scaling the StatefulSet by hand must
             # not lose a log, so the operator itself deletes removed members' volumes.
             "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Retain"},
-            "selector": {"matchLabels": raft_selector(cluster)},
+            "selector": {"matchLabels": build_raft_selector(cluster)},
             "template": {
                 "metadata": {
-                    "labels": raft_labels(cluster),
-                    "annotations": {CONFIG_HASH: template_hash(cluster, spec)},
+                    "labels": build_raft_labels(cluster),
+                    "annotations": {CONFIG_HASH: compute_template_hash(cluster, spec)},
                 },
                 "spec": spec,
             },
             "volumeClaimTemplates": [
-                data_claim(raft_selector(cluster), storage.size, storage.storage_class_name)
+                build_data_claim(build_raft_selector(cluster), storage.size, storage.storage_class_name)
             ],
         },
     }
 
 
-def _pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Object:
-    return member_pod(
+def _build_pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Object:
+    return build_member_pod(
         "raft",
         image,
         pulls,
-        _files(cluster),
-        raft_selector(cluster),
+        _list_mounts(cluster),
+        build_raft_selector(cluster),
         cluster.spec.resources,
-        math.ceil(cluster.spec.election_timeout.ms / 1000) + STOPS_WITHIN_S,
+        math.ceil(cluster.spec.election_timeout.ms / 1000) + EXIT_TIME_S,
     )
 
 
-def _files(cluster: RaftCluster) -> list[tuple[str, str, Object]]:
+def _list_mounts(cluster: RaftCluster) -> list[tuple[str, str, Object]]:
     """Returns a member's read-only mounts as (volume, path, source)."""
     auth = cluster.spec.client_auth
-    mounts = member_files(cluster.metadata.name)
+    mounts = list_member_mounts(cluster.metadata.name)
     if auth is not None:
         mounts.append(("clients", CLIENTS_FOLDER, {"secret": {"secretName": auth.secret_name}}))
     return mounts
 
 
-def _budget(cluster: RaftCluster, spare: int) -> Object:
+def _build_disruption_budget(cluster: RaftCluster, max_unavailable: int) -> Object:
     """Builds a PodDisruptionBudget that preserves the majority; a single member is never evicted."""
     return {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
-        "metadata": _metadata(cluster, cluster.metadata.name),
+        "metadata": _build_metadata(cluster, cluster.metadata.name),
         "spec": {
-            "maxUnavailable": spare,
-            "selector": {"matchLabels": raft_selector(cluster)},
+            "maxUnavailable": max_unavailable,
+            "selector": {"matchLabels": build_raft_selector(cluster)},
         },
     }
 
 
-def _metadata(cluster: RaftCluster, name: str) -> Object:
-    return child_metadata(name, "RaftCluster", cluster.metadata, raft_labels(cluster))
+def _build_metadata(cluster: RaftCluster, name: str) -> Object:
+    return build_child_metadata(name, "RaftCluster", cluster.metadata, build_raft_labels(cluster))

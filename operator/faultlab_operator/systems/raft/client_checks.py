@@ -14,7 +14,7 @@ from faultlab_operator.systems.contract import (
 from faultlab_operator.systems.damage import counted_damage
 
 
-def counted_once(run: SystemRun) -> CheckOutcome:
+def check_counted_once(run: SystemRun) -> CheckOutcome:
     """Reports a violation if a counter exceeds the number of its increments that may have happened."""
     increments = Counter(op.key for op in run.operations if op.f == "incr" and op.outcome != "fail")
     highest: dict[str | None, Operation] = {}
@@ -38,7 +38,7 @@ def counted_once(run: SystemRun) -> CheckOutcome:
     return CheckOutcome(checked, Violation(message, too_high, damage), figures)
 
 
-def no_foreign_writes(run: SystemRun) -> CheckOutcome:
+def check_no_foreign_writes(run: SystemRun) -> CheckOutcome:
     """Reports a violation if a read returned a value that the load never sent."""
     sent: dict[str | None, set[str]] = {}
     for op in run.operations:
@@ -70,7 +70,7 @@ CLIENT_CHECKS: Final = (
         held="no increment was counted twice",
         violated="increments were counted twice",
         anomaly="countedTwice",
-        by=OfHistory(counted_once),
+        by=OfHistory(check_counted_once),
     ),
     Check(
         name="noForeignWrites",
@@ -78,7 +78,7 @@ CLIENT_CHECKS: Final = (
         held="only the load wrote",
         violated="somebody other than the load wrote",
         anomaly="foreignWrite",
-        by=OfHistory(no_foreign_writes),
+        by=OfHistory(check_no_foreign_writes),
     ),
 )
 _STORIES: Final = {
@@ -87,7 +87,7 @@ _STORIES: Final = {
 }
 
 
-def account(run: SystemRun) -> ReportSection:
+def build_report_section(run: SystemRun) -> ReportSection:
     """Puts violations into the story, if the scenario asks for these checks."""
     expected = {entry.get("check") or entry.get("anomaly") for entry in run.expect}
     sentences = tuple(

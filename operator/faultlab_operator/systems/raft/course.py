@@ -5,10 +5,10 @@ from faultlab.contract.facts.common import StatusSample
 from faultlab.course.facts.consensus import counter_facts, election_facts, foreign_facts
 from faultlab.course.facts.stores import clock_facts
 from faultlab.course.run import Value
-from faultlab_operator.systems.course import FinishedRun, Teaching, partition_facts
+from faultlab_operator.systems.course import FinishedRun, Teaching, compute_partition_facts
 
 
-def _facts(run: FinishedRun) -> dict[str, Value]:
+def _compute_facts(run: FinishedRun) -> dict[str, Value]:
     start_ns = run.fault[0] if run.fault else 0
     since_fault = [event for event in run.events if (event.time_ns or 0) >= start_ns]
     facts = election_facts(since_fault) | counter_facts(run.operations) | foreign_facts(run.operations)
@@ -18,10 +18,10 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
         facts["follower_lag"] = int(max(lags))
     if stamps := [event.clocks for event in run.events if event.clocks and event.weight != "checkpoint"]:
         facts |= clock_facts(stamps)
-    return facts | partition_facts(run)
+    return facts | compute_partition_facts(run)
 
 
-def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
+def _get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Returns the size of the member's vector clock as text, or "" if it has none."""
     for event in reversed(run.events):
         if event.clocks and event.subject == member and (event.time_ns or 0) <= at_ns:
@@ -29,4 +29,4 @@ def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
     return ""
 
 
-TEACHING = Teaching(facts=_facts, caption=_caption)
+TEACHING = Teaching(facts=_compute_facts, caption=_get_caption)

@@ -12,22 +12,22 @@ from faultlab_operator.core.clock import Clock, parse_rfc3339
 from faultlab_operator.core.keys import Key
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.members.hub import MembersHub
-from faultlab_operator.systems.raft.membership.configuration import answering
+from faultlab_operator.systems.raft.membership.configuration import select_reachable_statuses
 
 log = logging.getLogger(__name__)
 
-WAITING: Final = 256
+MAX_QUEUED_EVENTS: Final = 256
 """How many Events may wait for the API server. Further ones are dropped."""
 
 
-class _Announcement(NamedTuple):
+class _QueuedEvent(NamedTuple):
     cluster: Key
     kind: str
     reason: str
     message: str
 
 
-class ElectionAnnouncer:
+class ElectionEventPublisher:
     """Posts LeaderElected, LeaderLost, LeadershipTransfer and InvariantViolated for the watched clusters.
 
     Members replay their events on every connection, so events from before the operator started are skipped.
@@ -38,44 +38,44 @@ class ElectionAnnouncer:
         self._cache = cache
         self._hub = hub
         self._since: datetime = clock.now()
-        self._waiting: asyncio.Queue[_Announcement] = asyncio.Queue(WAITING)
+        self._queue: asyncio.Queue[_QueuedEvent] = asyncio.Queue(MAX_QUEUED_EVENTS)
         self._watched: dict[Key, Callable[[], None]] = {}
-        self._lost: dict[Key, int] = {}
+        self._last_lost_term: dict[Key, int] = {}
         """The highest term for which LeaderLost was posted. Each follower reports the loss by itself."""
 
     def watch(self, cluster: Key) -> None:
         """Posts the cluster's elections from now on; safe to repeat."""
         if cluster not in self._watched:
             self._watched[cluster] = self._hub.subscribe(
-                cluster, lambda event: self._take(cluster, event), replay=False
+                cluster, lambda event: self._on_event(cluster, event), replay=False
             )
 
     def forget(self, cluster: Key) -> None:
         unsubscribe = self._watched.pop(cluster, None)
-        self._lost.pop(cluster, None)
+        self._last_lost_term.pop(cluster, None)
         if unsubscribe is not None:
             unsubscribe()
 
     async def run(self) -> None:
         """Posts the queued Events until cancelled."""
         while True:
-            queued = await self._waiting.get()
+            queued = await self._queue.get()
             cluster = self._cache.get(*queued.cluster)
             if cluster is not None:
                 await self._kube.create_event(cluster, queued.kind, queued.reason, queued.message)
 
-    def _take(self, cluster: Key, event: MemberEvent) -> None:
+    def _on_event(self, cluster: Key, event: MemberEvent) -> None:
         if parse_rfc3339(event.wall_time) < self._since:
             return
-        description = self._announcement(cluster, event)
+        description = self._describe_event(cluster, event)
         if description is None:
             return
         try:
-            self._waiting.put_nowait(_Announcement(cluster, *description))
+            self._queue.put_nowait(_QueuedEvent(cluster, *description))
         except asyncio.QueueFull:
             log.info("%s: too many events are queued for the API server; %s is dropped", cluster, description)
 
-    def _announcement(self, cluster: Key, event: MemberEvent) -> tuple[str, str, str] | None:
+    def _describe_event(self, cluster: Key, event: MemberEvent) -> tuple[str, str, str] | None:
         """Returns the (type, reason, message) of the Kubernetes Event for a member's event, or None to skip
         it.
         """
@@ -87,9 +87,9 @@ class ElectionAnnouncer:
         if event.type == "InvariantViolated":
             return "Warning", "InvariantViolated", f"{event.member}, term {event.term}: {event.detail}"
         term = event.term or 0
-        is_first_report = event.type == "LeaderLost" and term > self._lost.get(cluster, -1)
+        is_first_report = event.type == "LeaderLost" and term > self._last_lost_term.get(cluster, -1)
         if is_first_report and not self._is_removed(cluster, event.member):
-            self._lost[cluster] = term
+            self._last_lost_term[cluster] = term
             detail = f" ({event.detail})" if event.detail else ""
             return "Warning", "LeaderLost", f"{event.member} lost the leader of term {event.term}{detail}"
         return None
@@ -99,7 +99,7 @@ class ElectionAnnouncer:
 
         A leader stops sending to a member that it removes, which that member reports as a lost leader.
         """
-        statuses = answering(self._hub.statuses(cluster))
+        statuses = select_reachable_statuses(self._hub.get_views(cluster))
         configurations = [
             configuration
             for status in statuses

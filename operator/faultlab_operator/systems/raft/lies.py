@@ -5,14 +5,14 @@ from collections.abc import Collection
 from itertools import combinations
 
 from faultlab.contract.run import TableRecord
-from faultlab_operator.common.formatting import names
+from faultlab_operator.common.formatting import join_names
 from faultlab_operator.systems.contract import ReportSection, Statuses, SystemRun
-from faultlab_operator.systems.raft.checks import log_matching
+from faultlab_operator.systems.raft.checks import check_log_matching
 
-_FORGED = "forged-"
+_FORGED_PREFIX = "forged-"
 
 
-def logs_differ(liar: str, liars: Collection[str], _members: int, statuses: Statuses) -> str | None:
+def prove_logs_differ(liar: str, liars: Collection[str], _members: int, statuses: Statuses) -> str | None:
     """Returns a sentence if two honest members have different logs up to the same index, and otherwise None.
 
     Raft's messages are not signed, so the logs show that somebody lied, but not who.
@@ -25,17 +25,17 @@ def logs_differ(liar: str, liars: Collection[str], _members: int, statuses: Stat
     return None
 
 
-def with_forgeries(run: SystemRun, account: ReportSection) -> ReportSection:
+def add_forged_reads(run: SystemRun, section: ReportSection) -> ReportSection:
     """Adds to a report section which members still returned forged values, if the members' logs differ."""
-    if not run.faults or log_matching(run.events)[1] is None:
-        return account
+    if not run.faults or check_log_matching(run.events)[1] is None:
+        return section
     healed_ns = max(end for _, end in run.faults)
     reads = [op for op in run.operations if op.f == "read" and op.outcome == "ok" and op.start > healed_ns]
-    forged = Counter(str(op.member) for op in reads if str(op.result).startswith(_FORGED))
+    forged = Counter(str(op.member) for op in reads if str(op.result).startswith(_FORGED_PREFIX))
     if not forged:
-        return account
+        return section
     headline = (
-        f"After the lie had ended, {names(sorted(forged))} still answered reads with values that no client "
+        f"After the lie had ended, {join_names(sorted(forged))} still answered reads with values that no client "
         "wrote."
     )
     explanation = (
@@ -47,6 +47,6 @@ def with_forgeries(run: SystemRun, account: ReportSection) -> ReportSection:
         (member, f"{count:,}", f"{forged[member]:,}") for member, count in sorted(reads_by_member.items())
     )
     table = TableRecord("Reads after the lie had ended", ("member", "reads", "forged values"), rows)
-    return account._replace(
-        story=(*account.story, headline, explanation), headline=(headline,), tables=(*account.tables, table)
+    return section._replace(
+        story=(*section.story, headline, explanation), headline=(headline,), tables=(*section.tables, table)
     )

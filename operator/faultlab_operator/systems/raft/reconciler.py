@@ -7,39 +7,39 @@ from typing import Any, Final
 from pydantic import ValidationError
 
 from faultlab.contract.member import RaftStatus
-from faultlab_operator.children.apply import REAPPLY_S, ChildrenKeeper, follow_pods
-from faultlab_operator.children.ownership import controller_uid, is_terminating, volumes_are_terminating
+from faultlab_operator.children.apply import REAPPLY_S, ChildrenApplier, follow_pods
+from faultlab_operator.children.ownership import get_controller_uid, has_leftover_volumes, is_terminating
 from faultlab_operator.children.peer_key import PeerKeys
-from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.core import Key
 from faultlab_operator.errors import Refused, SecretUnusable
-from faultlab_operator.kube.conditions import condition_is, set_condition
+from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.services import Services
 from faultlab_operator.systems.raft.children import (
-    config_hash_of,
-    member_names,
-    raft_children,
-    raft_labels,
-    raft_selector,
+    build_raft_children,
+    build_raft_labels,
+    build_raft_selector,
+    get_config_hash,
+    list_member_names,
 )
-from faultlab_operator.systems.raft.elections import ElectionAnnouncer
+from faultlab_operator.systems.raft.elections import ElectionEventPublisher
 from faultlab_operator.systems.raft.membership import (
     SETTLED,
-    MembershipKeeper,
+    MembershipReconciler,
     MembershipResult,
-    membership_events,
+    derive_membership_events,
 )
 from faultlab_operator.systems.raft.resource import RaftCluster
-from faultlab_operator.systems.raft.roller import Roller
+from faultlab_operator.systems.raft.roller import RolloutController
 from faultlab_operator.systems.raft.rollout import observe_members
-from faultlab_operator.systems.raft.status import cluster_status, is_rolled_out, rollout_event
+from faultlab_operator.systems.raft.status import build_cluster_status, derive_rollout_event, is_rolled_out
 from faultlab_operator.systems.raft.summary import summarise
-from faultlab_operator.systems.raft.validation import cluster_problem
+from faultlab_operator.systems.raft.validation import find_spec_problem
 
 log = logging.getLogger(__name__)
 
-UNSETTLED_S: Final = 1.0
+NOT_READY_REQUEUE_S: Final = 1.0
 """The requeue delay while waiting; changes trigger a reconcile sooner."""
 CHANGE_POLL_S: Final = 0.5
 """The poll interval during a membership change, whose steps wait for each other."""
@@ -50,17 +50,19 @@ class RaftClusterReconciler:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._announcer = ElectionAnnouncer(services.kube, services.cache, services.members, services.clock)
+        self._election_events = ElectionEventPublisher(
+            services.kube, services.cache, services.members, services.clock
+        )
         self._keys = PeerKeys(services.kube, services.clock)
-        self._members = MembershipKeeper(services, self._keys)
-        self._roller = Roller(services, self._keys)
-        self._children = ChildrenKeeper(services)
+        self._membership = MembershipReconciler(services, self._keys)
+        self._roller = RolloutController(services, self._keys)
+        self._children = ChildrenApplier(services)
         self._uids: dict[Key, str] = {}
         """The uid of the cluster that was last reconciled under each name."""
 
     async def run(self) -> None:
         """Posts the results of the members' elections in the background."""
-        await self._announcer.run()
+        await self._election_events.run()
 
     async def reconcile(self, key: Key) -> float | None:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
@@ -75,31 +77,31 @@ class RaftClusterReconciler:
         try:
             cluster = RaftCluster.parse(obj)
         except ValidationError as error:
-            await self._refuse(obj, model_problem(error))
+            await self._report_invalid_spec(obj, describe_validation_error(error))
             return None
-        problem = cluster_problem(cluster)
+        problem = find_spec_problem(cluster)
         if problem is not None:
-            await self._refuse(obj, problem)
+            await self._report_invalid_spec(obj, problem)
             return None
         stateful_set = services.cache.get("StatefulSet", key.namespace, key.name)
-        if stateful_set is not None and controller_uid(stateful_set) != cluster.metadata.uid:
+        if stateful_set is not None and get_controller_uid(stateful_set) != cluster.metadata.uid:
             await self._wait_for_predecessor(cluster, stateful_set)
-            return UNSETTLED_S
-        if stateful_set is None and await volumes_are_terminating(
-            services.kube, key.namespace, raft_selector(cluster)
+            return NOT_READY_REQUEUE_S
+        if stateful_set is None and await has_leftover_volumes(
+            services.kube, key.namespace, build_raft_selector(cluster)
         ):
             message = f"volumes of an earlier RaftCluster {key.name} are still being deleted"
             await self._report_not_ready(cluster, "WaitingForPredecessor", message)
-            return UNSETTLED_S
+            return NOT_READY_REQUEUE_S
         return await self._converge(key, cluster)
 
     def _forget(self, key: Key) -> None:
         self._uids.pop(key, None)
         self._children.forget(key)
         self._keys.forget(key)
-        self._members.forget(key)
+        self._membership.forget(key)
         self._roller.forget(key)
-        self._announcer.forget(key)
+        self._election_events.forget(key)
         self._services.members.forget(key)
 
     async def _converge(self, key: Key, cluster: RaftCluster) -> float | None:
@@ -107,25 +109,27 @@ class RaftClusterReconciler:
         order.
         """
         try:
-            await self._keys.establish(key, cluster.metadata, raft_labels(cluster))
+            await self._keys.establish(key, cluster.metadata, build_raft_labels(cluster))
         except SecretUnusable as error:
             await self._report_not_ready(cluster, "KeyUnusable", str(error))
-            return UNSETTLED_S
-        await self._note_beginning(key, cluster)
-        pods, pods_now = self._pods(cluster), self._pods_wanted_now(cluster)
-        outcome = await self._members.settle(key, cluster, pods, pods_now)
+            return NOT_READY_REQUEUE_S
+        await self._record_initial_size(key, cluster)
+        pods, pods_now = self._list_pods(cluster), self._get_stateful_set_replicas(cluster)
+        outcome = await self._membership.reconcile(key, cluster, pods, pods_now)
         image = cluster.spec.image or self._services.settings.image
-        children = raft_children(cluster, image, outcome.membership, self._services.settings.pulls)
+        children = build_raft_children(
+            cluster, image, outcome.membership, self._services.settings.pull_policies
+        )
         try:
             await self._children.apply(key, str(cluster.metadata.uid), children)
         except Refused as error:
             await self._report_not_ready(cluster, "ChildRefused", f"the API server refused a child: {error}")
             return REAPPLY_S
-        await self._members.tidy(key, cluster, pods, outcome)
+        await self._membership.clean_up(key, cluster, pods, outcome)
         self._follow(key, cluster, outcome)
-        wanted_hash = config_hash_of(next(child for child in children if child["kind"] == "StatefulSet"))
-        names = member_names(key.name, outcome.membership.pods)
-        await self._roller.roll(key, cluster, names, wanted_hash, lambda: self._pods(cluster))
+        wanted_hash = get_config_hash(next(child for child in children if child["kind"] == "StatefulSet"))
+        names = list_member_names(key.name, outcome.membership.pods)
+        await self._roller.restart_next(key, cluster, names, wanted_hash, lambda: self._list_pods(cluster))
         return await self._write_status(key, cluster, outcome, wanted_hash)
 
     async def _write_status(
@@ -133,46 +137,46 @@ class RaftClusterReconciler:
     ) -> float:
         """Writes the status, posts Events for changes, and returns the requeue delay."""
         services = self._services
-        views = services.members.statuses(key)
-        names = member_names(key.name, outcome.membership.pods)
-        members = observe_members(names, self._pods(cluster), wanted_hash, views)
-        status = cluster_status(cluster, summarise(views), members, outcome, now=services.clock.now())
+        views = services.members.get_views(key)
+        names = list_member_names(key.name, outcome.membership.pods)
+        members = observe_members(names, self._list_pods(cluster), wanted_hash, views)
+        status = build_cluster_status(cluster, summarise(views), members, outcome, now=services.clock.now())
         if await services.kube.patch_status(*key, status.wire(), uid=cluster.metadata.uid):
-            rolled = rollout_event(cluster.status, status)
-            for event in [*membership_events(cluster.status, status), *([rolled] if rolled else [])]:
-                await services.announce(key, event, uid=cluster.metadata.uid)
-        if not condition_is(status.conditions, SETTLED) and status.leader is not None:
+            rolled = derive_rollout_event(cluster.status, status)
+            for event in [*derive_membership_events(cluster.status, status), *([rolled] if rolled else [])]:
+                await services.post_event(key, event, uid=cluster.metadata.uid)
+        if not has_condition(status.conditions, SETTLED) and status.leader is not None:
             return CHANGE_POLL_S
         settled = services.members.is_settled(key) and is_rolled_out(status)
-        return REAPPLY_S if settled and all(member.ready for member in members) else UNSETTLED_S
+        return REAPPLY_S if settled and all(member.ready for member in members) else NOT_READY_REQUEUE_S
 
-    async def _note_beginning(self, key: Key, cluster: RaftCluster) -> None:
+    async def _record_initial_size(self, key: Key, cluster: RaftCluster) -> None:
         """Records the initial size before any member can start, so that an early change of the spec cannot
         make them bootstrap different clusters."""
         if cluster.status.initial_replicas is not None:
             return
-        existing_replicas = self._pods_wanted_now(cluster)
+        existing_replicas = self._get_stateful_set_replicas(cluster)
         cluster.status.initial_replicas = (
             cluster.spec.replicas if existing_replicas is None else existing_replicas
         )
         await self._services.kube.patch_status(*key, cluster.status.wire(), uid=cluster.metadata.uid)
 
     def _follow(self, key: Key, cluster: RaftCluster, outcome: MembershipResult) -> None:
-        names = member_names(key.name, outcome.membership.pods)
-        follow_pods(self._services, key, names, self._pods(cluster), RaftStatus)
-        self._announcer.watch(key)
+        names = list_member_names(key.name, outcome.membership.pods)
+        follow_pods(self._services, key, names, self._list_pods(cluster), RaftStatus)
+        self._election_events.watch(key)
 
-    def _pods(self, cluster: RaftCluster) -> list[Mapping[str, Any]]:
+    def _list_pods(self, cluster: RaftCluster) -> list[Mapping[str, Any]]:
         """Returns the pods of this cluster's own StatefulSet, including terminating ones."""
         metadata = cluster.metadata
         stateful_set = self._services.cache.get("StatefulSet", metadata.namespace, metadata.name)
         if stateful_set is None:
             return []
         uid = stateful_set["metadata"].get("uid")
-        selected = self._services.cache.list("Pod", metadata.namespace, raft_selector(cluster))
-        return [pod for pod in selected if controller_uid(pod) == uid]
+        selected = self._services.cache.list("Pod", metadata.namespace, build_raft_selector(cluster))
+        return [pod for pod in selected if get_controller_uid(pod) == uid]
 
-    def _pods_wanted_now(self, cluster: RaftCluster) -> int | None:
+    def _get_stateful_set_replicas(self, cluster: RaftCluster) -> int | None:
         """Returns the number of replicas in the StatefulSet's spec; None if it does not exist yet."""
         metadata = cluster.metadata
         stateful_set = self._services.cache.get("StatefulSet", metadata.namespace, metadata.name)
@@ -180,7 +184,7 @@ class RaftClusterReconciler:
 
     async def _wait_for_predecessor(self, cluster: RaftCluster, stateful_set: Mapping[str, Any]) -> None:
         name = stateful_set["metadata"]["name"]
-        if controller_uid(stateful_set) is None:
+        if get_controller_uid(stateful_set) is None:
             await self._report_not_ready(
                 cluster,
                 "NameTaken",
@@ -196,7 +200,7 @@ class RaftClusterReconciler:
         status = cluster.status.model_copy(
             update={
                 "observed_generation": cluster.metadata.generation,
-                "conditions": _not_ready(
+                "conditions": _set_not_ready(
                     cluster.status.conditions,
                     reason,
                     message,
@@ -210,7 +214,7 @@ class RaftClusterReconciler:
             "RaftCluster", metadata.namespace, metadata.name, status.wire(), uid=metadata.uid
         )
 
-    async def _refuse(self, obj: Mapping[str, Any], message: str) -> None:
+    async def _report_invalid_spec(self, obj: Mapping[str, Any], message: str) -> None:
         """Reports an invalid spec without applying any of it."""
         metadata = obj["metadata"]
         old_conditions = [
@@ -218,7 +222,7 @@ class RaftClusterReconciler:
             for condition in (obj.get("status") or {}).get("conditions", [])
         ]
         generation = metadata.get("generation")
-        conditions = _not_ready(old_conditions, "InvalidSpec", message, generation, self._services)
+        conditions = _set_not_ready(old_conditions, "InvalidSpec", message, generation, self._services)
         status = {
             **(obj.get("status") or {}),
             "observedGeneration": generation,
@@ -231,7 +235,7 @@ class RaftClusterReconciler:
             await self._services.kube.create_event(obj, "Warning", "InvalidSpec", message)
 
 
-def _not_ready(
+def _set_not_ready(
     conditions: list[Condition], reason: str, message: str, generation: int | None, services: Services
 ) -> list[Condition]:
     for kind in ("Ready", "Progressing"):

@@ -6,27 +6,27 @@ from pydantic import Field
 
 from faultlab_operator.resources.base import (
     AGE,
-    NOT_A_LOADS_NAME,
+    NO_LOAD_SUFFIX_RULE,
     Column,
     Model,
     Resource,
     Rule,
-    ShownName,
     Status,
-    system_name_rules,
+    StatusName,
+    build_system_name_rules,
 )
 from faultlab_operator.resources.containers import Image, Resources, SecretName
-from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.resources.group import LogicalClocks
 from faultlab_operator.resources.quantity import Quantity
 
 
-def _written(*names: str) -> str:
+def _cel_are_durations(*names: str) -> str:
     """Returns a CEL expression that is true if these durations are well-formed.
 
     Another rule reports if not.
     """
-    return " && ".join(f"self.{name}.matches('{cel_pattern()}')" for name in names)
+    return " && ".join(f"self.{name}.matches('{get_cel_pattern()}')" for name in names)
 
 
 class Storage(Model):
@@ -158,14 +158,14 @@ class RaftClusterSpec(Model):
             transition=True,
         ),
         Rule(
-            f"!({_written('heartbeatInterval', 'electionTimeout')}) || "
+            f"!({_cel_are_durations('heartbeatInterval', 'electionTimeout')}) || "
             "duration(self.heartbeatInterval) + duration(self.heartbeatInterval) + "
             "duration(self.heartbeatInterval) <= duration(self.electionTimeout)",
             "heartbeatInterval must be at most a third of electionTimeout, or followers campaign against a "
             "healthy leader: write for example electionTimeout: 500ms with heartbeatInterval: 50ms",
         ),
         Rule(
-            f"!({_written('heartbeatInterval', 'electionTimeout')}) || "
+            f"!({_cel_are_durations('heartbeatInterval', 'electionTimeout')}) || "
             "(duration(self.heartbeatInterval) >= duration('5ms') && "
             "duration(self.electionTimeout) <= duration('60s'))",
             "heartbeatInterval must be at least 5ms and electionTimeout at most 60s: write for example "
@@ -187,7 +187,7 @@ class RaftClusterSpec(Model):
 class MemberStatus(Model):
     """One member as the operator last saw it."""
 
-    name: ShownName = Field(description="The member's pod.")
+    name: StatusName = Field(description="The member's pod.")
     id: str | None = Field(
         default=None,
         max_length=96,
@@ -211,7 +211,7 @@ class MemberStatus(Model):
 class ConfigurationMember(Model):
     """A member of a configuration."""
 
-    name: ShownName = Field(description="The member's pod.")
+    name: StatusName = Field(description="The member's pod.")
     id: str = Field(max_length=96, description="Its id in the configuration, never reused.")
 
 
@@ -298,8 +298,8 @@ class RaftCluster(Resource):
         "labelSelectorPath": ".status.selector",
     }
     root_rules: ClassVar[tuple[Rule, ...]] = (
-        *system_name_rules(52),
-        NOT_A_LOADS_NAME,
+        *build_system_name_rules(52),
+        NO_LOAD_SUFFIX_RULE,
         Rule(
             "!has(self.spec) || !has(self.spec.leaderPriority) || "
             "self.spec.leaderPriority.all(member, member.startsWith(self.metadata.name + '-'))",

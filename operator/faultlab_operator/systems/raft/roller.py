@@ -6,22 +6,27 @@ from typing import Any
 
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.peer_key import PeerKeys
-from faultlab_operator.children.status_types import Announcement
+from faultlab_operator.children.status_types import StatusEvent
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
-from faultlab_operator.systems.raft.admin_commands import command_timeout_s, transfer_leadership
-from faultlab_operator.systems.raft.children import config_hash_of
+from faultlab_operator.systems.raft.admin_commands import compute_command_timeout_s, transfer_leadership
+from faultlab_operator.systems.raft.children import get_config_hash
 from faultlab_operator.systems.raft.resource import RaftCluster
-from faultlab_operator.systems.raft.rollout import Member, next_to_restart, observe_members, successor
-from faultlab_operator.systems.raft.summary import Summary, summarise
+from faultlab_operator.systems.raft.rollout import (
+    RolloutMember,
+    observe_members,
+    pick_next_to_restart,
+    pick_successor,
+)
+from faultlab_operator.systems.raft.summary import ClusterSummary, summarise
 
 log = logging.getLogger(__name__)
 
 Pods = Callable[[], Sequence[Mapping[str, Any]]]
 
 
-class Roller:
+class RolloutController:
     """Restarts the members that run an outdated template, one at a time and the leader last."""
 
     def __init__(self, services: Services, keys: PeerKeys) -> None:
@@ -33,22 +38,22 @@ class Roller:
     def forget(self, key: Key) -> None:
         self._restarted.pop(key, None)
 
-    async def roll(
+    async def restart_next(
         self, key: Key, cluster: RaftCluster, names: Sequence[str], wanted_hash: str, pods: Pods
     ) -> None:
         """Restarts one outdated member, if that is safe now. Raises KubeError."""
-        if not self._template_was_seen(key, wanted_hash):
+        if not self._is_template_observed(key, wanted_hash):
             return
 
-        def observe(views: Mapping[str, MemberView]) -> tuple[Summary, tuple[Member, ...]]:
+        def observe(views: Mapping[str, MemberView]) -> tuple[ClusterSummary, tuple[RolloutMember, ...]]:
             return summarise(views), observe_members(names, pods(), wanted_hash, views)
 
-        summary, members = observe(self._services.members.statuses(key))
-        if next_to_restart(members, summary.leader) is None:
+        summary, members = observe(self._services.members.get_views(key))
+        if pick_next_to_restart(members, summary.leader) is None:
             return
         # Polled statuses may be seconds old, and this decision needs current ones.
         summary, members = observe(await self._services.members.refresh(key))
-        member = next_to_restart(members, summary.leader)
+        member = pick_next_to_restart(members, summary.leader)
         if member is None or self._restarted.get(key) == member.uid:
             return
         handed_over = ""
@@ -59,37 +64,37 @@ class Roller:
             self._restarted[key] = member.uid
             log.info("%s: %s is restarted with the new template", key, member.name)
             text = f"{member.name} is restarted with the new template{handed_over}"
-            await self._services.announce(
-                key, Announcement("Normal", "MemberRestarted", text), uid=cluster.metadata.uid
+            await self._services.post_event(
+                key, StatusEvent("Normal", "MemberRestarted", text), uid=cluster.metadata.uid
             )
 
     async def _transfer_leadership(
-        self, key: Key, cluster: RaftCluster, leader: Member, members: Sequence[Member]
+        self, key: Key, cluster: RaftCluster, leader: RolloutMember, members: Sequence[RolloutMember]
     ) -> str:
         """Transfers leadership to a member that needs no restart, and describes the result.
 
         If the transfer fails, the leader is restarted anyway, which costs an election.
         """
-        to = successor(members, leader, cluster.spec.leader_priority)
-        admin_url = self._services.members.admin_url(key, leader.name)
+        to = pick_successor(members, leader, cluster.spec.leader_priority)
+        admin_url = self._services.members.get_admin_url(key, leader.name)
         if to is None or admin_url is None:
             return ""
-        timeout_s = command_timeout_s(cluster.spec.election_timeout.ms / 1000)
+        timeout_s = compute_command_timeout_s(cluster.spec.election_timeout.ms / 1000)
         try:
-            token = self._keys.proof(key)
+            token = self._keys.compute_admin_token(key)
             new_leader = await transfer_leadership(self._services.http, admin_url, token, to.name, timeout_s)
         except (MemberRefused, MemberUnreachable) as error:
             log.info("%s: %s did not hand over: %s", key, leader.name, error)
             return f", though it did not hand over: {error}"
         return f", after {new_leader or to.name} has taken over"
 
-    def _template_was_seen(self, key: Key, wanted_hash: str) -> bool:
+    def _is_template_observed(self, key: Key, wanted_hash: str) -> bool:
         """Returns whether the StatefulSet's controller has seen the template.
 
         Until then it may create old pods.
         """
         stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
-        if stateful_set is None or config_hash_of(stateful_set) != wanted_hash:
+        if stateful_set is None or get_config_hash(stateful_set) != wanted_hash:
             return False
         observed_generation = (stateful_set.get("status") or {}).get("observedGeneration", 0)
         return bool(observed_generation >= stateful_set["metadata"].get("generation", 0))

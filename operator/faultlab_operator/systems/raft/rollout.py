@@ -19,30 +19,30 @@ from faultlab_operator.children.common import CONFIG_HASH
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.systems.raft.summary import summarise
 
-CLOSE: Final = 1000
+MAX_LAG_ENTRIES: Final = 1000
 """A member counts as caught up if its log is at most this many entries behind the leader's commit index.
 The heaviest load writes as many in some tenths of a second, and replication closes that gap by itself."""
 
 
 @dataclass(frozen=True, slots=True)
-class Member:
+class RolloutMember:
     """One desired member: its pod and its latest status."""
 
     name: str
     pod: Literal["missing", "going", "there"]
     uid: str = ""
     """The pod's uid; empty without a pod."""
-    made_at: str = ""
+    created_at: str = ""
     """When the pod was created, in RFC 3339; empty without a pod."""
     template: str = ""
     """The hash of the template from which the pod was created."""
     stale: bool = False
     """Whether the pod runs an outdated template."""
-    runs: bool = False
+    running: bool = False
     """Whether its container is running, ready or not."""
     ready: bool = False
     """The pod's Ready condition."""
-    trouble: str = ""
+    pod_error: str = ""
     """Why its container is waiting or the pod cannot be scheduled, as the pod's status says."""
     problem: str = ""
     """Why the member is not taking part in the cluster as it should; empty if it is."""
@@ -50,34 +50,34 @@ class Member:
 
 def observe_members(
     names: Sequence[str], pods: Sequence[Mapping[str, Any]], wanted_hash: str, views: Mapping[str, MemberView]
-) -> tuple[Member, ...]:
+) -> tuple[RolloutMember, ...]:
     """Returns the members with their problems. `pods` are all of the cluster's, terminating ones too."""
     by_name = {str(pod["metadata"]["name"]): pod for pod in pods}
     leader = summarise(views).leader
     leader_view = views.get(leader or "")
     return tuple(
-        _member(name, by_name.get(name), wanted_hash, views.get(name), leader_view) for name in names
+        _observe_member(name, by_name.get(name), wanted_hash, views.get(name), leader_view) for name in names
     )
 
 
-def next_to_restart(members: Sequence[Member], leader: str | None) -> Member | None:
+def pick_next_to_restart(members: Sequence[RolloutMember], leader: str | None) -> RolloutMember | None:
     """Returns the member to restart now; None while that is not safe or none is stale."""
     stale = [member for member in members if member.stale and member.pod == "there"]
     if not stale:
         return None
     if any(member.problem for member in members):
-        return _restart_despite_problems(members, stale, leader)
+        return _pick_despite_problems(members, stale, leader)
     followers = [member for member in stale if member.name != leader]
     return (followers or stale)[-1]
 
 
-def _restart_despite_problems(
-    members: Sequence[Member], stale: Sequence[Member], leader: str | None
-) -> Member | None:
+def _pick_despite_problems(
+    members: Sequence[RolloutMember], stale: Sequence[RolloutMember], leader: str | None
+) -> RolloutMember | None:
     """Returns a stale member that serves nobody, so that restarting it costs nothing; or None."""
     if not any(member.ready for member in members):
         return stale[-1]
-    if not_running := [member for member in stale if not member.runs]:
+    if not_running := [member for member in stale if not member.running]:
         return not_running[-1]
     broken, *also_broken = (member for member in members if member.problem)
     if also_broken or broken not in stale or broken.ready or broken.name == leader:
@@ -88,7 +88,9 @@ def _restart_despite_problems(
     return broken
 
 
-def successor(members: Sequence[Member], leader: Member, priorities: Mapping[str, int]) -> Member | None:
+def pick_successor(
+    members: Sequence[RolloutMember], leader: RolloutMember, priorities: Mapping[str, int]
+) -> RolloutMember | None:
     """Picks the leader's successor: the healthy, updated member with the highest priority. Returns None if
     there is none, as when the leader is not the last to restart."""
     candidates = [
@@ -97,13 +99,13 @@ def successor(members: Sequence[Member], leader: Member, priorities: Mapping[str
     return max(candidates, key=lambda member: priorities.get(member.name, 0), default=None)
 
 
-def awaited(members: Sequence[Member]) -> Member | None:
+def find_awaited_member(members: Sequence[RolloutMember]) -> RolloutMember | None:
     """Returns the member that a rollout waits for, preferring a failing one to a slow one."""
     unhealthy = [member for member in members if member.problem]
-    return next((member for member in unhealthy if member.trouble), unhealthy[0] if unhealthy else None)
+    return next((member for member in unhealthy if member.pod_error), unhealthy[0] if unhealthy else None)
 
 
-def pod_trouble(pod: Mapping[str, Any]) -> str:
+def describe_pod_error(pod: Mapping[str, Any]) -> str:
     """Returns why the pod's container is waiting, or why it cannot be scheduled; empty if neither."""
     status = pod.get("status") or {}
     for container in status.get("containerStatuses") or ():
@@ -118,7 +120,7 @@ def pod_trouble(pod: Mapping[str, Any]) -> str:
     return ""
 
 
-def pod_is_ready(pod: Mapping[str, Any]) -> bool:
+def is_pod_ready(pod: Mapping[str, Any]) -> bool:
     """Returns whether the pod's Ready condition is True."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
     return any(
@@ -126,42 +128,46 @@ def pod_is_ready(pod: Mapping[str, Any]) -> bool:
     )
 
 
-def _member(
+def _observe_member(
     name: str,
     pod: Mapping[str, Any] | None,
     wanted_hash: str,
     view: MemberView | None,
-    led_by: MemberView | None,
-) -> Member:
+    leader_view: MemberView | None,
+) -> RolloutMember:
     if pod is None:
-        return Member(name, "missing", problem="its pod does not exist yet")
+        return RolloutMember(name, "missing", problem="its pod does not exist yet")
     metadata = pod["metadata"]
     template = str((metadata.get("annotations") or {}).get(CONFIG_HASH))
     terminating = is_terminating(pod)
-    ready, pod_error = pod_is_ready(pod), pod_trouble(pod)
-    return Member(
+    ready, pod_error = is_pod_ready(pod), describe_pod_error(pod)
+    return RolloutMember(
         name,
         "going" if terminating else "there",
         uid=str(metadata.get("uid") or ""),
-        made_at=str(metadata.get("creationTimestamp") or ""),
+        created_at=str(metadata.get("creationTimestamp") or ""),
         template=template,
         stale=template != wanted_hash,
-        runs=_is_running(pod),
+        running=_is_running(pod),
         ready=ready and not terminating,
-        trouble=pod_error,
-        problem="its pod is terminating" if terminating else pod_error or _problem(name, view, led_by, ready),
+        pod_error=pod_error,
+        problem="its pod is terminating"
+        if terminating
+        else pod_error or _describe_member_problem(name, view, leader_view, ready),
     )
 
 
-def _problem(name: str, view: MemberView | None, led_by: MemberView | None, pod_ready: bool) -> str:
+def _describe_member_problem(
+    name: str, view: MemberView | None, leader_view: MemberView | None, pod_ready: bool
+) -> str:
     """Returns why a member with a pod is not taking part in the cluster as it should; "" if it is."""
     if view is None or not view.reachable or view.status is None:
         return "it does not answer"
     if not view.status.ready:
         return "it knows no leader"
-    if led_by is None or not isinstance(led_by.status, RaftStatus):
+    if leader_view is None or not isinstance(leader_view.status, RaftStatus):
         return "no member leads"
-    leader, status = led_by.status, view.status
+    leader, status = leader_view.status, view.status
     if (status.term, status.leader) != (leader.term, leader.member):
         return f"it does not follow {leader.member} in term {leader.term} yet"
     if name != leader.member:
@@ -169,7 +175,7 @@ def _problem(name: str, view: MemberView | None, led_by: MemberView | None, pod_
         if progress is None or progress.state != "replicate":
             return f"{leader.member} does not replicate to it yet"
         behind = leader.commit_index - progress.match_index
-        if behind > CLOSE:
+        if behind > MAX_LAG_ENTRIES:
             return f"it has to catch up with {behind} entries"
         if progress.learner:
             return "it has no vote yet"

@@ -5,22 +5,26 @@ from datetime import datetime
 from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus
-from faultlab_operator.children.status_types import Announcement, ConditionValue
+from faultlab_operator.children.status_types import ConditionValue, StatusEvent
 from faultlab_operator.core.clock import parse_rfc3339
-from faultlab_operator.kube.conditions import condition_is, set_condition
+from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition
-from faultlab_operator.systems.raft.children import raft_selector
-from faultlab_operator.systems.raft.membership.configuration import as_status, ids, names
+from faultlab_operator.systems.raft.children import build_raft_selector
+from faultlab_operator.systems.raft.membership.configuration import (
+    get_names,
+    map_names_to_ids,
+    to_status_configuration,
+)
 from faultlab_operator.systems.raft.membership.plan import INITIALIZED
 from faultlab_operator.systems.raft.membership.words import (
     BLOCKED,
     SETTLED,
     MembershipResult,
-    membership_condition,
+    compute_membership_condition,
 )
 from faultlab_operator.systems.raft.resource import MemberStatus, RaftCluster, RaftClusterStatus
-from faultlab_operator.systems.raft.rollout import Member, awaited
-from faultlab_operator.systems.raft.summary import Summary
+from faultlab_operator.systems.raft.rollout import RolloutMember, find_awaited_member
+from faultlab_operator.systems.raft.summary import ClusterSummary
 
 STUCK_AFTER_S: Final = 60.0
 """A rollout counts as stuck when a pod has run this long without becoming Ready, even with no known cause."""
@@ -30,44 +34,46 @@ ROLLING: Final = "RollingOut"
 STUCK: Final = "RolloutStuck"
 
 
-def cluster_status(
+def build_cluster_status(
     cluster: RaftCluster,
-    summary: Summary,
-    members: Sequence[Member],
+    summary: ClusterSummary,
+    members: Sequence[RolloutMember],
     outcome: MembershipResult,
     *,
     now: datetime,
 ) -> RaftClusterStatus:
     """Returns the cluster's whole status, with all of its conditions."""
-    selector = ",".join(f"{label}={value}" for label, value in sorted(raft_selector(cluster).items()))
-    rolled_out = _rolled_out(members, _condition(cluster.status.conditions, "RolledOut"), now)
-    settled = membership_condition(cluster, outcome)
-    serving = _serve(summary, members)
+    selector = ",".join(f"{label}={value}" for label, value in sorted(build_raft_selector(cluster).items()))
+    rolled_out = _compute_rolled_out_condition(
+        members, _find_condition(cluster.status.conditions, "RolledOut"), now
+    )
+    settled = compute_membership_condition(cluster, outcome)
+    serving = _compute_serving_condition(summary, members)
     reported = {
         "Ready": serving if settled[0] or not serving[0] else settled,
-        "Available": _available(summary, outcome.configuration),
-        "Progressing": _progressing(members, rolled_out, settled),
+        "Available": _compute_available_condition(summary, outcome.configuration),
+        "Progressing": _compute_progressing_condition(members, rolled_out, settled),
         "RolledOut": rolled_out,
         SETTLED: settled,
-        INITIALIZED: _initialized(cluster, serving),
+        INITIALIZED: _compute_initialized_condition(cluster, serving),
     }
     conditions = cluster.status.conditions
     for kind, (status, reason, message) in reported.items():
         conditions = set_condition(
             conditions, kind, status, reason, message, generation=cluster.metadata.generation, now=now
         )
-    configuration = as_status(outcome.configuration)
+    configuration = to_status_configuration(outcome.configuration)
     return RaftClusterStatus(
         observed_generation=cluster.metadata.generation,
         conditions=conditions,
         replicas=sum(member.pod == "there" for member in members),
         ready_replicas=summary.ready,
-        updated_replicas=_updated(members),
+        updated_replicas=_count_updated(members),
         ready_members=f"{summary.ready}/{cluster.spec.replicas}",
         selector=selector,
         leader=summary.leader,
         term=summary.term,
-        members=[_with_part(member, outcome.configuration) for member in summary.members],
+        members=[_add_membership_state(member, outcome.configuration) for member in summary.members],
         initial_replicas=cluster.status.initial_replicas,
         configuration=configuration,
         voters=None if configuration is None else len(configuration.voters),
@@ -75,43 +81,43 @@ def cluster_status(
     )
 
 
-def _with_part(member: MemberStatus, configuration: ConfigurationStatus | None) -> MemberStatus:
+def _add_membership_state(member: MemberStatus, configuration: ConfigurationStatus | None) -> MemberStatus:
     """Adds the member's id, and whether it is a voter, joining or leaving, to its status."""
     if configuration is None:
         return member
     state = "none"
     for group, group_state in (("outgoing", "leaving"), ("learners", "joining"), ("voters", "voter")):
-        if member.name in names(getattr(configuration, group)):
+        if member.name in get_names(getattr(configuration, group)):
             state = group_state
-    return member.model_copy(update={"id": ids(configuration).get(member.name), "part": state})
+    return member.model_copy(update={"id": map_names_to_ids(configuration).get(member.name), "part": state})
 
 
 def is_rolled_out(status: RaftClusterStatus) -> bool:
     """Returns whether the status says that every member runs the current template."""
-    reported = _condition(status.conditions, "RolledOut")
+    reported = _find_condition(status.conditions, "RolledOut")
     return reported is not None and reported.status == "True"
 
 
-def rollout_event(before: RaftClusterStatus, after: RaftClusterStatus) -> Announcement | None:
+def derive_rollout_event(before: RaftClusterStatus, after: RaftClusterStatus) -> StatusEvent | None:
     """Returns an Event if a rollout began, stalled or finished. A first start is no rollout."""
-    old, new = (_condition(status.conditions, "RolledOut") for status in (before, after))
+    old, new = (_find_condition(status.conditions, "RolledOut") for status in (before, after))
     if old is None or new is None or (old.status, old.reason) == (new.status, new.reason):
         return None
     if new.reason == STUCK:
-        return Announcement("Warning", STUCK, new.message)
+        return StatusEvent("Warning", STUCK, new.message)
     if new.status == "True" and old.reason in (ROLLING, STUCK):
-        return Announcement("Normal", "RolledOut", new.message)
+        return StatusEvent("Normal", "RolledOut", new.message)
     if new.reason == ROLLING and old.status == "True":
-        return Announcement("Normal", "RolloutStarted", new.message)
+        return StatusEvent("Normal", "RolloutStarted", new.message)
     return None
 
 
-def _serve(summary: Summary, members: Sequence[Member]) -> ConditionValue:
+def _compute_serving_condition(summary: ClusterSummary, members: Sequence[RolloutMember]) -> ConditionValue:
     """Returns a condition that is true if all members are ready and follow one leader."""
     led = f"{summary.leader} leads term {summary.term}"
     if summary.ready < len(members):
         not_ready = [member.name for member in summary.members if not member.ready]
-        pod_errors = [f"; {member.name}: {member.trouble}" for member in members if member.trouble]
+        pod_errors = [f"; {member.name}: {member.pod_error}" for member in members if member.pod_error]
         return False, "MembersNotReady", f"not ready: {', '.join(not_ready)}{''.join(pod_errors[:1])}"
     if summary.leader is None:
         return False, "NoLeader", "all members are ready, but none leads"
@@ -123,15 +129,17 @@ def _serve(summary: Summary, members: Sequence[Member]) -> ConditionValue:
     return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready; {led}"
 
 
-def _initialized(cluster: RaftCluster, serve: ConditionValue) -> ConditionValue:
+def _compute_initialized_condition(cluster: RaftCluster, serving: ConditionValue) -> ConditionValue:
     """Computes `Initialized`, which stays true: once all members have served, an empty volume means data
     loss."""
-    if condition_is(cluster.status.conditions, INITIALIZED) or serve[0]:
+    if has_condition(cluster.status.conditions, INITIALIZED) or serving[0]:
         return True, "AllMembersServed", "all members have been ready: one that lost its data is replaced"
     return False, "Starting", "not all members have been ready yet"
 
 
-def _available(summary: Summary, configuration: ConfigurationStatus | None) -> ConditionValue:
+def _compute_available_condition(
+    summary: ClusterSummary, configuration: ConfigurationStatus | None
+) -> ConditionValue:
     if summary.has_majority(configuration):
         return (
             True,
@@ -141,7 +149,9 @@ def _available(summary: Summary, configuration: ConfigurationStatus | None) -> C
     return False, "NoMajority", "no leader has a majority of ready members: writes cannot succeed"
 
 
-def _rolled_out(members: Sequence[Member], before: Condition | None, now: datetime) -> ConditionValue:
+def _compute_rolled_out_condition(
+    members: Sequence[RolloutMember], before: Condition | None, now: datetime
+) -> ConditionValue:
     """Returns the condition RolledOut, which becomes true once all members are healthy on the current
     template.
 
@@ -151,51 +161,51 @@ def _rolled_out(members: Sequence[Member], before: Condition | None, now: dateti
     was_rolled_out = before is not None and before.status == "True"
     if not stale and (was_rolled_out or not any(member.problem for member in members)):
         return True, "AllMembersUpdated", f"all {len(members)} members run the current template"
-    awaited_member = awaited(members)
+    awaited_member = find_awaited_member(members)
     waiting = (
         f"; waiting for {awaited_member.name}: {awaited_member.problem}" if awaited_member is not None else ""
     )
     rolling = stale or (before is not None and before.reason in (ROLLING, STUCK))
     if not rolling:
-        return False, CREATING, f"{_pods(members)} of {len(members)} member pods exist{waiting}"
-    text = f"{_updated(members)} of {len(members)} members run the new template{waiting}"
-    if awaited_member is not None and _holds_up(awaited_member, now):
+        return False, CREATING, f"{_count_pods(members)} of {len(members)} member pods exist{waiting}"
+    text = f"{_count_updated(members)} of {len(members)} members run the new template{waiting}"
+    if awaited_member is not None and _is_stuck(awaited_member, now):
         advice = "no other member is restarted until it recovers, or until the spec is corrected"
         return False, STUCK, f"{text}; {advice}"
     return False, ROLLING, text
 
 
-def _progressing(
-    members: Sequence[Member], rolled_out: ConditionValue, settled: ConditionValue
+def _compute_progressing_condition(
+    members: Sequence[RolloutMember], rolled_out: ConditionValue, settled: ConditionValue
 ) -> ConditionValue:
     done, reason, message = rolled_out
     if not done:
         return reason != STUCK, reason, message
     if not settled[0]:
         return settled[1] != BLOCKED, settled[1], settled[2]
-    if _pods(members) < len(members):
-        return True, CREATING, f"{_pods(members)} of {len(members)} member pods exist"
+    if _count_pods(members) < len(members):
+        return True, CREATING, f"{_count_pods(members)} of {len(members)} member pods exist"
     return False, "Complete", "all member pods exist with the current settings"
 
 
-def _holds_up(member: Member, now: datetime) -> bool:
+def _is_stuck(member: RolloutMember, now: datetime) -> bool:
     """Returns whether the member's pod cannot start, or has run the new template for long without being
     Ready.
     """
-    if member.trouble:
+    if member.pod_error:
         return True
-    if member.pod != "there" or member.stale or member.ready or not member.made_at:
+    if member.pod != "there" or member.stale or member.ready or not member.created_at:
         return False
-    return (now - parse_rfc3339(member.made_at)).total_seconds() > STUCK_AFTER_S
+    return (now - parse_rfc3339(member.created_at)).total_seconds() > STUCK_AFTER_S
 
 
-def _pods(members: Sequence[Member]) -> int:
+def _count_pods(members: Sequence[RolloutMember]) -> int:
     return sum(member.pod == "there" for member in members)
 
 
-def _updated(members: Sequence[Member]) -> int:
-    return sum(member.pod == "there" and member.runs and not member.stale for member in members)
+def _count_updated(members: Sequence[RolloutMember]) -> int:
+    return sum(member.pod == "there" and member.running and not member.stale for member in members)
 
 
-def _condition(conditions: Sequence[Condition], kind: str) -> Condition | None:
+def _find_condition(conditions: Sequence[Condition], kind: str) -> Condition | None:
     return next((condition for condition in conditions if condition.type == kind), None)

@@ -5,11 +5,11 @@ from typing import NamedTuple
 
 from faultlab.contract.member import ConfigurationStatus
 from faultlab.contract.run import MemberView, find_leader
-from faultlab_operator.systems.raft.membership.configuration import answering, names
+from faultlab_operator.systems.raft.membership.configuration import get_names, select_reachable_statuses
 from faultlab_operator.systems.raft.resource import MemberStatus
 
 
-class Summary(NamedTuple):
+class ClusterSummary(NamedTuple):
     """The combined status of all members."""
 
     members: tuple[MemberStatus, ...]
@@ -36,20 +36,22 @@ class Summary(NamedTuple):
         }
         groups = [{member.name for member in self.members}]
         if configuration is not None:
-            groups = [names(group) for group in (configuration.voters, configuration.outgoing) if group]
+            groups = [get_names(group) for group in (configuration.voters, configuration.outgoing) if group]
         return self.leader is not None and all(len(group & following) * 2 > len(group) for group in groups)
 
 
-def summarise(views: Mapping[str, MemberView]) -> Summary:
+def summarise(views: Mapping[str, MemberView]) -> ClusterSummary:
     """Summarises the members' latest statuses, ignoring those of unreachable members."""
-    terms = {status.member: status.term for status in answering(views)}
+    terms = {status.member: status.term for status in select_reachable_statuses(views)}
     leader = find_leader(views)
     term = terms[leader] if leader is not None else max(terms.values(), default=None)
-    members = tuple(_member(name, view) for name, view in sorted(views.items(), key=_by_index))
+    members = tuple(
+        _build_member_entry(name, view) for name, view in sorted(views.items(), key=_index_sort_key)
+    )
     agreed = bool(members) and all(
         member.ready and member.term == term and member.leader == leader for member in members
     )
-    return Summary(
+    return ClusterSummary(
         members=members,
         ready=sum(member.ready for member in members),
         leader=leader,
@@ -58,12 +60,12 @@ def summarise(views: Mapping[str, MemberView]) -> Summary:
     )
 
 
-def _by_index(item: tuple[str, MemberView]) -> tuple[int, str]:
-    name = item[0]
+def _index_sort_key(name_and_view: tuple[str, MemberView]) -> tuple[int, str]:
+    name = name_and_view[0]
     return len(name), name
 
 
-def _member(name: str, view: MemberView) -> MemberStatus:
+def _build_member_entry(name: str, view: MemberView) -> MemberStatus:
     status = view.status
     if not view.reachable or status is None:
         return MemberStatus(name=name, reachable=view.reachable)

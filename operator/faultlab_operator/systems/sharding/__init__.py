@@ -6,28 +6,33 @@ from typing import TYPE_CHECKING, Any, Final
 from faultlab.contract.facts.sharding import GroupLed
 from faultlab_operator.systems.checks import Check, Invariant, Measure
 from faultlab_operator.systems.contract import Checks, Clients, Display, System, SystemReconciler, Topology
-from faultlab_operator.systems.sharding.account import account
-from faultlab_operator.systems.sharding.checks import single_owner
-from faultlab_operator.systems.sharding.heat import balance
-from faultlab_operator.systems.sharding.moved_keys import keys_moved
-from faultlab_operator.systems.sharding.rejections import refused
+from faultlab_operator.systems.sharding.account import build_report_section
+from faultlab_operator.systems.sharding.checks import check_single_owner
+from faultlab_operator.systems.sharding.heat import measure_balance
+from faultlab_operator.systems.sharding.moved_keys import measure_keys_moved
+from faultlab_operator.systems.sharding.rejections import measure_refused_share
 from faultlab_operator.systems.sharding.resource import ShardedStore
-from faultlab_operator.systems.sharding.settings import list_node_addresses, node_names, nodes_in, weak_reads
-from faultlab_operator.systems.sharding.view import DRAWING, spread, spread_seen
+from faultlab_operator.systems.sharding.settings import (
+    find_weak_reads_setting,
+    get_node_count,
+    list_node_addresses,
+    list_node_names,
+)
+from faultlab_operator.systems.sharding.view import DRAWING, build_live_views, build_replay_view
 
 if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
 
-def _reconciler(services: "Services") -> SystemReconciler:
+def _create_reconciler(services: "Services") -> SystemReconciler:
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.sharding.reconciler import ShardedStoreReconciler
 
     return ShardedStoreReconciler(services)
 
 
-def _members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
-    return node_names(manifest["metadata"]["name"], nodes_in(manifest))
+def _get_members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
+    return list_node_names(manifest["metadata"]["name"], get_node_count(manifest))
 
 
 CHECKS: Final = (
@@ -37,7 +42,7 @@ CHECKS: Final = (
         held="no key belonged to two groups of nodes at once",
         violated="a key belonged to two groups of nodes at once",
         anomaly="placeOwnedTwice",
-        by=Invariant(single_owner, idle="no shard was moved, so ownership never changed"),
+        by=Invariant(check_single_owner, idle="no shard was moved, so ownership never changed"),
     ),
     Check(
         name="balanced",
@@ -46,7 +51,7 @@ CHECKS: Final = (
         measures="the busiest node's load in the last seconds, divided by the mean",
         held="the load was spread evenly in the end",
         violated="one node had far more to do than the others",
-        by=Measure(balance, is_timed=True),
+        by=Measure(measure_balance, is_timed=True),
     ),
     Check(
         name="refused",
@@ -55,7 +60,7 @@ CHECKS: Final = (
         measures="the share of operations that were refused in the last seconds",
         held="there was enough capacity",
         violated="requests were refused for lack of capacity",
-        by=Measure(refused, is_timed=True),
+        by=Measure(measure_refused_share, is_timed=True),
     ),
     Check(
         name="keysMoved",
@@ -64,15 +69,15 @@ CHECKS: Final = (
         measures="the share of keys that moved to another node",
         held="few keys moved",
         violated="too many keys moved",
-        by=Measure(keys_moved),
+        by=Measure(measure_keys_moved),
     ),
 )
 
 SYSTEM: Final = System(
     resource=ShardedStore,
-    reconciler=_reconciler,
+    reconciler=_create_reconciler,
     topology=Topology(
-        members=_members,
+        members=_get_members,
         # Each shard has a majority of its own.
         voters=lambda _names, _spec: (),
         # The directory has three members, however many a shard has.
@@ -81,11 +86,11 @@ SYSTEM: Final = System(
         shard_events=GroupLed.EVENTS,
     ),
     clients=Clients(endpoints=list_node_addresses, speaks=lambda _: "sharded"),
-    checks=Checks(CHECKS, weak_reads=weak_reads),
+    checks=Checks(CHECKS, weak_reads=find_weak_reads_setting),
     display=Display(
-        account=account,
-        live_views=spread,
-        replay_view=spread_seen,
+        account=build_report_section,
+        live_views=build_live_views,
+        replay_view=build_replay_view,
         leader_title="directory leader",
         drawing=DRAWING,
     ),

@@ -22,28 +22,28 @@ from faultlab_operator.systems.damage import counted_damage
 END: Final = b"\xff" * 4096
 """A token that sorts after every key's."""
 
-STALE: Final = 3
+MAX_STALE_SNAPSHOTS: Final = 3
 """A dead node stays in this many load snapshots at most, which come once a second."""
 
 
-class _Report(NamedTuple):
+class _HandoverReport(NamedTuple):
     """One `Took` or `Gave` event."""
 
     event: RunEvent
     handover: Handover
-    led: RunEvent | None
+    leader_event: RunEvent | None
     """The event with which the reporting node became the group's leader; None if that was long before."""
 
     @property
     def took(self) -> bool:
         return self.event.type == "Took"
 
-    def surely_before(self, other: "_Report") -> bool:
+    def is_surely_before(self, other: "_HandoverReport") -> bool:
         """Returns whether the other handover certainly happened after this one was reported.
 
         A handover may predate its reporter's leadership, unless the reporter is the group's first leader.
         """
-        led = other.led
+        led = other.leader_event
         is_new = led is None or led.term == 1 or not _is_before(self.event, led)
         return is_new and _is_before(self.event, other.event)
 
@@ -51,52 +51,58 @@ class _Report(NamedTuple):
 class _Tenure(NamedTuple):
     """The first and last report that show one group owning a range. They may be the same report."""
 
-    first: _Report
-    last: _Report
+    first: _HandoverReport
+    last: _HandoverReport
 
 
-class _Lives:
+class _Liveness:
     """Tracks which node led each group, and when it last reported."""
 
     def __init__(self, events: Sequence[RunEvent]) -> None:
         self._last_event_at = {event.incarnation: event.wall_time for event in events}
-        self._latest_life = {event.subject: event.incarnation for event in events}
+        self._latest_incarnation = {event.subject: event.incarnation for event in events}
         self._sampled: dict[str, list[str]] = {}
         """The times of the load snapshots in which each node appeared."""
         for event, snapshot in with_facts(events, LoadSample):
             for node in snapshot.nodes:
                 self._sampled.setdefault(node, []).append(event.wall_time)
-        self._begun = {event.index: event.wall_time for event in events if event.type == "MoveBegun"}
-        self._led: dict[int, list[RunEvent]] = {}
+        self._move_begun_at = {event.index: event.wall_time for event in events if event.type == "MoveBegun"}
+        self._elections_by_group: dict[int, list[RunEvent]] = {}
         for event, led in with_facts(events, GroupLed):
-            self._led.setdefault(led.group, []).append(event)
+            self._elections_by_group.setdefault(led.group, []).append(event)
 
-    def would_have_reported(self, group: int, taken: _Report) -> bool:
+    def would_have_reported(self, group: int, taken: _HandoverReport) -> bool:
         """Returns whether the group's `Gave` would have been recorded if it had happened.
 
         That is so if one node led the group from before the move until after the ranges were taken.
         """
         at = taken.event.wall_time
-        led = [event for event in self._led.get(group, ()) if event.wall_time < at]
-        begun = self._begun.get(taken.handover.move)
+        led = [event for event in self._elections_by_group.get(group, ()) if event.wall_time < at]
+        begun = self._move_begun_at.get(taken.handover.move)
         if begun is None or not led:
             return False
         leader = max(led, key=lambda event: event.wall_time)
-        return leader.wall_time < begun and self._lived_on(leader, at)
+        return leader.wall_time < begun and self._was_alive_after(leader, at)
 
-    def _lived_on(self, leader: RunEvent, at: str) -> bool:
+    def _was_alive_after(self, leader: RunEvent, at: str) -> bool:
         if self._last_event_at[leader.incarnation] > at:
             return True
         later = sum(sampled_at > at for sampled_at in self._sampled.get(str(leader.subject), ()))
-        return later > STALE and self._latest_life[leader.subject] == leader.incarnation
+        return later > MAX_STALE_SNAPSHOTS and self._latest_incarnation[leader.subject] == leader.incarnation
 
 
-def single_owner(events: Sequence[RunEvent]) -> CheckOutcome:
+def check_single_owner(events: Sequence[RunEvent]) -> CheckOutcome:
     """Reports a violation if two groups owned one key range at the same time."""
-    reports, liveness = _handovers(events), _Lives(events)
-    for range_reports in _by_place(reports):
-        contradiction = next((pair for pair in combinations(range_reports, 2) if _at_odds(*pair)), None)
-        offending = contradiction or _overlap(range_reports) or _never_given(range_reports, liveness)
+    reports, liveness = _collect_handovers(events), _Liveness(events)
+    for range_reports in _group_by_range(reports):
+        contradiction = next(
+            (pair for pair in combinations(range_reports, 2) if _are_contradictory(*pair)), None
+        )
+        offending = (
+            contradiction
+            or _find_overlap(range_reports)
+            or _find_taken_without_giving(range_reports, liveness)
+        )
         if offending is not None:
             proof, clause = (
                 [report.event for report in offending],
@@ -104,14 +110,14 @@ def single_owner(events: Sequence[RunEvent]) -> CheckOutcome:
             )
             onset_ns = max(event.time_ns or 0 for event in proof)
             damage = counted_damage(1, clause, clause, [onset_ns], at_least=True)
-            return CheckOutcome(len(reports), Violation(_describe(*offending), proof, damage))
+            return CheckOutcome(len(reports), Violation(_describe_violation(*offending), proof, damage))
     return CheckOutcome(len(reports))
 
 
-def _handovers(events: Sequence[RunEvent]) -> list[_Report]:
+def _collect_handovers(events: Sequence[RunEvent]) -> list[_HandoverReport]:
     """Returns the handovers in time order, without duplicates."""
     leads: dict[tuple[str | None, int], RunEvent] = {}
-    reports: dict[tuple[Any, ...], _Report] = {}
+    reports: dict[tuple[Any, ...], _HandoverReport] = {}
     for event in events:
         if election := facts_of(event, GroupLed):
             leads[event.subject, election.group] = event
@@ -119,7 +125,7 @@ def _handovers(events: Sequence[RunEvent]) -> list[_Report]:
             led = leads.get((event.subject, handover.group))
             identity = event.type, handover.move, handover.group, handover.places
             if identity not in reports or event.wall_time < reports[identity].event.wall_time:
-                reports[identity] = _Report(event, handover, led)
+                reports[identity] = _HandoverReport(event, handover, led)
     return sorted(reports.values(), key=lambda report: report.event.wall_time)
 
 
@@ -128,7 +134,7 @@ def _is_before(first: RunEvent, second: RunEvent) -> bool:
     return first.id < second.id and first.wall_time < second.wall_time
 
 
-def _by_place(reports: Sequence[_Report]) -> Iterator[list[_Report]]:
+def _group_by_range(reports: Sequence[_HandoverReport]) -> Iterator[list[_HandoverReport]]:
     """Yields the reports about each key range, once for all ranges with the same reports."""
     ranges_by_report = [_decode_ranges(report.handover) for report in reports]
     border_set: set[bytes] = set()
@@ -151,28 +157,30 @@ def _decode_ranges(handover: Handover) -> list[tuple[bytes, bytes]]:
     ]
 
 
-def _at_odds(first: _Report, second: _Report) -> bool:
+def _are_contradictory(first: _HandoverReport, second: _HandoverReport) -> bool:
     """Returns whether two groups both took the same move's range, or one took it before the other gave it."""
     if first.handover.move != second.handover.move or first.handover.group == second.handover.group:
         return False
     if first.took and second.took:
         return True
     took, gave = (first, second) if first.took else (second, first)
-    return took.took and not gave.took and took.surely_before(gave)
+    return took.took and not gave.took and took.is_surely_before(gave)
 
 
-def _overlap(reports: Sequence[_Report]) -> tuple[_Report, _Report] | None:
+def _find_overlap(reports: Sequence[_HandoverReport]) -> tuple[_HandoverReport, _HandoverReport] | None:
     """Returns the first reports of two groups whose tenures overlap, or None."""
-    tenures = _tenures(reports)
+    tenures = _derive_tenures(reports)
     for tenure, other in combinations(tenures, 2):
         if tenure.first.handover.group != other.first.handover.group and (
-            tenure.first.surely_before(other.last) and other.first.surely_before(tenure.last)
+            tenure.first.is_surely_before(other.last) and other.first.is_surely_before(tenure.last)
         ):
             return tenure.first, other.first
     return None
 
 
-def _never_given(reports: Sequence[_Report], lives: _Lives) -> tuple[_Report, _Report] | None:
+def _find_taken_without_giving(
+    reports: Sequence[_HandoverReport], liveness: _Liveness
+) -> tuple[_HandoverReport, _HandoverReport] | None:
     """Returns two groups' `Took` reports if the second took a range that the first never gave."""
     gave = {(report.handover.move, report.handover.group) for report in reports if not report.took}
     for owner, taken in pairwise(report for report in reports if report.took):
@@ -180,14 +188,14 @@ def _never_given(reports: Sequence[_Report], lives: _Lives) -> tuple[_Report, _R
         if (
             group != taken.handover.group
             and (move, group) not in gave
-            and lives.would_have_reported(group, taken)
+            and liveness.would_have_reported(group, taken)
         ):
             return owner, taken
     return None
 
 
-def _tenures(reports: Sequence[_Report]) -> list[_Tenure]:
-    ended, under_way = list[_Tenure](), dict[int, _Report]()
+def _derive_tenures(reports: Sequence[_HandoverReport]) -> list[_Tenure]:
+    ended, under_way = list[_Tenure](), dict[int, _HandoverReport]()
     for report in reports:
         group = report.handover.group
         if report.took:
@@ -200,7 +208,7 @@ def _tenures(reports: Sequence[_Report]) -> list[_Tenure]:
     return [*ended, *(_Tenure(took, took) for took in under_way.values())]
 
 
-def _describe(first: _Report, second: _Report) -> str:
+def _describe_violation(first: _HandoverReport, second: _HandoverReport) -> str:
     groups = " and ".join(
         f"group {report.handover.group} (shard {report.handover.shard}, reported by {report.event.subject})"
         for report in (first, second)

@@ -9,13 +9,13 @@ from faultlab.course.facts.stores import load_facts, request_facts
 from faultlab.course.run import Value
 from faultlab_operator.systems.course import FinishedRun, Teaching
 
-_LAST_PICTURES: Final = 3
+_LAST_SNAPSHOTS: Final = 3
 """The load is judged by its last seconds, when a mitigation has taken effect."""
-_MOVED: Final = {"keys_moved": "keysMoved", "keys_moved_by_modulo": "keysMovedByModulo"}
+_FIGURE_BY_FACT: Final = {"keys_moved": "keysMoved", "keys_moved_by_modulo": "keysMovedByModulo"}
 
 
-def _facts(run: FinishedRun) -> dict[str, Value]:
-    load_end_ns = _load_end_ns(run)
+def _compute_facts(run: FinishedRun) -> dict[str, Value]:
+    load_end_ns = _find_load_end_ns(run)
     snapshots: list[LoadSample] = []
     directory_leaders: list[str | None] = []
     for event in run.events:
@@ -26,27 +26,27 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
                 snapshots.append(snapshot)
     # The final read is the lab's own, and also asks nodes that have left.
     requests = [operation for operation in run.operations if operation.start <= load_end_ns] or run.operations
-    facts = request_facts(requests) | load_facts(snapshots[-_LAST_PICTURES:])
+    facts = request_facts(requests) | load_facts(snapshots[-_LAST_SNAPSHOTS:])
     facts["directory_elections"] = sum(earlier != later for earlier, later in pairwise(directory_leaders))
-    for fact, figure in _MOVED.items():
-        if (share := run.figure(figure)) is not None:
+    for fact, figure in _FIGURE_BY_FACT.items():
+        if (share := run.get_figure(figure)) is not None:
             facts[fact] = round(100 * share, 1)
     return facts
 
 
-def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
+def _get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Returns a node's share of the load, as text, in the last second that had any load."""
-    until_ns = min(at_ns, _load_end_ns(run))
+    until_ns = min(at_ns, _find_load_end_ns(run))
     for event, snapshot in with_facts(reversed(run.events), LoadSample):
         if (event.time_ns or 0) <= until_ns and (total := sum(snapshot.nodes.values())):
             return f"{100 * snapshot.nodes.get(member, 0) / total:.0f} % of load"
     return ""
 
 
-def _load_end_ns(run: FinishedRun) -> int:
+def _find_load_end_ns(run: FinishedRun) -> int:
     """Returns the start of the last write. The final read follows it, and reads every key just once."""
     return max((operation.start for operation in run.operations if operation.is_write), default=0)
 
 
 # A node's role is the one that it has in the directory.
-TEACHING = Teaching(facts=_facts, caption=_caption, roles={"leader": "directory", "follower": ""})
+TEACHING = Teaching(facts=_compute_facts, caption=_get_caption, roles={"leader": "directory", "follower": ""})

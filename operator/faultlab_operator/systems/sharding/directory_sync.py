@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import MemberView, find_leader
 from faultlab.contract.sharding import ShardsStatus, StoreSettings
-from faultlab_operator.children.common import digest
+from faultlab_operator.children.common import compute_digest
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.status_types import ConditionValue
@@ -19,9 +19,9 @@ from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
 from faultlab_operator.systems.sharding.admin_commands import send_settings
-from faultlab_operator.systems.sharding.children import store_selector
+from faultlab_operator.systems.sharding.children import build_store_selector
 from faultlab_operator.systems.sharding.resource import ShardedStore
-from faultlab_operator.systems.sharding.settings import node_names, number_of, store_settings
+from faultlab_operator.systems.sharding.settings import build_store_settings, get_ordinal, list_node_names
 
 log = logging.getLogger(__name__)
 
@@ -41,13 +41,13 @@ class SyncResult(NamedTuple):
     pods: int
 
 
-def directing(views: Mapping[str, MemberView]) -> ShardsStatus | None:
+def find_directory_leader(views: Mapping[str, MemberView]) -> ShardsStatus | None:
     """Returns the status of the node that leads the directory, or None."""
     view = views.get(find_leader(views) or "")
     return view.status if view is not None and isinstance(view.status, ShardsStatus) else None
 
 
-class SettingsKeeper:
+class SettingsReconciler:
     """Sends a store's settings to its directory, and decides how many pods the store needs meanwhile."""
 
     def __init__(self, services: Services, keys: PeerKeys) -> None:
@@ -62,7 +62,7 @@ class SettingsKeeper:
         self._reached.pop(key, None)
         self._cleared.pop(key, None)
 
-    async def settle(self, key: Key, store: ShardedStore, pods_now: int | None) -> SyncResult:
+    async def reconcile(self, key: Key, store: ShardedStore, pods_now: int | None) -> SyncResult:
         """Sends the desired settings to the directory's leader, unless it confirmed them recently.
 
         Returns the Settled condition and the number of pods to run. `pods_now` is the StatefulSet's number of
@@ -72,7 +72,7 @@ class SettingsKeeper:
         if pods_now is None:
             return SyncResult((False, "Starting", "the nodes do not exist yet"), desired)
         settled = await self._sync(key, store)
-        known_nodes = 1 + max((number_of(node.name) for node in store.status.nodes), default=-1)
+        known_nodes = 1 + max((get_ordinal(node.name) for node in store.status.nodes), default=-1)
         pods = desired if settled[0] else max(desired, pods_now, known_nodes)
         grows = pods > pods_now
         clear = await self._clear_volumes(key, store, max(pods_now, known_nodes) if grows else pods)
@@ -86,36 +86,40 @@ class SettingsKeeper:
 
         Returns the Settled condition.
         """
-        views, desired = self._services.members.statuses(key), store.spec.nodes
-        leader = directing(views)
-        admin_url = None if leader is None else self._services.members.admin_url(key, leader.member)
+        views, desired = self._services.members.get_views(key), store.spec.nodes
+        leader = find_directory_leader(views)
+        admin_url = None if leader is None else self._services.members.get_admin_url(key, leader.member)
         if leader is None or admin_url is None:
             return False, "NoLeader", "the directory has no leader, so the settings cannot be applied"
         known = {node.name for node in leader.nodes}
         if not known:
             return False, "Starting", f"{leader.member} has not created the map yet"
-        names = node_names(key.name, desired)
-        first_absent = next((name for name in names if name not in known and not _answers(views, name)), None)
-        settings = store_settings(store, desired if first_absent is None else number_of(first_absent))
+        names = list_node_names(key.name, desired)
+        first_absent = next(
+            (name for name in names if name not in known and not _can_take_shards(views, name)), None
+        )
+        settings = build_store_settings(store, desired if first_absent is None else get_ordinal(first_absent))
         pending = await self._send(key, store, leader.member, admin_url, settings)
         if pending:
-            return False, _reason(leader, desired), pending
+            return False, _choose_reason(leader, desired), pending
         if first_absent is not None:
             return False, SCALING_UP, f"{first_absent} has to start before it gets shards"
         return True, "SettingsReached", f"the store has {desired} nodes, and its settings are applied"
 
     async def _send(
-        self, key: Key, store: ShardedStore, leader: str, base: str, settings: StoreSettings
+        self, key: Key, store: ShardedStore, leader: str, admin_url: str, settings: StoreSettings
     ) -> str:
         """Sends the settings unless recently confirmed. Returns what is pending; empty once they are
         applied."""
-        fingerprint, now = digest(store.metadata.uid, settings), self._services.clock.monotonic()
+        fingerprint, now = compute_digest(store.metadata.uid, settings), self._services.clock.monotonic()
         reached, at = self._reached.get(key, ("", 0.0))
         if reached == fingerprint and now - at < RESEND_S:
             return ""
         self._reached.pop(key, None)
         try:
-            reply = await send_settings(self._services.http, base, self._keys.proof(key), settings)
+            reply = await send_settings(
+                self._services.http, admin_url, self._keys.compute_admin_token(key), settings
+            )
         except (MemberRefused, MemberUnreachable) as error:
             if isinstance(error, MemberRefused) and error.status == _FORBIDDEN:
                 self._keys.expire(key)
@@ -128,15 +132,15 @@ class SettingsKeeper:
     async def _clear_volumes(self, key: Key, store: ShardedStore, count: int) -> bool:
         """Deletes the volumes of nodes beyond `count` once their pods are gone; returns whether none are
         left."""
-        kube, selector, marker = self._services.kube, store_selector(store), (store.metadata.uid, count)
+        kube, selector, marker = self._services.kube, build_store_selector(store), (store.metadata.uid, count)
         pods = self._services.cache.list("Pod", key.namespace, selector)
-        if any(number_of(pod["metadata"]["name"]) >= count for pod in pods):
+        if any(get_ordinal(pod["metadata"]["name"]) >= count for pod in pods):
             self._cleared.pop(key, None)
             return False
         if self._cleared.get(key) == marker:
             return True
         claims = await kube.list("PersistentVolumeClaim", key.namespace, selector)
-        leftovers = [claim for claim in claims if number_of(claim["metadata"]["name"]) >= count]
+        leftovers = [claim for claim in claims if get_ordinal(claim["metadata"]["name"]) >= count]
         for claim in leftovers:
             name, uid = claim["metadata"]["name"], claim["metadata"].get("uid")
             if not is_terminating(claim) and await kube.delete(claim["kind"], key.namespace, name, uid=uid):
@@ -147,7 +151,7 @@ class SettingsKeeper:
         return True
 
 
-def _reason(leader: ShardsStatus, desired: int) -> str:
+def _choose_reason(leader: ShardsStatus, desired: int) -> str:
     if any(node.leaving for node in leader.nodes) or len(leader.nodes) > desired:
         return SCALING_DOWN
     if any(not node.holds for node in leader.nodes) or len(leader.nodes) < desired:
@@ -155,7 +159,7 @@ def _reason(leader: ShardsStatus, desired: int) -> str:
     return CHANGING
 
 
-def _answers(views: Mapping[str, MemberView], name: str) -> bool:
+def _can_take_shards(views: Mapping[str, MemberView], name: str) -> bool:
     """Returns whether a new node can be given shards. A node that was removed must first be readmitted."""
     view = views.get(name)
     if view is None or not view.reachable:

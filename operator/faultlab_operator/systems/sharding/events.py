@@ -5,12 +5,12 @@ from collections.abc import Callable
 from typing import Final
 
 from faultlab.contract.member import MemberEvent
-from faultlab_operator.children.status_types import Announcement
+from faultlab_operator.children.status_types import StatusEvent
 from faultlab_operator.core import Key
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.services import Services
 
-WAITING: Final = 32
+MAX_QUEUED_EVENTS: Final = 32
 """The most events queued for one store; the oldest is dropped. The event recorder has its own limit."""
 
 PUBLISHED_EVENTS: Final = {
@@ -40,33 +40,31 @@ class StoreEventPublisher:
         self._services = services
         self._since = services.clock.now()
         self._watched: dict[Key, Callable[[], None]] = {}
-        self._waiting: dict[Key, deque[Announcement]] = {}
+        self._queues: dict[Key, deque[StatusEvent]] = {}
 
     def watch(self, key: Key) -> None:
         """Subscribes to the store's future events; safe to repeat."""
         if key not in self._watched:
-            self._waiting[key] = deque(maxlen=WAITING)
+            self._queues[key] = deque(maxlen=MAX_QUEUED_EVENTS)
             self._watched[key] = self._services.members.subscribe(
                 key, lambda event: self._on_event(key, event), replay=False
             )
 
     def forget(self, key: Key) -> None:
         unsubscribe = self._watched.pop(key, None)
-        self._waiting.pop(key, None)
+        self._queues.pop(key, None)
         if unsubscribe is not None:
             unsubscribe()
 
     async def post(self, key: Key, uid: str) -> None:
         """Posts the store's queued Events."""
-        queue = self._waiting.get(key)
+        queue = self._queues.get(key)
         while queue:
-            await self._services.announce(key, queue.popleft(), uid=uid)
+            await self._services.post_event(key, queue.popleft(), uid=uid)
 
     def _on_event(self, key: Key, event: MemberEvent) -> None:
         kind = PUBLISHED_EVENTS.get(event.type)
         if kind is None or parse_rfc3339(event.wall_time) < self._since:
             return
-        self._waiting[key].append(
-            Announcement(kind, event.type, event.message or event.detail or event.member)
-        )
+        self._queues[key].append(StatusEvent(kind, event.type, event.message or event.detail or event.member))
         self._services.wake(key, 0.0)

@@ -4,18 +4,18 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from faultlab_operator.common.formatting import format_count, format_duration, names, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.systems.contract import Sentence, SystemRun
-from faultlab_operator.systems.sharding.leaders import Leader, ShardHistory
+from faultlab_operator.systems.sharding.leaders import ShardHistory, ShardLeader
 
 
-class Failover(NamedTuple):
+class ShardFailover(NamedTuple):
     """One shard whose leader was hit or replaced during a fault."""
 
     shard: int
     fault: tuple[int, int]
-    old: Leader
-    new: Leader | None
+    old: ShardLeader
+    new: ShardLeader | None
     gap: tuple[int, int] | None
     """The longest time without a successful write to the shard that overlaps the wait for a new leader."""
 
@@ -24,27 +24,29 @@ class Failover(NamedTuple):
         return self.gap[1] - self.gap[0] if self.gap else 0
 
 
-def failovers(run: SystemRun) -> list[Failover]:
+def find_failovers(run: SystemRun) -> list[ShardFailover]:
     """Returns the failovers, ordered by fault and then by shard."""
     history = ShardHistory(run)
-    results: list[Failover] = []
+    results: list[ShardFailover] = []
     for (start_ns, end_ns), targets in zip(run.faults, run.targets, strict=False):
-        for shard in history.shards_at(start_ns):
+        for shard in history.list_shards(start_ns):
             old = history.leader(shard, start_ns)
             if old is None:
                 continue
-            new = history.successor(shard, old, start_ns, end_ns)
+            new = history.find_successor(shard, old, start_ns, end_ns)
             # A shard that moves away from a healthy node changes its leader too, but not through the fault.
             if old.node in targets or (new is not None and old.group and new.group == old.group):
                 until_ns = new.since_ns if new else end_ns
-                gap = _longest_gap(history, shard, start_ns, until_ns) if old.group else None
-                results.append(Failover(shard, (start_ns, end_ns), old, new, gap))
+                gap = _find_longest_write_gap(history, shard, start_ns, until_ns) if old.group else None
+                results.append(ShardFailover(shard, (start_ns, end_ns), old, new, gap))
     return results
 
 
-def _longest_gap(history: ShardHistory, shard: int, start_ns: int, end_ns: int) -> tuple[int, int] | None:
+def _find_longest_write_gap(
+    history: ShardHistory, shard: int, start_ns: int, end_ns: int
+) -> tuple[int, int] | None:
     """Returns the longest interval without an acknowledged write to the shard that overlaps the given one."""
-    writes = history.writes(shard, start_ns)
+    writes = history.list_write_times(shard, start_ns)
     if not writes:
         return None
     done: list[int] = []
@@ -57,14 +59,14 @@ def _longest_gap(history: ShardHistory, shard: int, start_ns: int, end_ns: int) 
     return max(gaps, key=lambda gap: gap[1] - gap[0], default=None)
 
 
-def sentences(found: Sequence[Failover]) -> Iterator[Sentence]:
+def narrate_failovers(shard_failovers: Sequence[ShardFailover]) -> Iterator[Sentence]:
     led: dict[tuple[int, str], list[str]] = {}
-    for failover in found:
+    for failover in shard_failovers:
         led.setdefault((failover.fault[0], failover.old.node), []).append(str(failover.shard))
     for (start_ns, node), shards in led.items():
-        shards_text = f"shard{'s' if len(shards) > 1 else ''} {names(shards)}"
+        shards_text = f"shard{'s' if len(shards) > 1 else ''} {join_names(shards)}"
         yield Sentence(start_ns, f"{node} led {shards_text} when the fault began.")
-    for failover in found:
+    for failover in shard_failovers:
         old, new = failover.old, failover.new
         if new is None:
             time_ns, text = failover.fault[1], f"nobody took over from {old.node} during the fault"
@@ -72,24 +74,24 @@ def sentences(found: Sequence[Failover]) -> Iterator[Sentence]:
             time_ns = new.since_ns
             moved = "" if new.group == old.group else ", when the shard moved"
             preposition = "at" if new.group else "by"
-            text = f"{new.node} took over from {old.node} {preposition} {seconds(time_ns)}{moved}"
+            text = f"{new.node} took over from {old.node} {preposition} {format_history_time(time_ns)}{moved}"
         if failover.gap is not None:
-            gap = f"for {format_duration(failover.gap_ns)}, until {seconds(failover.gap[1])}"
+            gap = f"for {format_duration(failover.gap_ns)}, until {format_history_time(failover.gap[1])}"
             text += f"; no write to it succeeded {gap}"
         yield Sentence(time_ns, f"Shard {failover.shard}: {text}.")
 
 
-def summary(found: Sequence[Failover]) -> str:
+def summarize_failovers(shard_failovers: Sequence[ShardFailover]) -> str:
     """Describes all failovers in one sentence. There must be at least one."""
     clauses: list[str] = []
-    completed = [failover for failover in found if failover.new]
-    incomplete = [failover for failover in found if not failover.new]
+    completed = [failover for failover in shard_failovers if failover.new]
+    incomplete = [failover for failover in shard_failovers if not failover.new]
     for successor, group in (("other nodes", completed), ("nobody", incomplete)):
         if group:
             shards = format_count(len({failover.shard for failover in group}), "shard")
-            old_leaders = names(sorted({failover.old.node for failover in group}))
+            old_leaders = join_names(sorted({failover.old.node for failover in group}))
             clauses.append(f"{successor} took over {shards} from {old_leaders}")
-    worst = max(found, key=lambda failover: failover.gap_ns)
+    worst = max(shard_failovers, key=lambda failover: failover.gap_ns)
     if worst.gap:
         clauses.append(
             f"while waiting for a new leader, shard {worst.shard} went longest without a successful write, "

@@ -38,14 +38,14 @@ ABOUT: Final = (
 )
 
 
-class Picture(NamedTuple):
+class TimedSnapshot(NamedTuple):
     """The load during the second before `at_ns`, a time on the history's clock."""
 
     at_ns: int
     load: LoadSample
 
 
-class Spread(NamedTuple):
+class LoadDistribution(NamedTuple):
     """The load over a few seconds, in operations a second."""
 
     nodes: Mapping[str, float]
@@ -60,7 +60,7 @@ class Spread(NamedTuple):
         return max(self.nodes.values()) * len(self.nodes) / total if total else None
 
 
-def under_load(run: SystemRun) -> SystemRun:
+def trim_to_load(run: SystemRun) -> SystemRun:
     """Returns the run without the events after the last write, since the final reads add load."""
     last = compute_totals(run.operations).last_write_ns
     if last is None:
@@ -69,7 +69,7 @@ def under_load(run: SystemRun) -> SystemRun:
     return run._replace(events=[event for event in run.events if (event.time_ns or 0) <= until_ns])
 
 
-def pictures(run: SystemRun) -> list[Picture]:
+def collect_snapshots(run: SystemRun) -> list[TimedSnapshot]:
     """Returns the load snapshots taken while the load ran, excluding the final reads."""
     if not run.operations:
         return []
@@ -78,36 +78,40 @@ def pictures(run: SystemRun) -> list[Picture]:
     if first is None or last is None:
         first, last = run.operations[0].start, run.operations[-1].start
     return [
-        Picture(event.time_ns, load)
+        TimedSnapshot(event.time_ns, load)
         for event, load in with_facts(run.events, LoadSample)
         if event.time_ns is not None and first + NS_PER_S <= event.time_ns <= last + NS_PER_S // 10
     ]
 
 
-def spread(seen: Sequence[Picture], until_ns: int | None = None, seconds: int = WINDOW_S) -> Spread | None:
+def average_load(
+    snapshots: Sequence[TimedSnapshot], until_ns: int | None = None, seconds: int = WINDOW_S
+) -> LoadDistribution | None:
     """Averages the last `seconds` snapshots up to `until_ns`, or up to the end; None if there are none."""
-    before = [snapshot.load for snapshot in seen if until_ns is None or snapshot.at_ns <= until_ns][-seconds:]
+    before = [snapshot.load for snapshot in snapshots if until_ns is None or snapshot.at_ns <= until_ns][
+        -seconds:
+    ]
     if not before:
         return None
     latest = before[-1]
     led = Counter(latest.led.values())
-    return Spread(
-        nodes=_mean([load.nodes for load in before], latest.nodes),
-        shards=_mean([load.shards for load in before], latest.shards),
+    return LoadDistribution(
+        nodes=_average_by_name([load.nodes for load in before], latest.nodes),
+        shards=_average_by_name([load.shards for load in before], latest.shards),
         led={name: led[name] for name in latest.nodes},
     )
 
 
-def _mean(loads: Sequence[Mapping[str, float]], names: Iterable[str]) -> dict[str, float]:
+def _average_by_name(loads: Sequence[Mapping[str, float]], names: Iterable[str]) -> dict[str, float]:
     means: dict[str, float] = {}
     for name in names:
         means[name] = sum(load.get(name, 0.0) for load in loads) / len(loads)
     return means
 
 
-def balance(run: SystemRun) -> Measurement:
+def measure_balance(run: SystemRun) -> Measurement:
     """Measures the busiest node's load relative to the mean, over the load's last seconds."""
-    last = spread(pictures(run))
+    last = average_load(collect_snapshots(run))
     value = None if last is None else last.max_to_mean
     if last is None or value is None:
         return Measurement(None, "no node reported any load")
@@ -121,12 +125,12 @@ def balance(run: SystemRun) -> Measurement:
     return Measurement(value, explanation, Damage(value, "count", clause))
 
 
-def first_cure_ns(events: Sequence[RunEvent]) -> int | None:
+def find_first_mitigation_ns(events: Sequence[RunEvent]) -> int | None:
     """Returns when the first mitigation was applied or the first move began; None if neither happened."""
     return next((event.time_ns for event in events if event.type in ("CureApplied", "MoveBegun")), None)
 
 
-def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
+def build_heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     """Builds the heat map from the nodes' events; None if no node reported any load."""
     samples = [
         (event.time_ns, load)
@@ -141,10 +145,10 @@ def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     seconds = (samples[-1][0] - first_ns) // NS_PER_S + 1
     column_ns = -(-seconds // MAX_COLUMNS) * NS_PER_S
     ends = range(first_ns + column_ns, samples[-1][0] + column_ns, column_ns)
-    columns = [_samples_in(samples, end_ns - column_ns, end_ns) for end_ns in ends]
-    nodes = _rows(NODES, columns, lambda snapshot: snapshot.nodes)
-    shards = _rows("shards", columns, lambda snapshot: snapshot.shards)
-    rows = (*nodes, *_hottest(shards))
+    columns = [_select_column_samples(samples, end_ns - column_ns, end_ns) for end_ns in ends]
+    nodes = _build_rows(NODES, columns, lambda snapshot: snapshot.nodes)
+    shards = _build_rows("shards", columns, lambda snapshot: snapshot.shards)
+    rows = (*nodes, *_keep_hottest(shards))
     return HeatMap(
         title="Load of nodes and shards",
         about=ABOUT,
@@ -152,11 +156,13 @@ def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
         start_ns=first_ns - NS_PER_S // 2,  # A snapshot covers the second before it.
         column_ns=column_ns,
         rows=rows,
-        marks=_marks(events, {row.name for row in rows}),
+        marks=_build_marks(events, {row.name for row in rows}),
     )
 
 
-def _samples_in(samples: Sequence[tuple[int, LoadSample]], after_ns: int, until_ns: int) -> list[LoadSample]:
+def _select_column_samples(
+    samples: Sequence[tuple[int, LoadSample]], after_ns: int, until_ns: int
+) -> list[LoadSample]:
     """Returns the samples that fall into one column. An empty column takes the next sample, unless that is
     late."""
     begin = bisect_right(samples, after_ns, key=lambda sample: sample[0])
@@ -166,7 +172,7 @@ def _samples_in(samples: Sequence[tuple[int, LoadSample]], after_ns: int, until_
     return [snapshot for _, snapshot in samples[begin:end]]
 
 
-def _rows(
+def _build_rows(
     group: str,
     columns: Sequence[Sequence[LoadSample]],
     get_loads: Callable[[LoadSample], Mapping[str, float]],
@@ -177,7 +183,7 @@ def _rows(
     for column_loads in loads_by_column:
         names.update(*column_loads)
     rows: list[HeatRow] = []
-    for name in sorted(names, key=_in_order):
+    for name in sorted(names, key=_natural_sort_key):
         values: list[float | None] = []
         for column_loads in loads_by_column:
             reported = [loads[name] for loads in column_loads if name in loads]
@@ -191,12 +197,12 @@ def _average(values: Iterable[float | None]) -> float | None:
     return round(fmean(known)) if known else None
 
 
-def _in_order(name: str) -> list[tuple[int, str]]:
+def _natural_sort_key(name: str) -> list[tuple[int, str]]:
     """Returns a sort key by which `shard 10` comes after `shard 9`."""
     return [(int(part), "") if part.isdigit() else (-1, part) for part in re.split(r"(\d+)", name)]
 
 
-def _hottest(shards: Sequence[HeatRow]) -> list[HeatRow]:
+def _keep_hottest(shards: Sequence[HeatRow]) -> list[HeatRow]:
     """Returns the hottest rows that fit, and one row with the mean of the others."""
     if len(shards) <= MAX_SHARDS:
         return list(shards)
@@ -207,7 +213,7 @@ def _hottest(shards: Sequence[HeatRow]) -> list[HeatRow]:
     return [*(row for row in shards if row.name in shown), others]
 
 
-def _marks(events: Sequence[RunEvent], rows: set[str]) -> tuple[HeatMark, ...]:
+def _build_marks(events: Sequence[RunEvent], rows: set[str]) -> tuple[HeatMark, ...]:
     """Returns marks for the most significant decisions, each in the row of its shard, or else of its node."""
     notable = [
         (event, notice)
@@ -218,11 +224,11 @@ def _marks(events: Sequence[RunEvent], rows: set[str]) -> tuple[HeatMark, ...]:
     marks = []
     for event, notice in notable[:MAX_MARKS]:
         row = notice.node if notice.shard is None else f"shard {notice.shard}"
-        marks.append(HeatMark(event.time_ns or 0, in_words(notice), row if row in rows else None))
+        marks.append(HeatMark(event.time_ns or 0, format_notice(notice), row if row in rows else None))
     return tuple(sorted(marks, key=lambda mark: mark.time_ns))
 
 
-def in_words(notice: Notice) -> str:
+def format_notice(notice: Notice) -> str:
     """Returns a notice's description with a capital first letter, unless it begins with a node's name."""
     text = notice.description
     if notice.node is not None and text.startswith(notice.node):

@@ -10,7 +10,7 @@ from faultlab.contract.facts.sharding import GroupLed, Handover, LoadSample, Mit
 from faultlab_operator.systems.contract import SystemRun
 
 
-class Leader(NamedTuple):
+class ShardLeader(NamedTuple):
     node: str
     group: int | None
     """The Raft group that has the shard, which changes with a move.
@@ -51,29 +51,33 @@ class ShardHistory:
             elif snapshot := facts_of(event, LoadSample):
                 self._samples.append((time_ns, snapshot))
 
-    def shards_at(self, time_ns: int) -> list[int]:
+    def list_shards(self, time_ns: int) -> list[int]:
         """Returns the shards that own keys at this time, which excludes merged ones."""
-        taken = self._taken(time_ns)
+        taken = self._list_handovers(time_ns)
         borders: set[str] = set()
         for handover in taken:
             for token_range in handover.places:
                 borders.update(border or "" for border in token_range)
-        owners = {shard for border in borders if (shard := _owner(taken, border))}
-        return sorted(owners | (self._sampled(time_ns).keys() - {handover.shard for handover in taken}))
+        owners = {shard for border in borders if (shard := _find_owner(taken, border))}
+        return sorted(
+            owners | (self._get_sampled_leaders(time_ns).keys() - {handover.shard for handover in taken})
+        )
 
-    def leader(self, shard: int, time_ns: int) -> Leader | None:
+    def leader(self, shard: int, time_ns: int) -> ShardLeader | None:
         """Returns the node that was elected last for the shard by this time; None if the events do not show
         it.
         """
-        group = next((handover.group for handover in self._taken(time_ns) if handover.shard == shard), None)
+        group = next(
+            (handover.group for handover in self._list_handovers(time_ns) if handover.shard == shard), None
+        )
         elections = [election for election in self._elections.get(group, ()) if election[1] <= time_ns]
         if group is None or not elections:
-            sampled = self._sampled(time_ns).get(shard)
-            return Leader(sampled, None, time_ns) if sampled else None
+            sampled = self._get_sampled_leaders(time_ns).get(shard)
+            return ShardLeader(sampled, None, time_ns) if sampled else None
         _, since_ns, node = max(elections)
-        return Leader(node, group, since_ns)
+        return ShardLeader(node, group, since_ns)
 
-    def successor(self, shard: int, old: Leader, start_ns: int, end_ns: int) -> Leader | None:
+    def find_successor(self, shard: int, old: ShardLeader, start_ns: int, end_ns: int) -> ShardLeader | None:
         """Returns the first other node to lead the shard in that interval, through an election or a move."""
         for time_ns, event in self._events:
             if start_ns < time_ns <= end_ns and event.type in ("ShardLed", "Took", "LoadSeen"):
@@ -82,17 +86,17 @@ class ShardHistory:
                     return new._replace(since_ns=time_ns)
         return None
 
-    def writes(self, shard: int, time_ns: int) -> list[WriteTimes]:
+    def list_write_times(self, shard: int, time_ns: int) -> list[WriteTimes]:
         """Returns the times of the whole run's writes to the tokens that the shard owned at this time."""
-        taken = self._taken(time_ns)
-        return [times for token, times in self._writes_by_place.items() if _owner(taken, token) == shard]
+        taken = self._list_handovers(time_ns)
+        return [times for token, times in self._writes_by_token.items() if _find_owner(taken, token) == shard]
 
-    def _taken(self, time_ns: int) -> list[Handover]:
+    def _list_handovers(self, time_ns: int) -> list[Handover]:
         """Returns the `Took` handovers up to this time, the latest first."""
         return [handover for handover, at_ns in reversed(self._handovers.items()) if at_ns <= time_ns]
 
     @cached_property
-    def _writes_by_place(self) -> dict[str, WriteTimes]:
+    def _writes_by_token(self) -> dict[str, WriteTimes]:
         # Imported late: its table of slots takes 1 MB, and the operator's own process judges nothing.
         from faultlab.systems.sharding.placement.space import TokenSpace
 
@@ -118,7 +122,7 @@ class ShardHistory:
                     times.acknowledged.append(op.completed)
         return by_token
 
-    def _sampled(self, time_ns: int) -> dict[int, str]:
+    def _get_sampled_leaders(self, time_ns: int) -> dict[int, str]:
         """Returns each shard's leader from the last load snapshot up to this time.
 
         For a store that is older than the run nothing else is known, because its earlier events are not
@@ -130,7 +134,7 @@ class ShardHistory:
         return {}
 
 
-def _owner(latest_first: list[Handover], token: str) -> int | None:
+def _find_owner(latest_first: list[Handover], token: str) -> int | None:
     """Returns the shard that last took the token, or None.
 
     Tokens are in hex, which sorts as their bytes do.

@@ -7,12 +7,12 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.sharding import GroupLed, Handover
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
-from faultlab_operator.common.formatting import format_count, percent
+from faultlab_operator.common.formatting import format_count, format_percent
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 
 
-class Movement(NamedTuple):
+class KeyMovement(NamedTuple):
     """What a change in the number of nodes did to the keys that clients wrote."""
 
     nodes_before: int
@@ -23,22 +23,22 @@ class Movement(NamedTuple):
     modulo: float
     """The share that would have moved if each key were on the node `hash % n`."""
 
-    def remark(self) -> str:
+    def describe(self) -> str:
         """Returns a sentence with both shares."""
         return (
             f"Going from {self.nodes_before} to {format_count(self.nodes_after, 'node')} "
-            f"moved {percent(self.moved)} of the {format_count(self.keys, 'key')}; "
-            f"hash % n would have moved {percent(self.modulo)}."
+            f"moved {format_percent(self.moved)} of the {format_count(self.keys, 'key')}; "
+            f"hash % n would have moved {format_percent(self.modulo)}."
         )
 
-    def figures(self) -> tuple[Figure, ...]:
+    def to_figures(self) -> tuple[Figure, ...]:
         return (
             Figure("keysMoved", "Keys moved", self.moved, "share"),
             Figure("keysMovedByModulo", "Keys that hash % n would move", self.modulo, "share"),
         )
 
 
-def movement(run: SystemRun) -> Movement | None:
+def compute_key_movement(run: SystemRun) -> KeyMovement | None:
     """Returns how many keys moved when the number of nodes changed.
 
     Returns None unless keys are placed by their hash, each on one node, and the number of nodes has changed.
@@ -47,7 +47,7 @@ def movement(run: SystemRun) -> Movement | None:
     partitioning = run.settings.get("partitioning") or {}
     if partitioning.get("type") == "range" or run.settings.get("replicas") != 1:
         return None
-    before, after = _owners(run.events, moves=False), _owners(run.events, moves=True)
+    before, after = _map_slots_to_nodes(run.events, moves=False), _map_slots_to_nodes(run.events, moves=True)
     count_before, count_after = len(set(before)), len(set(after))
     keys = {op.key for op in run.operations if op.key and op.f != "read" and op.outcome == "ok"}
     if not keys or None in before or None in after or count_before == count_after:
@@ -57,28 +57,28 @@ def movement(run: SystemRun) -> Movement | None:
 
     space = TokenSpace("slots", partitioning.get("hashFunction") or "crc16")
     slots = [space.slot(key.encode()) for key in keys]
-    return Movement(
+    return KeyMovement(
         count_before,
         count_after,
         len(keys),
-        moved=_share(before[slot] != after[slot] for slot in slots),
-        modulo=_share(slot % count_before != slot % count_after for slot in slots),
+        moved=_compute_true_share(before[slot] != after[slot] for slot in slots),
+        modulo=_compute_true_share(slot % count_before != slot % count_after for slot in slots),
     )
 
 
-def keys_moved(run: SystemRun) -> Measurement:
+def measure_keys_moved(run: SystemRun) -> Measurement:
     """Measures the share of keys that moved to another node, for the check `keysMoved`."""
-    key_movement = movement(run)
+    key_movement = compute_key_movement(run)
     if key_movement is None:
         return Measurement(
             None,
             "it needs `replicas: 1`, keys placed by their hash, and a node that joined or left under load",
         )
-    clause = f"{percent(key_movement.moved)} of the keys moved to another node"
+    clause = f"{format_percent(key_movement.moved)} of the keys moved to another node"
     return Measurement(key_movement.moved, clause, Damage(key_movement.moved, "share", clause))
 
 
-def _owners(events: Sequence[RunEvent], *, moves: bool) -> list[str | None]:
+def _map_slots_to_nodes(events: Sequence[RunEvent], *, moves: bool) -> list[str | None]:
     """Returns the node of each slot, at first or after all moves. A group of one never changes its node."""
     from faultlab.systems.sharding.placement.space import SLOTS
 
@@ -98,6 +98,6 @@ def _owners(events: Sequence[RunEvent], *, moves: bool) -> list[str | None]:
     return [nodes.get(group) for group in groups]
 
 
-def _share(flags: Iterable[bool]) -> float:
+def _compute_true_share(flags: Iterable[bool]) -> float:
     values = list(flags)
     return sum(values) / len(values)

@@ -7,16 +7,16 @@ from faultlab.history.table import (
     select_started_between,
 )
 from faultlab.history.totals import compute_totals
-from faultlab_operator.common.formatting import percent
+from faultlab_operator.common.formatting import format_percent
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.damage import onsets
+from faultlab_operator.systems.damage import sample_onsets
 from faultlab_operator.systems.sharding.heat import NS_PER_S, WINDOW_S
 
 NO_CAPACITY: Final = "BUSY"
 
 
-def refused(run: SystemRun) -> Measurement:
+def measure_refused_share(run: SystemRun) -> Measurement:
     """Measures the share of operations in the load's last seconds that were refused for lack of capacity.
 
     The load ends with its last write, so the final reads do not count.
@@ -30,6 +30,6 @@ def refused(run: SystemRun) -> Measurement:
     return Measurement(
         share,
         f"in the last {WINDOW_S} s {len(busy):,} of {len(load):,} {clause}",
-        Damage(share, "share", f"in the end {percent(share)} of {clause}", onsets(busy)),
+        Damage(share, "share", f"in the end {format_percent(share)} of {clause}", sample_onsets(busy)),
         (Figure("refusedInTheEnd", "Refused for lack of capacity in the end", share, "share", harm=True),),
     )

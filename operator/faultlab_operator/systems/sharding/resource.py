@@ -6,23 +6,23 @@ from pydantic import Field
 
 from faultlab_operator.resources.base import (
     AGE,
-    NOT_A_LOADS_NAME,
+    NO_LOAD_SUFFIX_RULE,
     Column,
     Model,
     Resource,
     Rule,
-    ShownName,
     Status,
+    StatusName,
     Text,
     Time,
-    system_name_rules,
+    build_system_name_rules,
 )
-from faultlab_operator.systems.sharding.spec import MOST_NODES, ShardedStoreSpec
+from faultlab_operator.systems.sharding.spec import MAX_NODES, ShardedStoreSpec
 
-MOST_SHOWN: Final = 128
+MAX_LISTED: Final = 128
 """The most shards or moves in a status, which is more than a store can have."""
-MOST_HOT_KEYS: Final = 10
-MOST_DECISIONS: Final = 20
+MAX_HOT_KEYS: Final = 10
+MAX_DECISIONS: Final = 20
 MAX_KEY_LENGTH: Final = 128
 """The maximum length of a key in the status."""
 
@@ -30,7 +30,7 @@ MAX_KEY_LENGTH: Final = 128
 class NodeStatus(Model):
     """One node. Loads are rounded to two digits: a status is no time series."""
 
-    name: ShownName = Field(description="The node's pod.")
+    name: StatusName = Field(description="The node's pod.")
     reachable: bool = Field(description="Whether the operator reached its admin port at the last poll.")
     ready: bool = Field(default=False, description="Whether it reports that it can serve clients.")
     leads: int | None = Field(default=None, ge=0, description="Shards that it leads.")
@@ -50,8 +50,8 @@ class ShardStatus(Model):
 
     id: int = Field(ge=0, description="The shard's number.")
     leader: str | None = Field(default=None, max_length=63, description="The node that leads it.")
-    nodes: list[ShownName] = Field(
-        default_factory=list, max_length=MOST_NODES, description="The nodes that have a copy."
+    nodes: list[StatusName] = Field(
+        default_factory=list, max_length=MAX_NODES, description="The nodes that have a copy."
     )
     places: Text = Field(default="", description="The range of keys or slots.")
     operations_per_second: float = Field(default=0, ge=0, description="Its load.")
@@ -64,8 +64,8 @@ class MoveStatus(Model):
     kind: str = Field(max_length=16, description="move, split or merge.")
     source: int = Field(ge=0, description="The source shard.")
     target: int = Field(ge=0, description="The target shard.")
-    nodes: list[ShownName] = Field(
-        default_factory=list, max_length=MOST_NODES, description="The nodes of the target shard."
+    nodes: list[StatusName] = Field(
+        default_factory=list, max_length=MAX_NODES, description="The nodes of the target shard."
     )
     reason: Text = Field(default="", description="Why the keys move.")
 
@@ -96,7 +96,7 @@ class ShardedStoreStatus(Status):
     ready_nodes: str | None = Field(
         default=None, max_length=16, description="As `kubectl get` shows it: 4/4."
     )
-    directory: list[ShownName] = Field(
+    directory: list[StatusName] = Field(
         default_factory=list,
         max_length=3,
         description="The nodes that store the shard map. They cannot be removed.",
@@ -110,20 +110,20 @@ class ShardedStoreStatus(Status):
     shard_count: int | None = Field(default=None, ge=0, description="The number of shards.")
     move_count: int | None = Field(default=None, ge=0, description="Moves, splits and merges under way.")
     nodes: list[NodeStatus] = Field(
-        default_factory=list, max_length=2 * MOST_NODES, description="The nodes and their loads."
+        default_factory=list, max_length=2 * MAX_NODES, description="The nodes and their loads."
     )
     shards: list[ShardStatus] = Field(
-        default_factory=list, max_length=MOST_SHOWN, description="The shards and their loads."
+        default_factory=list, max_length=MAX_LISTED, description="The shards and their loads."
     )
     moves: list[MoveStatus] = Field(
-        default_factory=list, max_length=MOST_SHOWN, description="Moves, splits and merges under way."
+        default_factory=list, max_length=MAX_LISTED, description="Moves, splits and merges under way."
     )
     hot_keys: list[HotKey] = Field(
-        default_factory=list, max_length=MOST_HOT_KEYS, description="The most requested keys."
+        default_factory=list, max_length=MAX_HOT_KEYS, description="The most requested keys."
     )
     decisions: list[Decision] = Field(
         default_factory=list,
-        max_length=MOST_DECISIONS,
+        max_length=MAX_DECISIONS,
         description="The most recent decisions, oldest first.",
     )
 
@@ -152,8 +152,8 @@ class ShardedStore(Resource):
         "labelSelectorPath": ".status.selector",
     }
     root_rules: ClassVar[tuple[Rule, ...]] = (
-        *system_name_rules(52, "node"),
-        NOT_A_LOADS_NAME,
+        *build_system_name_rules(52, "node"),
+        NO_LOAD_SUFFIX_RULE,
         Rule(
             "!has(self.spec) || !has(self.spec.capacity) || !has(self.spec.capacity.slowNodes) || "
             "self.spec.capacity.slowNodes.all(node, node.startsWith(self.metadata.name + '-'))",

@@ -19,17 +19,17 @@ DIRECTORY_REPLICAS: Final = 3
 """The number of directory replicas; a store that begins with fewer nodes has one."""
 
 
-def node_names(name: str, nodes: int) -> tuple[str, ...]:
+def list_node_names(name: str, nodes: int) -> tuple[str, ...]:
     """Returns the nodes' names, which are also their pods' names."""
     return tuple(f"{name}-{index}" for index in range(nodes))
 
 
-def number_of(node: str) -> int:
+def get_ordinal(node: str) -> int:
     """Returns the number at the end of a node's name."""
     return int(node.rpartition("-")[2])
 
 
-def directory_of(names: Collection[str]) -> tuple[str, ...]:
+def pick_directory_members(names: Collection[str]) -> tuple[str, ...]:
     """Picks the directory's members for a store that begins with these nodes."""
     first = tuple(names)[:DIRECTORY_REPLICAS]
     return first if len(first) == DIRECTORY_REPLICAS else first[:1]
@@ -38,13 +38,13 @@ def directory_of(names: Collection[str]) -> tuple[str, ...]:
 def list_node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[PeerAddress, ...]:
     """Returns each node's name and DNS name. `nodes` defaults to the number in the spec."""
     metadata = store.metadata
-    names = node_names(metadata.name, store.spec.nodes if nodes is None else nodes)
+    names = list_node_names(metadata.name, store.spec.nodes if nodes is None else nodes)
     return tuple(
         PeerAddress(name=node, host=f"{node}.{metadata.name}.{metadata.namespace}.svc") for node in names
     )
 
 
-def store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
+def build_store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
     """Builds the settings that can change at run time, for the first `nodes` nodes."""
     spec = store.spec
     capacity, mitigator = spec.capacity, spec.mitigator
@@ -67,7 +67,9 @@ def store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
     )
 
 
-def shards_config(store: ShardedStore, settings: StoreSettings, directory: Collection[str]) -> ShardsConfig:
+def build_shards_config(
+    store: ShardedStore, settings: StoreSettings, directory: Collection[str]
+) -> ShardsConfig:
     """Returns the configuration that all nodes read."""
     spec = store.spec
     partitioning = spec.partitioning
@@ -89,13 +91,13 @@ def shards_config(store: ShardedStore, settings: StoreSettings, directory: Colle
     )
 
 
-def nodes_in(manifest: Mapping[str, Any]) -> int:
+def get_node_count(manifest: Mapping[str, Any]) -> int:
     """Returns how many nodes a raw manifest asks for."""
     spec = manifest.get("spec") or {}
     return int(spec.get("nodes") or ShardedStoreSpec.model_fields["nodes"].default)
 
 
-def weak_reads(spec: Mapping[str, Any]) -> str:
+def find_weak_reads_setting(spec: Mapping[str, Any]) -> str:
     """Returns the setting in a raw spec that allows stale reads, or "" if reads must not be stale.
 
     Only the cache does. Followers that answer reads first get a read index from the leader.

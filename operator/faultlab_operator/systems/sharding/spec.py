@@ -17,20 +17,20 @@ from faultlab_operator.resources.duration import Duration
 from faultlab_operator.resources.group import LogicalClocks
 from faultlab_operator.systems.raft.resource import Storage
 
-MOST_NODES: Final = 32
-MOST_SHARDS: Final = 64
+MAX_NODES: Final = 32
+MAX_SHARDS: Final = 64
 DEFAULT_VIRTUAL_NODES: Final = 64
 DEFAULT_HASH_FUNCTION: Final[HashFunction] = "crc16"
 
-_CURES: Final = len(get_args(MitigationKind))
-_PAIRS: Final = list(range(MOST_SHARDS - 2))
+_MITIGATION_COUNT: Final = len(get_args(MitigationKind))
+_PAIRS: Final = list(range(MAX_SHARDS - 2))
 """CEL's macros expose no index, so all adjacent pairs are written out."""
 
 Key = Annotated[str, Field(min_length=1, max_length=256)]
 Rate = Annotated[int, Field(ge=1, le=1_000_000)]
 
 
-def _same(field: str, default: str) -> str:
+def _cel_is_unchanged(field: str, default: str) -> str:
     """Returns a CEL expression that is true if the field is unchanged, counting an omitted default."""
     now, before = (
         f"(has({variable}.{field}) ? {variable}.{field} : {default})" for variable in ("self", "oldSelf")
@@ -50,7 +50,7 @@ class Partitioning(Model):
     )
     split_points: list[Key] = Field(
         default_factory=list,
-        max_length=MOST_SHARDS - 1,
+        max_length=MAX_SHARDS - 1,
         description="For range: the first key of each shard after the first, in ascending order. Missing "
         "points are guessed from the alphabet.",
     )
@@ -68,8 +68,8 @@ class Partitioning(Model):
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
             "self.type == oldSelf.type && "
-            f"{_same('hashFunction', repr(DEFAULT_HASH_FUNCTION))} && "
-            f"{_same('virtualNodes', str(DEFAULT_VIRTUAL_NODES))} && self.splitPoints == oldSelf.splitPoints",
+            f"{_cel_is_unchanged('hashFunction', repr(DEFAULT_HASH_FUNCTION))} && "
+            f"{_cel_is_unchanged('virtualNodes', str(DEFAULT_VIRTUAL_NODES))} && self.splitPoints == oldSelf.splitPoints",
             "partitioning cannot be changed, hashFunction included: it determines where keys are stored. "
             "Delete this ShardedStore and create it again, or make another one and copy the keys",
             transition=True,
@@ -137,7 +137,7 @@ class Mitigator(Model):
     allow: list[MitigationKind] = Field(
         default_factory=lambda: list(Mitigation().allow),
         min_length=1,
-        max_length=_CURES,
+        max_length=_MITIGATION_COUNT,
         description="move: a shard, or its leadership, goes to a cooler node. split: a hot range becomes "
         "two shards. subShard: a hot counter is counted in several places. cache: nodes answer "
         "reads of a hot key by themselves. readReplicas: followers answer reads of a hot "
@@ -190,7 +190,7 @@ class ShardedStoreSpec(Model):
     nodes: int = Field(
         default=4,
         ge=1,
-        le=MOST_NODES,
+        le=MAX_NODES,
         description="The number of nodes. Can be changed while the store is serving: a new node receives "
         "its share of shards, and a node is drained before it is removed. The first three "
         "store the map and cannot be removed (only the first, if the store starts with fewer).",
@@ -198,7 +198,7 @@ class ShardedStoreSpec(Model):
     shards: int = Field(
         default=16,
         ge=1,
-        le=MOST_SHARDS,
+        le=MAX_SHARDS,
         description="The initial number of shards; splits and merges change it later.",
     )
     replicas: int = Field(

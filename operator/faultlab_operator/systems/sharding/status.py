@@ -9,13 +9,13 @@ from faultlab.contract.run import MemberView
 from faultlab.contract.sharding import ShardsStatus
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.systems.raft.rollout import pod_trouble
-from faultlab_operator.systems.sharding.children import store_selector
+from faultlab_operator.systems.raft.rollout import describe_pod_error
+from faultlab_operator.systems.sharding.children import build_store_selector
 from faultlab_operator.systems.sharding.resource import (
+    MAX_DECISIONS,
+    MAX_HOT_KEYS,
     MAX_KEY_LENGTH,
-    MOST_DECISIONS,
-    MOST_HOT_KEYS,
-    MOST_SHOWN,
+    MAX_LISTED,
     Decision,
     HotKey,
     MoveStatus,
@@ -24,14 +24,14 @@ from faultlab_operator.systems.sharding.resource import (
     ShardedStoreStatus,
     ShardStatus,
 )
-from faultlab_operator.systems.sharding.settings import node_names, number_of
+from faultlab_operator.systems.sharding.settings import get_ordinal, list_node_names
 
 SETTLED: Final = "Settled"
 """The condition that says whether the store matches its spec."""
-TEXT: Final = 1024
+MAX_TEXT_LENGTH: Final = 1024
 
 
-def store_status(
+def build_store_status(
     store: ShardedStore,
     views: Mapping[str, MemberView],
     leader: ShardsStatus | None,
@@ -46,8 +46,8 @@ def store_status(
     kept.
     """
     before, metadata = store.status, store.metadata
-    desired_nodes = node_names(metadata.name, store.spec.nodes)
-    serving = _serve(desired_nodes, views, leader, pods)
+    desired_nodes = list_node_names(metadata.name, store.spec.nodes)
+    serving = _compute_serving_condition(desired_nodes, views, leader, pods)
     conditions = before.conditions
     for kind, condition in (
         ("Ready", settled if serving[0] and not settled[0] else serving),
@@ -60,39 +60,45 @@ def store_status(
             "observed_generation": metadata.generation,
             "conditions": conditions,
             "replicas": wanted_pods,
-            "selector": ",".join(f"{key}={value}" for key, value in sorted(store_selector(store).items())),
+            "selector": ",".join(
+                f"{key}={value}" for key, value in sorted(build_store_selector(store).items())
+            ),
             "ready_nodes": f"{ready}/{len(desired_nodes)}",
             "leader": None if leader is None else leader.member,
-            "nodes": _nodes(node_names(metadata.name, wanted_pods), views, leader, before.nodes),
+            "nodes": _build_node_entries(
+                list_node_names(metadata.name, wanted_pods), views, leader, before.nodes
+            ),
         }
     )
-    return status if leader is None else status.model_copy(update=_directory(leader))
+    return status if leader is None else status.model_copy(update=_extract_map_fields(leader))
 
 
-def rounded(rate: float) -> float:
+def round_rate(rate: float) -> float:
     """Rounds to two digits; a rate below 0.5 per second becomes zero."""
     return 0.0 if rate < 0.5 else round(rate, 1 - floor(log10(rate)))
 
 
-def _serve(
-    wanted: Sequence[str],
+def _compute_serving_condition(
+    desired_nodes: Sequence[str],
     views: Mapping[str, MemberView],
     leader: ShardsStatus | None,
     pods: Sequence[Mapping[str, Any]],
 ) -> ConditionValue:
-    not_ready = [name for name in wanted if not _is_ready(views, name)]
+    not_ready = [name for name in desired_nodes if not _is_ready(views, name)]
     if not_ready:
-        pod_errors = {pod["metadata"]["name"]: pod_trouble(pod) for pod in pods}
+        pod_errors = {pod["metadata"]["name"]: describe_pod_error(pod) for pod in pods}
         errors = [f"; {name}: {pod_errors[name]}" for name in not_ready if pod_errors.get(name)]
-        reasons = [f"; {name}: {reason}" for name in not_ready if (reason := _own_reason(views, name))]
+        reasons = [
+            f"; {name}: {reason}" for name in not_ready if (reason := _get_not_ready_reason(views, name))
+        ]
         details = "".join(errors[:1] + reasons[:1])
         return False, "NodesNotReady", f"not ready: {', '.join(not_ready)}{details}"
     if leader is None:
         return False, "NoLeader", "all nodes are ready, but none leads the directory"
-    return True, "AllNodesReady", f"{len(wanted)} of {len(wanted)} nodes are ready"
+    return True, "AllNodesReady", f"{len(desired_nodes)} of {len(desired_nodes)} nodes are ready"
 
 
-def _own_reason(views: Mapping[str, MemberView], name: str) -> str | None:
+def _get_not_ready_reason(views: Mapping[str, MemberView], name: str) -> str | None:
     """Returns the reason that a node itself gives for not being ready, or None."""
     view = views.get(name)
     if view is None or not view.reachable or not isinstance(view.status, ShardsStatus):
@@ -105,7 +111,7 @@ def _is_ready(views: Mapping[str, MemberView], name: str) -> bool:
     return view is not None and view.reachable and view.status is not None and view.status.ready
 
 
-def _nodes(
+def _build_node_entries(
     pods: Iterable[str],
     views: Mapping[str, MemberView],
     leader: ShardsStatus | None,
@@ -120,14 +126,14 @@ def _nodes(
                 reachable=False,
                 leads=node.leads,
                 holds=node.holds,
-                operations_per_second=rounded(node.operations_per_second),
-                refused_per_second=rounded(node.refused_per_second),
+                operations_per_second=round_rate(node.operations_per_second),
+                refused_per_second=round_rate(node.refused_per_second),
                 capacity=node.capacity,
                 leaving=node.leaving or None,
             )
             for node in leader.nodes
         }
-    names = sorted({*pods, *known}, key=number_of)
+    names = sorted({*pods, *known}, key=get_ordinal)
     return [
         known.get(name, NodeStatus(name=name, reachable=False)).model_copy(
             update={"reachable": name in views and views[name].reachable, "ready": _is_ready(views, name)}
@@ -136,7 +142,7 @@ def _nodes(
     ]
 
 
-def _directory(leader: ShardsStatus) -> dict[str, object]:
+def _extract_map_fields(leader: ShardsStatus) -> dict[str, object]:
     """Returns the status fields for the shard map, as the directory's leader reports it."""
     return {
         "term": leader.term,
@@ -149,10 +155,10 @@ def _directory(leader: ShardsStatus) -> dict[str, object]:
                 id=shard.id,
                 leader=shard.leader,
                 nodes=list(shard.nodes),
-                places=shard.places[:TEXT],
-                operations_per_second=rounded(shard.operations_per_second),
+                places=shard.places[:MAX_TEXT_LENGTH],
+                operations_per_second=round_rate(shard.operations_per_second),
             )
-            for shard in leader.shards[:MOST_SHOWN]
+            for shard in leader.shards[:MAX_LISTED]
         ],
         "moves": [
             MoveStatus(
@@ -161,16 +167,18 @@ def _directory(leader: ShardsStatus) -> dict[str, object]:
                 source=move.source,
                 target=move.target,
                 nodes=list(move.nodes),
-                reason=move.reason[:TEXT],
+                reason=move.reason[:MAX_TEXT_LENGTH],
             )
-            for move in leader.moves[:MOST_SHOWN]
+            for move in leader.moves[:MAX_LISTED]
         ],
         "hot_keys": [
             HotKey(key=hot.key[:MAX_KEY_LENGTH], share=round(hot.share, 2))
-            for hot in leader.hot_keys[:MOST_HOT_KEYS]
+            for hot in leader.hot_keys[:MAX_HOT_KEYS]
         ],
         "decisions": [
-            Decision(at=decision.at, cure=decision.cure, what=decision.what[:TEXT], acted=decision.acted)
-            for decision in leader.decisions[-MOST_DECISIONS:]
+            Decision(
+                at=decision.at, cure=decision.cure, what=decision.what[:MAX_TEXT_LENGTH], acted=decision.acted
+            )
+            for decision in leader.decisions[-MAX_DECISIONS:]
         ],
     }

@@ -34,7 +34,7 @@ DRAWING: Final = Drawing(
 )
 
 
-def spread(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Spread, ...]:
+def build_live_views(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Spread, ...]:
     """Returns the load distribution that the directory's leader reports; empty without a leader."""
     view = views.get(find_leader(views) or "")
     if view is None or not isinstance(view.status, ShardsStatus):
@@ -78,7 +78,7 @@ def spread(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Sp
     return (Spread(at_ms, system, nodes, shards, moves, hot, status.max_to_mean),)
 
 
-def spread_seen(system: str, at_ms: int, event: RunEvent) -> Spread | None:
+def build_replay_view(system: str, at_ms: int, event: RunEvent) -> Spread | None:
     """Reads the load distribution from a `LoadSeen` event, which comes once a second."""
     snapshot = facts_of(event, LoadSample)
     if snapshot is None:

@@ -4,14 +4,14 @@ from typing import Final
 
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile
 from faultlab_operator.systems.group import group_system
-from faultlab_operator.systems.shop.account import account
+from faultlab_operator.systems.shop.account import build_report_section
 from faultlab_operator.systems.shop.checks import CHECKS
 from faultlab_operator.systems.shop.drawing import DRAWING
 from faultlab_operator.systems.shop.glossary import GLOSSARY
-from faultlab_operator.systems.shop.plan import ROLES, plan
+from faultlab_operator.systems.shop.plan import ROLES, build_plan
 from faultlab_operator.systems.shop.resource import OrderProcessing
 
-SYSTEM: Final = group_system(OrderProcessing, plan, endpoints="orders")._replace(
+SYSTEM: Final = group_system(OrderProcessing, build_plan, endpoints="orders")._replace(
     roles=ROLES,
     speaks=lambda _: "shop",
     # An order is a dozen messages and transactions, so a few of them say as much as hundreds of writes.
@@ -19,5 +19,5 @@ SYSTEM: Final = group_system(OrderProcessing, plan, endpoints="orders")._replace
         min_operations_per_fault=10, late_ms=500, quiet_ms=1000, outage_ms=1500
     ),
     checks=Checks(CHECKS),
-    display=Display(account=account, glossary=GLOSSARY, drawing=DRAWING),
+    display=Display(account=build_report_section, glossary=GLOSSARY, drawing=DRAWING),
 )

@@ -7,29 +7,31 @@ from typing import Final
 from faultlab.checker.books import BOOKS, AuditProblem
 from faultlab.contract.shop import strip_load_prefix
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import format_count, format_duration, seconds
+from faultlab_operator.common.formatting import format_count, format_duration, format_history_time
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.shop import damage, sightings
 from faultlab_operator.systems.shop.damage import Cost
 from faultlab_operator.systems.shop.history import RULES, ShopRun
-from faultlab_operator.systems.shop.onsets import onsets
+from faultlab_operator.systems.shop.onsets import find_order_onsets
 
 
-def _violated(checked: int, message: str, proof: Sequence[Operation], cost: Cost) -> CheckOutcome:
+def _make_violation(checked: int, message: str, proof: Sequence[Operation], cost: Cost) -> CheckOutcome:
     return CheckOutcome(checked, Violation(message, proof, cost.damage), cost.figures)
 
 
-def _held(checked: int, cost: Cost) -> CheckOutcome:
+def _make_pass(checked: int, cost: Cost) -> CheckOutcome:
     """Returns the outcome of a passed check. Its figures are included only if anything was checked."""
     return CheckOutcome(checked, figures=cost.figures if checked else ())
 
 
-def _not_audited(shop: ShopRun) -> CheckOutcome:
-    return CheckOutcome(0, undecided=shop.why_not_audited() if shop.placements else "")
+def _make_undecided(shop: ShopRun) -> CheckOutcome:
+    return CheckOutcome(0, undecided=shop.explain_missing_audit() if shop.placements else "")
 
 
-def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: SystemRun) -> CheckOutcome:
+def _check_audit_rules(
+    rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: SystemRun
+) -> CheckOutcome:
     """Checks the books against these rules.
 
     One customer's books prove a violation; a pass needs everybody's.
@@ -37,9 +39,9 @@ def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: System
     shop = ShopRun(run)
     broken = next((name for name in rules if shop.problems[name]), None)
     if broken is None:
-        return _held(len(shop.placements), measure(shop)) if shop.is_audited else _not_audited(shop)
+        return _make_pass(len(shop.placements), measure(shop)) if shop.is_audited else _make_undecided(shop)
     problems = shop.problems[broken]
-    first = _first_victim(shop, problems)
+    first = _find_first_problem(shop, problems)
     if broken == "moneyConserved":  # The only rule about a customer's orders together.
         others, noun = len(problems) - 1, "other customer"
     else:
@@ -48,84 +50,82 @@ def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: System
     placed = [shop.placements[first.order]] if first.order in shop.placements else []
     audit = next(candidate for candidate in shop.audits if first in RULES[broken](candidate))
     proof = [*placed, shop.audit_reads[audit.customer]]
-    return _violated(len(shop.placements), message, proof, measure(shop))
+    return _make_violation(len(shop.placements), message, proof, measure(shop))
 
 
-def _first_victim(shop: ShopRun, problems: Sequence[AuditProblem]) -> AuditProblem:
+def _find_first_problem(shop: ShopRun, problems: Sequence[AuditProblem]) -> AuditProblem:
     """Returns the problem of the order that broke first, or else the first problem."""
     by_order = {problem.order: problem for problem in problems if problem.order is not None}
-    for order in (*onsets(shop, by_order), *by_order):
+    for order in (*find_order_onsets(shop, by_order), *by_order):
         return by_order[order]
     return problems[0]
 
 
-def _one_rule(name: str) -> OfHistory:
-    return OfHistory(partial(_audit, [name], damage.OF_BOOKS[name]))
+def _decide_by_rule(name: str) -> OfHistory:
+    return OfHistory(partial(_check_audit_rules, [name], damage.MEASURE_BY_CHECK[name]))
 
 
-def _read_models(rule: str, measure: Callable[[ShopRun], Cost], run: SystemRun) -> CheckOutcome:
+def _check_read_model_rule(rule: str, measure: Callable[[ShopRun], Cost], run: SystemRun) -> CheckOutcome:
     if run.settings.get("readModel") is None:
         return CheckOutcome(0, undecided="the shop has no readModel")
-    return _audit([rule], measure, run)
+    return _check_audit_rules([rule], measure, run)
 
 
-def _orders_isolated(run: SystemRun) -> CheckOutcome:
+def _check_orders_isolated(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
-    for read, order in sightings.half_done_reads(shop):
-        text = (
-            f"at {seconds(read.start)} a customer saw {strip_load_prefix(order)} as only {read.result[order]}"
-        )
-        return _violated(len(shop.reads), text, [read], damage.half_done(shop))
-    return _held(len(shop.reads), damage.half_done(shop))
+    for read, order in sightings.find_half_done_reads(shop):
+        text = f"at {format_history_time(read.start)} a customer saw {strip_load_prefix(order)} as only {read.result[order]}"
+        return _make_violation(len(shop.reads), text, [read], damage.measure_half_done_reads(shop))
+    return _make_pass(len(shop.reads), damage.measure_half_done_reads(shop))
 
 
-def _progress_known(run: SystemRun) -> CheckOutcome:
+def _check_progress_known(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
-    cost = damage.progress_unknown(shop)
+    cost = damage.measure_unknown_progress(shop)
     worst = max(
-        sightings.uninformed_reads(shop), key=lambda read_order_delay: read_order_delay[2], default=None
+        sightings.find_lagging_reads(shop), key=lambda read_order_delay: read_order_delay[2], default=None
     )
     if worst is None:
-        return _held(len(shop.reads), cost) if shop.is_audited else _not_audited(shop)
+        return _make_pass(len(shop.reads), cost) if shop.is_audited else _make_undecided(shop)
     read, order, delay_ns = worst
     text = f"{strip_load_prefix(order)} was still shown as pending {format_duration(delay_ns)} after its stock had been reserved"
-    return _violated(len(shop.reads), text, [read], cost)
+    return _make_violation(len(shop.reads), text, [read], cost)
 
 
-def _no_lock_timeouts(run: SystemRun) -> CheckOutcome:
+def _check_no_lock_timeouts(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
-    waited, count = sightings.blocked(shop), len(shop.placements) + len(shop.cancellations)
+    waited, count = sightings.find_blocked_requests(shop), len(shop.placements) + len(shop.cancellations)
     if not waited:
-        return _held(count, damage.blocked(shop))
-    span = f"from {seconds(waited[0].start)} to {seconds(waited[-1].start)}"
+        return _make_pass(count, damage.measure_blocked_requests(shop))
+    span = f"from {format_history_time(waited[0].start)} to {format_history_time(waited[-1].start)}"
     text = f"{format_count(len(waited), 'request')} gave up waiting for a locked row, {span}"
-    return _violated(count, text, waited, damage.blocked(shop))
+    return _make_violation(count, text, waited, damage.measure_blocked_requests(shop))
 
 
-def _own_orders_seen(run: SystemRun) -> CheckOutcome:
+def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
-    count, cost = sum(bool(read.value) for read in shop.reads), damage.own_order_missing(shop)
-    missing = sightings.forgetful_reads(shop)
+    count, cost = sum(bool(read.value) for read in shop.reads), damage.measure_missing_own_orders(shop)
+    missing = sightings.find_reads_missing_own_order(shop)
     worst = max(missing, key=lambda pair: pair[0].start - (pair[1].end or 0), default=None)
     if worst is None:
-        return _held(count, cost)
+        return _make_pass(count, cost)
     read, placed = worst
     after = format_duration(read.start - (placed.end or 0))
     text = f"{after} after {strip_load_prefix(placed.value['order'])} was accepted, its customer's read did not show it"
-    return _violated(count, text, [placed, read], cost)
+    return _make_violation(count, text, [placed, read], cost)
 
 
-def _replays_agree(run: SystemRun) -> CheckOutcome:
+def _check_replays_agree(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
-    pairs, cost = list(sightings.replayed(shop)), damage.differing_replays(shop)
+    pairs, cost = list(sightings.pair_replayed_checkpoints(shop)), damage.measure_differing_replays(shop)
     for original, replay in pairs:
         if original.facts.digest != replay.facts.digest:
             text = (
                 f"at position {replay.facts.position} the rebuilt model of {replay.member} differs from "
-                f"the one that it had at {seconds(original.time_ns)}"
+                f"the one that it had at {format_history_time(original.time_ns)}"
             )
-            return _violated(len(pairs), text, (), cost)
-    return _held(len(pairs), cost)
+            return _make_violation(len(pairs), text, (), cost)
+    return _make_pass(len(pairs), cost)
 
 
 CHECKS: Final = (
@@ -136,7 +136,7 @@ CHECKS: Final = (
         held="the books balance",
         violated="the books do not balance",
         anomaly="booksUnbalanced",
-        by=OfHistory(partial(_audit, list(BOOKS), damage.books)),
+        by=OfHistory(partial(_check_audit_rules, list(BOOKS), damage.measure_books)),
     ),
     Check(
         name="moneyConserved",
@@ -144,7 +144,7 @@ CHECKS: Final = (
         held="no money was made or lost",
         violated="customers paid more or less than they got",
         anomaly="moneyMismatch",
-        by=_one_rule("moneyConserved"),
+        by=_decide_by_rule("moneyConserved"),
     ),
     Check(
         name="stockConserved",
@@ -152,7 +152,7 @@ CHECKS: Final = (
         held="no stock was made or lost",
         violated="stock was made or lost",
         anomaly="stockMismatch",
-        by=_one_rule("stockConserved"),
+        by=_decide_by_rule("stockConserved"),
     ),
     Check(
         name="shippedIfPaid",
@@ -160,7 +160,7 @@ CHECKS: Final = (
         held="what was paid was shipped",
         violated="an order was only paid or only shipped",
         anomaly="onlyPaidOrShipped",
-        by=_one_rule("shippedIfPaid"),
+        by=_decide_by_rule("shippedIfPaid"),
     ),
     Check(
         name="ordersFinished",
@@ -168,7 +168,7 @@ CHECKS: Final = (
         held="every order was finished",
         violated="an order was left half done",
         anomaly="orderStuck",
-        by=_one_rule("ordersFinished"),
+        by=_decide_by_rule("ordersFinished"),
     ),
     Check(
         name="effectsOnce",
@@ -176,7 +176,7 @@ CHECKS: Final = (
         held="nothing happened twice",
         violated="a step happened twice",
         anomaly="effectRepeated",
-        by=_one_rule("effectsOnce"),
+        by=_decide_by_rule("effectsOnce"),
     ),
     Check(
         name="effectsHaveOrders",
@@ -184,7 +184,7 @@ CHECKS: Final = (
         held="every effect has its order",
         violated="services acted on an order that does not exist",
         anomaly="effectWithoutOrder",
-        by=_one_rule("effectsHaveOrders"),
+        by=_decide_by_rule("effectsHaveOrders"),
     ),
     Check(
         name="answersKept",
@@ -192,7 +192,7 @@ CHECKS: Final = (
         held="what customers were told was true",
         violated="a customer was told something untrue",
         anomaly="answerBroken",
-        by=_one_rule("answersKept"),
+        by=_decide_by_rule("answersKept"),
     ),
     Check(
         name="ordersIsolated",
@@ -201,7 +201,7 @@ CHECKS: Final = (
         held="no customer saw an order half done",
         violated="customers saw orders half done",
         anomaly="halfDoneSeen",
-        by=OfHistory(_orders_isolated),
+        by=OfHistory(_check_orders_isolated),
     ),
     Check(
         name="progressKnown",
@@ -210,7 +210,7 @@ CHECKS: Final = (
         held="customers could follow their orders",
         violated="nobody could say where an order was",
         anomaly="progressUnknown",
-        by=OfHistory(_progress_known),
+        by=OfHistory(_check_progress_known),
     ),
     Check(
         name="noLockTimeouts",
@@ -218,7 +218,7 @@ CHECKS: Final = (
         held="no order was blocked by a lock",
         violated="orders were blocked by locks",
         anomaly="blocked",
-        by=OfHistory(_no_lock_timeouts),
+        by=OfHistory(_check_no_lock_timeouts),
     ),
     Check(
         name="ownOrdersSeen",
@@ -226,7 +226,7 @@ CHECKS: Final = (
         held="customers saw their own orders",
         violated="a customer missed her own order",
         anomaly="ownOrderMissing",
-        by=OfHistory(_own_orders_seen),
+        by=OfHistory(_check_own_orders_seen),
     ),
     Check(
         name="readModelsAgree",
@@ -234,7 +234,7 @@ CHECKS: Final = (
         held="the read models caught up",
         violated="a read model is wrong",
         anomaly="readModelWrong",
-        by=OfHistory(partial(_read_models, "readModelsAgree", damage.wrong_read_model)),
+        by=OfHistory(partial(_check_read_model_rule, "readModelsAgree", damage.measure_wrong_read_model)),
     ),
     Check(
         name="mailsOnce",
@@ -242,7 +242,7 @@ CHECKS: Final = (
         held="no mail was sent twice",
         violated="a mail was sent twice",
         anomaly="mailRepeated",
-        by=OfHistory(partial(_read_models, "mailsOnce", damage.repeated_mails)),
+        by=OfHistory(partial(_check_read_model_rule, "mailsOnce", damage.measure_repeated_mails)),
     ),
     Check(
         name="replaysAgree",
@@ -250,6 +250,6 @@ CHECKS: Final = (
         held="the replay gave the same read model",
         violated="a replay gave another read model",
         anomaly="replayDiffers",
-        by=OfHistory(_replays_agree),
+        by=OfHistory(_check_replays_agree),
     ),
 )

@@ -17,22 +17,24 @@ from faultlab.course.run import Message, Value
 from faultlab.course.texts import format_duration
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.systems.course import CLIENTS, FinishedRun, Moment, Teaching
+from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun, Teaching
 from faultlab_operator.systems.shop import course_broker
 from faultlab_operator.systems.shop.history import has_role
 
 _LONG_READ_NS: Final = NS_PER_S
 
 
-def _facts(run: FinishedRun) -> dict[str, Value]:
+def _compute_facts(run: FinishedRun) -> dict[str, Value]:
     facts = shop_facts.request_facts(run.operations, run.fault) | course_broker.compute_facts(run)
-    facts |= shop_facts.report_facts(_reports(run)) | shop_facts.replay_facts(_model_states(run))
-    if audits := _audits(run):
+    facts |= shop_facts.report_facts(_collect_reports(run)) | shop_facts.replay_facts(
+        _collect_model_states(run)
+    )
+    if audits := _collect_audits(run):
         facts |= shop_facts.book_facts(audits, run.operations, run.fault)
     return facts
 
 
-def _audits(run: FinishedRun) -> list[Audit]:
+def _collect_audits(run: FinishedRun) -> list[Audit]:
     """Returns every customer's books, or nothing if any are missing, since a subset could hide the damage."""
     books: dict[str | None, Books] = {}
     for operation in run.operations:
@@ -43,7 +45,7 @@ def _audits(run: FinishedRun) -> list[Audit]:
     return [Audit(str(customer), customer_books) for customer, customer_books in books.items()]
 
 
-def _reports(run: FinishedRun) -> list[shop_facts.Report]:
+def _collect_reports(run: FinishedRun) -> list[shop_facts.Report]:
     reports = []
     for kind in (InDoubt, Resolution, SagaAction):
         for event, facts in with_facts(run.events, kind):
@@ -52,7 +54,7 @@ def _reports(run: FinishedRun) -> list[shop_facts.Report]:
     return sorted(reports, key=lambda report: report.time_ns)
 
 
-def _model_states(run: FinishedRun) -> list[shop_facts.ModelState]:
+def _collect_model_states(run: FinishedRun) -> list[shop_facts.ModelState]:
     """Returns the checkpoints of the first projector. Those of a second projector are not rebuilt models."""
     first = next((member for member in run.members if has_role(member, "projector")), None)
     return [
@@ -62,7 +64,7 @@ def _model_states(run: FinishedRun) -> list[shop_facts.ModelState]:
     ]
 
 
-def _moments(run: FinishedRun) -> Iterator[Moment]:
+def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
     """Yields a cue for the first time since the fault that a customer met each kind of anomaly."""
     since_ns = run.fault[0] if run.fault else 0
     placed = shop_facts.find_placements(run.operations)
@@ -72,7 +74,7 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
     half_done = _narrate_half_done(reads)
     missing = _narrate_missing_orders(reads, placed)
     slow = (
-        _reply(
+        _make_reply_cue(
             read,
             f"A customer gets her list of orders after {format_duration(took_ns / NS_PER_MS)}.",
             "her orders",
@@ -81,34 +83,34 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
         if (took_ns := (read.completed or 0) - read.start) >= _LONG_READ_NS
     )
     blocked = (
-        _reply(request, "A customer's request fails: a row that it needs is locked.", "error")
+        _make_reply_cue(request, "A customer's request fails: a row that it needs is locked.", "error")
         for request in run.operations
         if LOCKED in (request.error or "") and request.start > since_ns
     )
     for cues in (half_done, missing, slow, blocked):
         yield from islice(cues, 1)
-    yield from _longest_doubt(run)
-    yield from course_broker.moments(run)
+    yield from _narrate_longest_in_doubt(run)
+    yield from course_broker.iter_cues(run)
 
 
-def _narrate_half_done(reads: Iterable[Operation]) -> Iterator[Moment]:
+def _narrate_half_done(reads: Iterable[Operation]) -> Iterator[Cue]:
     """Yields a cue for each order that a read showed as reserved but not paid."""
     for read in reads:
         for order in shop_facts.find_half_done_orders(read):
             if read.result[order] == "reserved":
                 text = f"A customer sees her order {strip_load_prefix(order)} reserved, and not paid."
-                yield _reply(read, text, "reserved")
+                yield _make_reply_cue(read, text, "reserved")
 
 
-def _narrate_missing_orders(reads: Iterable[Operation], placed: dict[str, Operation]) -> Iterator[Moment]:
+def _narrate_missing_orders(reads: Iterable[Operation], placed: dict[str, Operation]) -> Iterator[Cue]:
     """Yields a cue for each of a customer's own orders that a read lacked."""
     for read in reads:
         for order in map(strip_load_prefix, shop_facts.find_missing_own_orders(read, placed)):
             text = f"A customer has placed {order}, and her list of orders lacks it."
-            yield _reply(read, text, f"without {order}")
+            yield _make_reply_cue(read, text, f"without {order}")
 
 
-def _longest_doubt(run: FinishedRun) -> Iterator[Moment]:
+def _narrate_longest_in_doubt(run: FinishedRun) -> Iterator[Cue]:
     """Yields cues for the start and end of the longest time that a transaction was in doubt.
 
     Shorter ones of other orders are left out, because they would look like its end.
@@ -121,25 +123,25 @@ def _longest_doubt(run: FinishedRun) -> Iterator[Moment]:
 
     if order := max(began, key=length_ns, default=None):
         for event in filter(None, (began[order], ended.get(order))):
-            yield Moment(event.time_ns or 0, f"{event.message}.")
+            yield Cue(event.time_ns or 0, f"{event.message}.")
 
 
-def _state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
-    yield from course_broker.state(run, at_ns)
+def _draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
+    yield from course_broker.draw_panels(run, at_ns)
     if run.operations:
-        yield course_broker.orders(run, _audits(run), at_ns)
+        yield course_broker.draw_orders_timeline(run, _collect_audits(run), at_ns)
 
 
-def _reply(request: Operation, text: str, label: str) -> Moment:
+def _make_reply_cue(request: Operation, text: str, label: str) -> Cue:
     arrow = Message(source=request.last_member or "", target=CLIENTS, label=label)
-    return Moment(request.completed or request.start, text, (arrow,))
+    return Cue(request.completed or request.start, text, (arrow,))
 
 
 TEACHING = Teaching(
-    facts=_facts,
-    moments=_moments,
-    caption=course_broker.caption,
-    state=_state,
-    hidden=course_broker.hidden,
-    retold=(*InDoubt.EVENTS, *Resolution.EVENTS),
+    facts=_compute_facts,
+    moments=_iter_cues,
+    caption=course_broker.get_caption,
+    state=_draw_panels,
+    hidden=course_broker.list_hidden_members,
+    covered_events=(*InDoubt.EVENTS, *Resolution.EVENTS),
 )

@@ -9,9 +9,15 @@ from faultlab.contract.facts.shop import OffsetJump, Work
 from faultlab.contract.shop import SERVICES
 from faultlab.course.mechanism import Cell, Lane, Panel, Span, Table, Timeline, make_row
 from faultlab.course.run import Value
-from faultlab_operator.common.formatting import format_count, names
-from faultlab_operator.systems.course import FinishedRun, Moment
-from faultlab_operator.systems.course_lanes import end_of, ended_ns, span, spans_of, timeline
+from faultlab_operator.common.formatting import format_count, join_names
+from faultlab_operator.systems.course import Cue, FinishedRun
+from faultlab_operator.systems.course_lanes import (
+    find_last_end_ns,
+    get_end_ns,
+    make_span,
+    merge_into_spans,
+    timeline,
+)
 from faultlab_operator.systems.shop.history import has_role
 
 _HARMS: Final = (
@@ -44,25 +50,23 @@ def compute_facts(run: FinishedRun) -> dict[str, Value]:
         "events_missed": missed,
     }
     if run.violated("readModelsAgree") is not None:
-        values["orders_misread"] = round(run.figure("ordersMisread") or 0)
+        values["orders_misread"] = round(run.get_figure("ordersMisread") or 0)
     return values
 
 
-def moments(run: FinishedRun) -> Iterator[Moment]:
+def iter_cues(run: FinishedRun) -> Iterator[Cue]:
     """Yields the cues for the outcome, which only the final read shows."""
     values = compute_facts(run)
     end_ns = max(operation.completed or operation.start for operation in run.operations)
     accepted = format_count(int(values["orders_accepted"]), "accepted order")
     if run.violated("ordersFinished") is not None:
-        unfinished = round(run.figure("ordersUnfinished") or 0)
-        yield Moment(
-            end_ns, f"In the end, of {accepted}, the shop has left {unfinished or 'none'} unfinished."
-        )
+        unfinished = round(run.get_figure("ordersUnfinished") or 0)
+        yield Cue(end_ns, f"In the end, of {accepted}, the shop has left {unfinished or 'none'} unfinished.")
     if (misread := values.get("orders_misread")) is not None:
-        yield Moment(end_ns, f"In the end, of {accepted}, the read model has {misread or 'none'} wrong.")
+        yield Cue(end_ns, f"In the end, of {accepted}, the read model has {misread or 'none'} wrong.")
 
 
-def caption(run: FinishedRun, member: str, at_ns: int) -> str:
+def get_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Returns how many messages a service has taken from the broker by this time, as text."""
     member_works = [(event, work) for event, work in with_facts(run.events, Work) if event.subject == member]
     if not member_works:
@@ -70,7 +74,7 @@ def caption(run: FinishedRun, member: str, at_ns: int) -> str:
     return f"{sum(work.taken for event, work in member_works if (event.time_ns or 0) <= at_ns):,} received"
 
 
-def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
+def draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
     """Yields a table of how many messages were sent to each reader, and how many it has received."""
     works = list(with_facts(run.events, Work))
     roles: set[str] = set()
@@ -107,7 +111,7 @@ def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
         yield Table(title="Messages through the broker", note=note, columns=columns, rows=tuple(rows))
 
 
-def orders(run: FinishedRun, audits: Sequence[Audit], at_ns: int) -> Timeline:
+def draw_orders_timeline(run: FinishedRun, audits: Sequence[Audit], at_ns: int) -> Timeline:
     """Returns a timeline of the accepted orders and the faults.
 
     At the end it adds the orders that went wrong.
@@ -115,33 +119,37 @@ def orders(run: FinishedRun, audits: Sequence[Audit], at_ns: int) -> Timeline:
     accepted = [
         operation for operation in run.operations if operation.f == "order" and operation.outcome == "ok"
     ]
-    past = [order for order in accepted if ended_ns(order) <= at_ns]
-    lanes = [Lane(name="accepted", text=format_count(len(past), "order"), spans=spans_of(past), tone="main")]
-    lanes += _fault_lanes(run, at_ns)
+    past = [order for order in accepted if get_end_ns(order) <= at_ns]
+    lanes = [
+        Lane(
+            name="accepted", text=format_count(len(past), "order"), spans=merge_into_spans(past), tone="main"
+        )
+    ]
+    lanes += _draw_fault_lanes(run, at_ns)
     for check, rule, name in _HARMS:
-        if audits and at_ns >= end_of(run) and run.violated(check) is not None:
+        if audits and at_ns >= find_last_end_ns(run) and run.violated(check) is not None:
             harmed: set[str | None] = set()
             for audit in audits:
                 harmed.update(problem.order for problem in rule(audit))
-            spans = spans_of(order for order in accepted if order.value["order"] in harmed)
+            spans = merge_into_spans(order for order in accepted if order.value["order"] in harmed)
             text = format_count(len(harmed), "order")
             lanes.append(Lane(name=name, text=text, spans=spans, tone="bad" if harmed else "good"))
     return timeline("When the orders were placed", run, at_ns, lanes)
 
 
-def _fault_lanes(run: FinishedRun, at_ns: int) -> Iterator[Lane]:
+def _draw_fault_lanes(run: FinishedRun, at_ns: int) -> Iterator[Lane]:
     spans: dict[str, list[Span]] = {}
     for fault in run.faults:
         record = fault.record
         targets = list(record.cut_off or record.pods or record.onsets)
         state = "cut off" if record.cut_off else _STATES.get(record.action or "")
         if targets and state and fault.start_ns <= at_ns:
-            name = f"{names(targets)} {'is' if len(targets) == 1 else 'are'} {state}"
-            spans.setdefault(name, []).append(span(fault.start_ns, min(fault.end_ns, at_ns)))
+            name = f"{join_names(targets)} {'is' if len(targets) == 1 else 'are'} {state}"
+            spans.setdefault(name, []).append(make_span(fault.start_ns, min(fault.end_ns, at_ns)))
     return (Lane(name=name, spans=tuple(lane_spans), tone="warn") for name, lane_spans in spans.items())
 
 
-def hidden(run: FinishedRun) -> list[str]:
+def list_hidden_members(run: FinishedRun) -> list[str]:
     """Returns the databases that no fault hits, which the diagram leaves out."""
     targets: set[str] = set()
     for fault in run.faults:

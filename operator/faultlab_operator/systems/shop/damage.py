@@ -11,12 +11,12 @@ from faultlab.checker.books import BOOKS
 from faultlab.contract.lesson import Damage, Figure, Unit
 from faultlab.contract.shop import FINAL
 from faultlab.history.operations import Operation
-from faultlab_operator.common.formatting import dollars, format_count, format_duration, names
+from faultlab_operator.common.formatting import format_count, format_dollars, format_duration, join_names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.shop import sightings
 from faultlab_operator.systems.shop.history import ShopRun
-from faultlab_operator.systems.shop.losses import balances
-from faultlab_operator.systems.shop.onsets import onsets
+from faultlab_operator.systems.shop.losses import compute_balances
+from faultlab_operator.systems.shop.onsets import find_order_onsets
 
 
 class Cost(NamedTuple):
@@ -27,187 +27,202 @@ class Cost(NamedTuple):
     figures: tuple[Figure, ...]
 
 
-def _were(count: int, noun: str) -> str:
+def _format_count_with_was(count: int, noun: str) -> str:
     return f"{format_count(count, noun)} {'was' if count == 1 else 'were'}"
 
 
-def _harm(name: str, label: str, value: float, unit: Unit = "count") -> Figure:
+def _make_harm_figure(name: str, label: str, value: float, unit: Unit = "count") -> Figure:
     return Figure(name, label, value, unit, harm=True)
 
 
-def _of_orders(shop: ShopRun, orders: Iterable[str], clause: str, *figures: Figure) -> Cost:
+def _make_cost_for_orders(shop: ShopRun, orders: Iterable[str], clause: str, *figures: Figure) -> Cost:
     """Returns a cost whose size is the first figure, dated by the times when these orders broke."""
-    onsets_ns = tuple(onsets(shop, orders).values())
+    onsets_ns = tuple(find_order_onsets(shop, orders).values())
     return Cost(Damage(figures[0].value, figures[0].unit, clause, onsets_ns), figures)
 
 
-def _of_moments(times_ns: Iterable[int], clause: str, *figures: Figure) -> Cost:
+def _make_cost_at_times(times_ns: Iterable[int], clause: str, *figures: Figure) -> Cost:
     return Cost(Damage(figures[0].value, figures[0].unit, clause, tuple(sorted(times_ns))), figures)
 
 
-def wrongly_charged(shop: ShopRun) -> Figure:
-    amount = sum(balance.overcharged for balance in balances(shop))
-    return _harm("dollarsWronglyCharged", "Wrongly charged", amount, "dollars")
+def compute_overcharged_figure(shop: ShopRun) -> Figure:
+    amount = sum(balance.overcharged for balance in compute_balances(shop))
+    return _make_harm_figure("dollarsWronglyCharged", "Wrongly charged", amount, "dollars")
 
 
-def _given_away(shop: ShopRun) -> Figure:
-    amount = sum(balance.given_away for balance in balances(shop))
-    return _harm("dollarsGivenAway", "Given away by the shop", amount, "dollars")
+def _compute_given_away_figure(shop: ShopRun) -> Figure:
+    amount = sum(balance.given_away for balance in compute_balances(shop))
+    return _make_harm_figure("dollarsGivenAway", "Given away by the shop", amount, "dollars")
 
 
-def gone_wrong(shop: ShopRun) -> Figure:
-    return _harm("ordersGoneWrong", "Orders gone wrong", len(shop.orders_that_break(*BOOKS)))
+def compute_gone_wrong_figure(shop: ShopRun) -> Figure:
+    return _make_harm_figure("ordersGoneWrong", "Orders gone wrong", len(shop.find_broken_orders(*BOOKS)))
 
 
-def money(shop: ShopRun) -> Cost:
-    over = [balance for balance in balances(shop) if balance.overcharged]
-    under = [balance for balance in balances(shop) if balance.undercharged]
-    charged, given = wrongly_charged(shop), _given_away(shop)
+def measure_money_mismatch(shop: ShopRun) -> Cost:
+    over = [balance for balance in compute_balances(shop) if balance.overcharged]
+    under = [balance for balance in compute_balances(shop) if balance.undercharged]
+    charged, given = compute_overcharged_figure(shop), _compute_given_away_figure(shop)
     orders, clauses = {balance.order for balance in (*over, *under)}, []
     if over:
         customers = len({balance.customer for balance in over})
-        clauses.append(f"{_were(customers, 'customer')} wrongly charged {dollars(charged.value)}")
+        clauses.append(
+            f"{_format_count_with_was(customers, 'customer')} wrongly charged {format_dollars(charged.value)}"
+        )
     if under:
-        clauses.append(f"the shop gave away {dollars(given.value)} in goods and refunds")
+        clauses.append(f"the shop gave away {format_dollars(given.value)} in goods and refunds")
     if clauses:
-        return _of_orders(shop, orders, names(clauses), *((charged, given) if over else (given, charged)))
+        return _make_cost_for_orders(
+            shop, orders, join_names(clauses), *((charged, given) if over else (given, charged))
+        )
     # The ledgers are right, so a violation lies in the accounts themselves.
     off = sum(abs(audit.books.spent - audit.owed()) for audit in shop.audits)
-    clause = f"the customers' accounts are off by {dollars(off)}"
+    clause = f"the customers' accounts are off by {format_dollars(off)}"
     return Cost(Damage(off, "dollars", clause), (charged, given))
 
 
-def stock(shop: ShopRun) -> Cost:
-    wrong = [balance for balance in balances(shop) if balance.miscounted_units]
+def measure_stock_mismatch(shop: ShopRun) -> Cost:
+    wrong = [balance for balance in compute_balances(shop) if balance.miscounted_units]
     totals = max(
         (abs(audit.books.units_taken - audit.books.units_shipped) for audit in shop.audits), default=0
     )
     units = sum(balance.miscounted_units for balance in wrong) or totals
     clause = f"inventory is wrong about {format_count(units, 'unit')} of stock"
-    figure = _harm("unitsMiscounted", "Units of stock miscounted", units)
-    return _of_orders(shop, (balance.order for balance in wrong), clause, figure)
+    figure = _make_harm_figure("unitsMiscounted", "Units of stock miscounted", units)
+    return _make_cost_for_orders(shop, (balance.order for balance in wrong), clause, figure)
 
 
-def paid_or_shipped(shop: ShopRun) -> Cost:
-    unshipped = [balance for balance in balances(shop) if balance.charges > 0 >= balance.parcels]
-    unpaid = [balance for balance in balances(shop) if balance.parcels > 0 >= balance.charges]
+def measure_only_paid_or_shipped(shop: ShopRun) -> Cost:
+    unshipped = [balance for balance in compute_balances(shop) if balance.charges > 0 >= balance.parcels]
+    unpaid = [balance for balance in compute_balances(shop) if balance.parcels > 0 >= balance.charges]
     clauses = []
     if unshipped:
-        amount = dollars(sum(balance.overcharged for balance in unshipped))
-        clauses.append(f"{_were(len(unshipped), 'order')} paid ({amount}) and not shipped")
+        amount = format_dollars(sum(balance.overcharged for balance in unshipped))
+        clauses.append(f"{_format_count_with_was(len(unshipped), 'order')} paid ({amount}) and not shipped")
     if unpaid:
-        amount = dollars(sum(balance.undercharged for balance in unpaid))
-        clauses.append(f"{_were(len(unpaid), 'order')} shipped and not paid ({amount})")
+        amount = format_dollars(sum(balance.undercharged for balance in unpaid))
+        clauses.append(f"{_format_count_with_was(len(unpaid), 'order')} shipped and not paid ({amount})")
     orders = [balance.order for balance in (*unshipped, *unpaid)]
-    figure = _harm("ordersOnlyPaidOrShipped", "Orders only paid or only shipped", len(orders))
-    return _of_orders(shop, orders, " and ".join(clauses), figure, wrongly_charged(shop))
+    figure = _make_harm_figure("ordersOnlyPaidOrShipped", "Orders only paid or only shipped", len(orders))
+    return _make_cost_for_orders(
+        shop, orders, " and ".join(clauses), figure, compute_overcharged_figure(shop)
+    )
 
 
-def unfinished(shop: ShopRun) -> Cost:
-    orders = shop.orders_that_break("ordersFinished")
+def measure_unfinished_orders(shop: ShopRun) -> Cost:
+    orders = shop.find_broken_orders("ordersFinished")
     # Otherwise some have ended, but with effects that do not fit their end.
-    state = "unfinished" if all(shop.state_of(order) not in FINAL for order in orders) else "half done"
+    state = "unfinished" if all(shop.get_state(order) not in FINAL for order in orders) else "half done"
     clause = f"{len(orders):,} of {format_count(len(shop.placements), 'order')} stayed {state}"
-    return _of_orders(shop, orders, clause, _harm("ordersUnfinished", "Orders left unfinished", len(orders)))
+    return _make_cost_for_orders(
+        shop, orders, clause, _make_harm_figure("ordersUnfinished", "Orders left unfinished", len(orders))
+    )
 
 
-def repeated(shop: ShopRun) -> Cost:
+def measure_repeated_effects(shop: ShopRun) -> Cost:
     repeats: dict[str, list[int]] = {}
     for audit in shop.audits:
         for (_, effect), count in audit.counts.items():
             if count > 1:
                 repeats.setdefault(effect, []).append(count)
     clauses = [
-        f"{_were(len(counts), 'order')} {effect} {'twice' if max(counts) == 2 else 'more than once'}"
+        f"{_format_count_with_was(len(counts), 'order')} {effect} {'twice' if max(counts) == 2 else 'more than once'}"
         for effect, counts in sorted(repeats.items())
     ]
-    orders = shop.orders_that_break("effectsOnce")
-    figure = _harm("ordersWithRepeatedStep", "Orders with a repeated step", len(orders))
-    return _of_orders(shop, orders, names(clauses) if clauses else "", figure, _given_away(shop))
-
-
-def without_order(shop: ShopRun) -> Cost:
-    orders = shop.orders_that_break("effectsHaveOrders")
-    clause = f"services acted on {format_count(len(orders), 'order')} that the orders service does not have"
-    figure = _harm("ordersInvented", "Orders acted on but never stored", len(orders))
-    return _of_orders(shop, orders, clause, figure)
-
-
-def broken_answers(shop: ShopRun) -> Cost:
-    orders = shop.orders_that_break("answersKept")
-    clause = f"customers were told something untrue about {format_count(len(orders), 'order')}"
-    return _of_orders(
-        shop, orders, clause, _harm("answersBroken", "Orders with an untrue answer", len(orders))
+    orders = shop.find_broken_orders("effectsOnce")
+    figure = _make_harm_figure("ordersWithRepeatedStep", "Orders with a repeated step", len(orders))
+    return _make_cost_for_orders(
+        shop, orders, join_names(clauses) if clauses else "", figure, _compute_given_away_figure(shop)
     )
 
 
-OF_BOOKS: Final[dict[str, Callable[[ShopRun], Cost]]] = {
-    "effectsOnce": repeated,
-    "effectsHaveOrders": without_order,
-    "shippedIfPaid": paid_or_shipped,
-    "moneyConserved": money,
-    "ordersFinished": unfinished,
-    "stockConserved": stock,
-    "answersKept": broken_answers,
+def measure_effects_without_order(shop: ShopRun) -> Cost:
+    orders = shop.find_broken_orders("effectsHaveOrders")
+    clause = f"services acted on {format_count(len(orders), 'order')} that the orders service does not have"
+    figure = _make_harm_figure("ordersInvented", "Orders acted on but never stored", len(orders))
+    return _make_cost_for_orders(shop, orders, clause, figure)
+
+
+def measure_broken_answers(shop: ShopRun) -> Cost:
+    orders = shop.find_broken_orders("answersKept")
+    clause = f"customers were told something untrue about {format_count(len(orders), 'order')}"
+    return _make_cost_for_orders(
+        shop, orders, clause, _make_harm_figure("answersBroken", "Orders with an untrue answer", len(orders))
+    )
+
+
+MEASURE_BY_CHECK: Final[dict[str, Callable[[ShopRun], Cost]]] = {
+    "effectsOnce": measure_repeated_effects,
+    "effectsHaveOrders": measure_effects_without_order,
+    "shippedIfPaid": measure_only_paid_or_shipped,
+    "moneyConserved": measure_money_mismatch,
+    "ordersFinished": measure_unfinished_orders,
+    "stockConserved": measure_stock_mismatch,
+    "answersKept": measure_broken_answers,
 }
 
 
-def books(shop: ShopRun) -> Cost:
+def measure_books(shop: ShopRun) -> Cost:
     """Returns the number of orders that went wrong, with the most specific thing that happened to them."""
-    orders, figures = shop.orders_that_break(*BOOKS), (gone_wrong(shop), wrongly_charged(shop))
+    orders, figures = (
+        shop.find_broken_orders(*BOOKS),
+        (compute_gone_wrong_figure(shop), compute_overcharged_figure(shop)),
+    )
     clause = f"{len(orders):,} of {format_count(len(shop.placements), 'order')} went wrong"
     if name := next((name for name in BOOKS if shop.problems[name]), None):
-        specific = OF_BOOKS[name](shop).damage
-        if shop.orders_that_break(name) == orders:
+        specific = MEASURE_BY_CHECK[name](shop).damage
+        if shop.find_broken_orders(name) == orders:
             return Cost(specific, figures)
         if name == "shippedIfPaid":  # A second count of orders would read as further orders.
-            specific = money(shop).damage
+            specific = measure_money_mismatch(shop).damage
         clause = f"{clause} and {specific.clause}"
-    return _of_orders(shop, orders, clause, *figures)
+    return _make_cost_for_orders(shop, orders, clause, *figures)
 
 
-def _first_times(seen: Iterable[tuple[Operation, str]]) -> list[int]:
+def _list_first_read_times(reads_and_orders: Iterable[tuple[Operation, str]]) -> list[int]:
     """Returns the start of the first read of each order."""
     first: dict[str, int] = {}
-    for read, order in seen:
+    for read, order in reads_and_orders:
         first.setdefault(order, read.start)
     return list(first.values())
 
 
-def half_done(shop: ShopRun) -> Cost:
-    times = _first_times(sightings.half_done_reads(shop))
-    figure = _harm("ordersSeenHalfDone", "Orders seen half done", len(times))
-    return _of_moments(times, f"customers saw {format_count(len(times), 'order')} half done", figure)
+def measure_half_done_reads(shop: ShopRun) -> Cost:
+    times = _list_first_read_times(sightings.find_half_done_reads(shop))
+    figure = _make_harm_figure("ordersSeenHalfDone", "Orders seen half done", len(times))
+    return _make_cost_at_times(times, f"customers saw {format_count(len(times), 'order')} half done", figure)
 
 
-def progress_unknown(shop: ShopRun) -> Cost:
-    lagging_reads = list(sightings.uninformed_reads(shop))
-    times = _first_times((read, order) for read, order, _ in lagging_reads)
+def measure_unknown_progress(shop: ShopRun) -> Cost:
+    lagging_reads = list(sightings.find_lagging_reads(shop))
+    times = _list_first_read_times((read, order) for read, order, _ in lagging_reads)
     longest = format_duration(max((delay_ns for _, _, delay_ns in lagging_reads), default=0))
     clause = (
         f"{format_count(len(times), 'order')} still showed as pending up to {longest} after the first step"
     )
-    return _of_moments(
-        times, clause, _harm("ordersProgressUnknown", "Orders with hidden progress", len(times))
+    return _make_cost_at_times(
+        times, clause, _make_harm_figure("ordersProgressUnknown", "Orders with hidden progress", len(times))
     )
 
 
-def blocked(shop: ShopRun) -> Cost:
-    waited, doubts = sightings.blocked(shop), sightings.lasting_doubts(shop)
+def measure_blocked_requests(shop: ShopRun) -> Cost:
+    waited, doubts = sightings.find_blocked_requests(shop), sightings.find_in_doubt_transactions(shop)
     # A blocked request is dated by when the holder of its lock got stuck, whatever other fault came later.
     times: list[int] = []
     for request in waited:
         open_since = (doubt.began_ns for doubt in doubts if doubt.is_open_at(request.start))
         times.append(next(open_since, request.start))
-    return _of_moments(
+    return _make_cost_at_times(
         times,
-        f"{_were(len(waited), 'request')} blocked by a locked row and failed",
-        _harm("requestsBlocked", "Requests blocked", len(waited)),
-        _harm("blockedMs", "Time with a request blocked", _covered_ns(waited) / NS_PER_MS, "ms"),
+        f"{_format_count_with_was(len(waited), 'request')} blocked by a locked row and failed",
+        _make_harm_figure("requestsBlocked", "Requests blocked", len(waited)),
+        _make_harm_figure(
+            "blockedMs", "Time with a request blocked", _compute_covered_ns(waited) / NS_PER_MS, "ms"
+        ),
     )
 
 
-def _covered_ns(operations: Sequence[Operation]) -> int:
+def _compute_covered_ns(operations: Sequence[Operation]) -> int:
     """Returns the time in which at least one of the operations, which are ordered by start, was under way."""
     total_ns = until_ns = 0
     for operation in operations:
@@ -217,36 +232,42 @@ def _covered_ns(operations: Sequence[Operation]) -> int:
     return total_ns
 
 
-def own_order_missing(shop: ShopRun) -> Cost:
-    missing = list(sightings.forgetful_reads(shop))
+def measure_missing_own_orders(shop: ShopRun) -> Cost:
+    missing = list(sightings.find_reads_missing_own_order(shop))
     longest = format_duration(max((read.start - (placed.end or 0) for read, placed in missing), default=0))
     reads = format_count(len(missing), "read")
     clause = f"{reads} lacked the customer's own order, up to {longest} after it was accepted"
-    figure = _harm("readsWithoutOwnOrder", "Reads without the customer's own order", len(missing))
-    return _of_moments((read.start for read, _ in missing), clause, figure)
+    figure = _make_harm_figure("readsWithoutOwnOrder", "Reads without the customer's own order", len(missing))
+    return _make_cost_at_times((read.start for read, _ in missing), clause, figure)
 
 
-def wrong_read_model(shop: ShopRun) -> Cost:
-    orders = shop.orders_that_break("readModelsAgree")
+def measure_wrong_read_model(shop: ShopRun) -> Cost:
+    orders = shop.find_broken_orders("readModelsAgree")
     clause = f"a read model stayed wrong about {len(orders):,} of {format_count(len(shop.orders), 'order')}"
     # An order's last change is the event that the projector missed or misread.
-    times = (shop.time_of(shop.orders[order].changed_us) for order in orders)
-    return _of_moments(times, clause, _harm("ordersMisread", "Orders wrong in a read model", len(orders)))
+    times = (shop.to_history_ns(shop.orders[order].changed_us) for order in orders)
+    return _make_cost_at_times(
+        times, clause, _make_harm_figure("ordersMisread", "Orders wrong in a read model", len(orders))
+    )
 
 
-def repeated_mails(shop: ShopRun) -> Cost:
+def measure_repeated_mails(shop: ShopRun) -> Cost:
     """Returns the confirmations that were mailed again. A mail has no time, so no fault can be blamed."""
     counts: Counter[int] = Counter()
     for audit in shop.audits:
         counts.update(count for count in audit.books.mails.values() if count > 1)
     often = "twice" if counts.keys() == {2} else "more than once"
-    clause = f"{_were(counts.total(), 'confirmation')} mailed {often}"
-    return _of_moments((), clause, _harm("mailsRepeated", "Confirmations mailed again", counts.total()))
+    clause = f"{_format_count_with_was(counts.total(), 'confirmation')} mailed {often}"
+    return _make_cost_at_times(
+        (), clause, _make_harm_figure("mailsRepeated", "Confirmations mailed again", counts.total())
+    )
 
 
-def differing_replays(shop: ShopRun) -> Cost:
-    pairs = list(sightings.replayed(shop))
+def measure_differing_replays(shop: ShopRun) -> Cost:
+    pairs = list(sightings.pair_replayed_checkpoints(shop))
     times = [replay.time_ns for original, replay in pairs if original.facts.digest != replay.facts.digest]
     positions = f"{len(times):,} of {format_count(len(pairs), 'position')}"
-    figure = _harm("replayDifferences", "Positions at which a replay differed", len(times))
-    return _of_moments(times, f"a rebuilt read model differed from the original at {positions}", figure)
+    figure = _make_harm_figure("replayDifferences", "Positions at which a replay differed", len(times))
+    return _make_cost_at_times(
+        times, f"a rebuilt read model differed from the original at {positions}", figure
+    )

@@ -11,16 +11,16 @@ from faultlab.checker.books import BOOKS, READ_MODELS, Audit, AuditProblem, Repo
 from faultlab.contract.facts import Facts, with_facts
 from faultlab.contract.shop import Books, Entry, OrderRow, Settings
 from faultlab.history.operations import Operation
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.shop.plan import settings_of
+from faultlab_operator.systems.shop.plan import flatten_settings
 from faultlab_operator.systems.shop.resource import OrderProcessingSpec
 
 FactsT = TypeVar("FactsT", bound=Facts)
 RULES: Final = {**BOOKS, **READ_MODELS}
 
 
-class Report(NamedTuple, Generic[FactsT]):
+class MemberReport(NamedTuple, Generic[FactsT]):
     """A member's event with its facts."""
 
     time_ns: int
@@ -60,12 +60,12 @@ class ShopRun:
 
     @cached_property
     def settings(self) -> Settings:
-        return settings_of(OrderProcessingSpec.model_validate(self.run.settings))
+        return flatten_settings(OrderProcessingSpec.model_validate(self.run.settings))
 
     @cached_property
     def audits(self) -> list[Audit]:
         replies: dict[str | None, list[ReportedState]] = defaultdict(list)
-        for customer, reply in self._answers():
+        for customer, reply in self._iter_replies():
             replies[customer].append(reply)
         return [
             Audit(customer, msgspec.convert(read.result, Books), replies[customer])
@@ -79,7 +79,7 @@ class ShopRun:
             placement.key in self.audit_reads for placement in self.placements.values()
         )
 
-    def why_not_audited(self) -> str:
+    def explain_missing_audit(self) -> str:
         """Returns a clause that says why the books were not audited, with the shop's last error."""
         errors = [audit.error for audit in self.failed_audits if audit.error]
         reason = (
@@ -115,7 +115,7 @@ class ShopRun:
                 by_check[name] += rule(audit)
         return by_check
 
-    def orders_that_break(self, *checks: str) -> set[str]:
+    def find_broken_orders(self, *checks: str) -> set[str]:
         """Returns the orders that violate any of these checks."""
         orders: set[str] = set()
         for name in checks:
@@ -127,10 +127,10 @@ class ShopRun:
         """Whether the books that could be read break no rule."""
         return not any(self.problems[name] for name in BOOKS)
 
-    def cancellations_of(self, order: str) -> list[Operation]:
+    def list_cancellations(self, order: str) -> list[Operation]:
         return [cancellation for cancellation in self.cancellations if cancellation.value["order"] == order]
 
-    def faults_on(self, role: str) -> list[tuple[int, int]]:
+    def find_fault_windows(self, role: str) -> list[tuple[int, int]]:
         """Returns the windows of the faults that cut off, paused or killed a member of this role."""
         windows: list[tuple[int, int]] = []
         for window, members in zip(self.run.faults, self.run.targets, strict=False):
@@ -138,25 +138,25 @@ class ShopRun:
                 windows.append(window)
         return windows
 
-    def state_of(self, order: str) -> str | None:
+    def get_state(self, order: str) -> str | None:
         """Returns an order's state in the books; None if they do not have the order."""
         return self.orders[order].state if order in self.orders else None
 
-    def asks_about(self, check: str, anomaly: str) -> bool:
+    def is_expected(self, check: str, anomaly: str) -> bool:
         """Returns whether the scenario expects this check or its anomaly."""
         return any(
             expectation.get("check") == check or expectation.get("anomaly") == anomaly
             for expectation in self.run.expect
         )
 
-    def time_of(self, wall_us: int) -> int:
+    def to_history_ns(self, wall_us: int) -> int:
         """Converts a time in the books, in microseconds since the epoch, to the history's clock."""
         return wall_us * 1000 - self._epoch_ns
 
-    def reports(self, event_type: str, kind: type[FactsT]) -> list[Report[FactsT]]:
+    def list_reports(self, event_type: str, kind: type[FactsT]) -> list[MemberReport[FactsT]]:
         """Returns the members' events of one type, with their facts, in order of time."""
         matching = [
-            Report(event.time_ns, str(event.subject), event.incarnation, facts)
+            MemberReport(event.time_ns, str(event.subject), event.incarnation, facts)
             for event, facts in with_facts(self.run.events, kind)
             if event.type == event_type and event.time_ns is not None
         ]
@@ -165,9 +165,9 @@ class ShopRun:
     @cached_property
     def _epoch_ns(self) -> int:
         dated = (event for event in self.run.events if event.time_ns is not None)
-        return next((wall_ns(event.wall_time) - (event.time_ns or 0) for event in dated), 0)
+        return next((parse_wall_ns(event.wall_time) - (event.time_ns or 0) for event in dated), 0)
 
-    def _answers(self) -> Iterator[tuple[str | None, ReportedState]]:
+    def _iter_replies(self) -> Iterator[tuple[str | None, ReportedState]]:
         """Yields (customer, reply) for everything that the shop told a customer about an order."""
         for order, placement in self.placements.items():
             if placement.outcome != "info":

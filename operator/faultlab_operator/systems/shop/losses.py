@@ -10,7 +10,7 @@ from faultlab.checker.books import Audit
 from faultlab_operator.systems.shop.history import ShopRun
 
 
-class Balance(NamedTuple):
+class OrderBalance(NamedTuple):
     """One order's effects, less their compensations."""
 
     order: str
@@ -42,17 +42,17 @@ class Balance(NamedTuple):
         return abs(self.reservations - self.parcels) * self.units
 
 
-def balances(shop: ShopRun) -> list[Balance]:
+def compute_balances(shop: ShopRun) -> list[OrderBalance]:
     """Returns the balance of each order that has had an effect."""
-    results: list[Balance] = []
+    results: list[OrderBalance] = []
     for audit in shop.audits:
         units_by_order = {entry.order: entry.units for entry in audit.books.ledger}
-        results += [_balance(audit, order, units) for order, units in units_by_order.items()]
+        results += [_compute_balance(audit, order, units) for order, units in units_by_order.items()]
     return results
 
 
-def _balance(audit: Audit, order: str, units: int) -> Balance:
-    return Balance(
+def _compute_balance(audit: Audit, order: str, units: int) -> OrderBalance:
+    return OrderBalance(
         order,
         audit.customer,
         audit.prices[order],

@@ -41,7 +41,7 @@ _RABBITMQ_ENV: Final = {
 }
 
 
-def settings_of(spec: OrderProcessingSpec) -> Settings:
+def flatten_settings(spec: OrderProcessingSpec) -> Settings:
     """Flattens the spec, and fills in the defaults of the fields that only sagas have."""
     consumers, read_model = spec.consumers or Consumers(), spec.read_model or ReadModel()
     return Settings(
@@ -62,9 +62,9 @@ def settings_of(spec: OrderProcessingSpec) -> Settings:
     )
 
 
-def plan(spec: OrderProcessingSpec) -> Plan:
+def build_plan(spec: OrderProcessingSpec) -> Plan:
     """Returns the shop's layout: the services, their databases, and what the spec needs besides."""
-    settings = settings_of(spec)
+    settings = flatten_settings(spec)
     roles: dict[str, int | Role] = {service: getattr(spec.workers, service, 1) for service in SERVICES}
     if settings.has_coordinator:
         roles["coordinator"] = spec.workers.coordinator
@@ -85,7 +85,7 @@ def plan(spec: OrderProcessingSpec) -> Plan:
         ("bash", "/config/postgres.sh"),
         env={"PGPORT": str(CLIENT_PORT)},
         user=_IMAGE_UID,
-        files={"postgres.sh": _script()},
+        files={"postgres.sh": _read_postgres_script()},
         resources=spec.server_resources,
     )
     values = msgspec.to_builtins(settings)
@@ -102,5 +102,5 @@ def plan(spec: OrderProcessingSpec) -> Plan:
 
 
 @cache
-def _script() -> str:
+def _read_postgres_script() -> str:
     return files(__package__).joinpath("postgres.sh").read_text()

@@ -6,12 +6,12 @@ from pydantic import Field
 
 from faultlab.contract.shop import MAX_CONCURRENCY
 from faultlab.contract.shop import Rule as SafetyRule
-from faultlab_operator.resources.base import NOT_A_LOADS_NAME, Column, Model, Rule, system_name_rules
+from faultlab_operator.resources.base import NO_LOAD_SUFFIX_RULE, Column, Model, Rule, build_system_name_rules
 from faultlab_operator.resources.containers import Image, ResourceList, Resources
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.resources.group import GroupSpec, LeaderlessGroup, between
+from faultlab_operator.resources.group import GroupSpec, LeaderlessGroup, require_duration_between
 
-_OF_SAGAS: Final = (
+_SAGA_FIELDS: Final = (
     "coordination",
     "publishing",
     "confirms",
@@ -22,7 +22,7 @@ _OF_SAGAS: Final = (
 )
 _IMMUTABLE: Final = (
     *("image", "resources", "logicalClocks", "transactions", "orders", "workers", "stepTimeout", "breakRule"),
-    *("databaseImage", "brokerImage", "serverResources", *_OF_SAGAS[:-1]),
+    *("databaseImage", "brokerImage", "serverResources", *_SAGA_FIELDS[:-1]),
 )
 _IS_SAGA: Final = "(self.transactions == 'saga')"
 _CHOREOGRAPHY: Final = "(has(self.coordination) && self.coordination == 'choreography')"
@@ -33,12 +33,12 @@ _LOSES_MESSAGES: Final = (
 )
 
 
-def _unchanged(field: str) -> str:
+def _cel_is_unchanged(field: str) -> str:
     new, old = f"self.{field}", f"oldSelf.{field}"
     return f"(has({new}) ? has({old}) && {new} == {old} : !has({old}))"
 
 
-def _needs(rules: list[str], condition: str, setting: str) -> Rule:
+def _require_for_broken_rules(rules: list[str], condition: str, setting: str) -> Rule:
     """Returns the rule that these values of `breakRule` need `condition`.
 
     `setting` is the advice otherwise.
@@ -172,7 +172,7 @@ class OrderProcessingSpec(GroupSpec):
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
-            " && ".join(map(_unchanged, _IMMUTABLE))
+            " && ".join(map(_cel_is_unchanged, _IMMUTABLE))
             + " && (has(self.readModel) ? has(oldSelf.readModel) && self.readModel.projectors == "
             "oldSelf.readModel.projectors && self.readModel.waitForPosition == "
             "oldSelf.readModel.waitForPosition : !has(oldSelf.readModel))",
@@ -185,7 +185,7 @@ class OrderProcessingSpec(GroupSpec):
                 f"{_IS_SAGA} || !has(self.{field})",
                 f"{field} belongs to sagas: leave it out, or write transactions: saga",
             )
-            for field in _OF_SAGAS
+            for field in _SAGA_FIELDS
         ),
         Rule(
             f"!{_IS_SAGA} || {_CHOREOGRAPHY} || !{_LOSES_MESSAGES}",
@@ -208,21 +208,23 @@ class OrderProcessingSpec(GroupSpec):
             "self.transactions != 'twoPhaseCommit' || self.workers.orders + self.workers.inventory == 2",
             "two-phase commit has one worker per service: leave out workers.orders and workers.inventory",
         ),
-        _needs(
+        _require_for_broken_rules(
             ["forgetDecision", "abortInDoubt"],
             "self.transactions == 'twoPhaseCommit'",
             "transactions: twoPhaseCommit",
         ),
-        _needs(
+        _require_for_broken_rules(
             ["forgetSagas", "forgetCancel"],
             f"({_IS_SAGA} && !{_CHOREOGRAPHY})",
             "transactions: saga with orchestration",
         ),
-        _needs(["relayAboveLast"], _IS_SAGA, "transactions: saga"),
-        _needs(["skipUnfinished"], f"({_IS_SAGA} && !{_QUEUE})", "transactions: saga with messages: log"),
-        _needs(["mailOnReplay"], "has(self.readModel)", "readModel: {}"),
-        between("retention", "1s", "24h"),
-        between("stepTimeout", "200ms", "1m"),
+        _require_for_broken_rules(["relayAboveLast"], _IS_SAGA, "transactions: saga"),
+        _require_for_broken_rules(
+            ["skipUnfinished"], f"({_IS_SAGA} && !{_QUEUE})", "transactions: saga with messages: log"
+        ),
+        _require_for_broken_rules(["mailOnReplay"], "has(self.readModel)", "readModel: {}"),
+        require_duration_between("retention", "1s", "24h"),
+        require_duration_between("stepTimeout", "200ms", "1m"),
     )
 
 
@@ -238,6 +240,6 @@ class OrderProcessing(LeaderlessGroup):
         *LeaderlessGroup.columns[2:],
     )
     # A StatefulSet's name has at most 52 characters, and the longest here ends in -inventory-db.
-    root_rules: ClassVar[tuple[Rule, ...]] = (*system_name_rules(39), NOT_A_LOADS_NAME)
+    root_rules: ClassVar[tuple[Rule, ...]] = (*build_system_name_rules(39), NO_LOAD_SUFFIX_RULE)
 
     spec: OrderProcessingSpec = Field(default_factory=OrderProcessingSpec)

@@ -8,16 +8,16 @@ from faultlab.contract.facts.shop import InDoubt, ModelCheckpoint, Resolution
 from faultlab.contract.shop import LOCKED
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.systems.shop.history import Report, ShopRun
+from faultlab_operator.systems.shop.history import MemberReport, ShopRun
 
 _HALF_DONE: Final = ("reserved", "charged")
-_NEWS_NS: Final = 2 * NS_PER_S
+_MAX_PROPAGATION_NS: Final = 2 * NS_PER_S
 """How long the event of a step may take to reach the orders service."""
-_LASTING_NS: Final = 3 * NS_PER_S // 2
+_MIN_IN_DOUBT_NS: Final = 3 * NS_PER_S // 2
 """How long a transaction must be in doubt to count. A slow vote leaves it in doubt too, but more briefly."""
 
 
-def half_done_reads(shop: ShopRun) -> Iterator[tuple[Operation, str]]:
+def find_half_done_reads(shop: ShopRun) -> Iterator[tuple[Operation, str]]:
     """Yields (read, order) for each order that a read showed between two steps."""
     for read in shop.reads:
         for order, state in read.result.items():
@@ -25,26 +25,26 @@ def half_done_reads(shop: ShopRun) -> Iterator[tuple[Operation, str]]:
                 yield read, order
 
 
-def uninformed_reads(shop: ShopRun) -> Iterator[tuple[Operation, str, int]]:
+def find_lagging_reads(shop: ShopRun) -> Iterator[tuple[Operation, str, int]]:
     """Yields (read, order, delay in ns) for each order that a read showed as pending long after its first
     step.
     """
     for read in shop.reads:
         for order, state in read.result.items():
             if state == "pending" and order in shop.ledger:
-                delay_ns = read.start - shop.time_of(shop.ledger[order][0].at_us)
-                if delay_ns >= _NEWS_NS:
+                delay_ns = read.start - shop.to_history_ns(shop.ledger[order][0].at_us)
+                if delay_ns >= _MAX_PROPAGATION_NS:
                     yield read, order, delay_ns
 
 
-def blocked(shop: ShopRun) -> list[Operation]:
+def find_blocked_requests(shop: ShopRun) -> list[Operation]:
     """Returns the orders and cancellations that gave up waiting for a lock, ordered by start."""
     writes = (*shop.placements.values(), *shop.cancellations)
     locked_out = [write for write in writes if (write.error or "").startswith(LOCKED)]
     return sorted(locked_out, key=lambda write: write.start)
 
 
-def forgetful_reads(shop: ShopRun) -> Iterator[tuple[Operation, Operation]]:
+def find_reads_missing_own_order(shop: ShopRun) -> Iterator[tuple[Operation, Operation]]:
     """Yields (read, placement) for each read that lacks its customer's own, already accepted order."""
     for read in shop.reads:
         missing = (shop.placements[order] for order in read.value if order not in read.result)
@@ -53,22 +53,24 @@ def forgetful_reads(shop: ShopRun) -> Iterator[tuple[Operation, Operation]]:
             yield read, placed
 
 
-def replayed(shop: ShopRun) -> Iterator[tuple[Report[ModelCheckpoint], Report[ModelCheckpoint]]]:
+def pair_replayed_checkpoints(
+    shop: ShopRun,
+) -> Iterator[tuple[MemberReport[ModelCheckpoint], MemberReport[ModelCheckpoint]]]:
     """Yields (original, replay) for each checkpoint of a read model that was rebuilt by the same code."""
-    first: dict[tuple[str, int, str], Report[ModelCheckpoint]] = {}
-    for report in shop.reports("ModelAt", ModelCheckpoint):
+    first: dict[tuple[str, int, str], MemberReport[ModelCheckpoint]] = {}
+    for report in shop.list_reports("ModelAt", ModelCheckpoint):
         original = first.setdefault((report.member, report.facts.position, report.facts.projection), report)
         if original.incarnation != report.incarnation:
             yield original, report
 
 
-class LastingDoubt(NamedTuple):
+class InDoubtTransaction(NamedTuple):
     """A transaction whose participants had to wait for its decision."""
 
     order: str
-    reports: list[Report[InDoubt]]
+    reports: list[MemberReport[InDoubt]]
     """The participants' reports of being in doubt, in order of time."""
-    resolution: Report[Resolution] | None
+    resolution: MemberReport[Resolution] | None
     """The report of the last participant to learn the decision; None if none did."""
 
     @property
@@ -85,17 +87,19 @@ class LastingDoubt(NamedTuple):
         return self.began_ns <= time_ns and (self.resolution is None or time_ns <= self.resolution.time_ns)
 
 
-def lasting_doubts(shop: ShopRun) -> list[LastingDoubt]:
+def find_in_doubt_transactions(shop: ShopRun) -> list[InDoubtTransaction]:
     """Returns the transactions that were in doubt for long, the longest first.
 
     On an overloaded machine, slow votes cause some even without a fault.
     """
     resolutions = {
-        resolution.facts.order: resolution for resolution in shop.reports("DoubtResolved", Resolution)
+        resolution.facts.order: resolution for resolution in shop.list_reports("DoubtResolved", Resolution)
     }
-    by_order: dict[str, list[Report[InDoubt]]] = {}
-    for report in shop.reports("InDoubt", InDoubt):
+    by_order: dict[str, list[MemberReport[InDoubt]]] = {}
+    for report in shop.list_reports("InDoubt", InDoubt):
         by_order.setdefault(report.facts.order, []).append(report)
-    doubts = (LastingDoubt(order, reports, resolutions.get(order)) for order, reports in by_order.items())
-    lasting = [doubt for doubt in doubts if doubt.length_ns >= _LASTING_NS]
+    doubts = (
+        InDoubtTransaction(order, reports, resolutions.get(order)) for order, reports in by_order.items()
+    )
+    lasting = [doubt for doubt in doubts if doubt.length_ns >= _MIN_IN_DOUBT_NS]
     return sorted(lasting, key=lambda doubt: doubt.length_ns, reverse=True)

@@ -14,7 +14,7 @@ from faultlab_operator.systems.shop.history import ShopRun
 _BASELINE_NS: Final = 5 * NS_PER_S
 
 
-class Speed(NamedTuple):
+class PeriodSpeed(NamedTuple):
     """The orders of one period. Latencies are medians, counted from when the customer was due to order."""
 
     period: str
@@ -28,7 +28,7 @@ class Speed(NamedTuple):
     """The rate of all orders that finished in the period, whenever they had been placed."""
 
 
-def speeds(shop: ShopRun) -> list[Speed]:
+def measure_speeds(shop: ShopRun) -> list[PeriodSpeed]:
     """Returns the speed before the faults and during them; without faults, that of the whole run."""
     placed, faults = list(shop.placements.values()), shop.run.faults
     start_ns = placed[0].start + NS_PER_S  # Connections are opened in the first second.
@@ -39,14 +39,14 @@ def speeds(shop: ShopRun) -> list[Speed]:
             "before the fault": (max(start_ns, onset_ns - _BASELINE_NS), onset_ns),
             "during the fault": (onset_ns, max(end for _, end in faults)),
         }
-    return [_speed(shop, name, *span) for name, span in periods.items() if span[1] > span[0]]
+    return [_measure_period(shop, name, *span) for name, span in periods.items() if span[1] > span[0]]
 
 
-def _speed(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> Speed:
+def _measure_period(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> PeriodSpeed:
     offered = finished = all_finished = 0
     answer_times, confirm_times = [], []
     for order, placed in shop.placements.items():
-        finished_ns = _finished_ns(shop, order)
+        finished_ns = _find_finish_time(shop, order)
         in_time = finished_ns is not None and start_ns <= finished_ns < end_ns
         all_finished += in_time
         if not start_ns <= placed.due < end_ns:
@@ -55,14 +55,14 @@ def _speed(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> Speed:
         finished += in_time
         if placed.outcome == "ok":
             answer_times.append(placed.latency or 0)
-        if finished_ns is not None and shop.state_of(order) == "confirmed":
+        if finished_ns is not None and shop.get_state(order) == "confirmed":
             confirm_times.append(finished_ns - placed.due)
     length_s = (end_ns - start_ns) / NS_PER_S
     latencies = _median(answer_times), _median(confirm_times)
-    return Speed(period, offered / length_s, finished / length_s, *latencies, all_finished / length_s)
+    return PeriodSpeed(period, offered / length_s, finished / length_s, *latencies, all_finished / length_s)
 
 
-def _finished_ns(shop: ShopRun, order: str) -> int | None:
+def _find_finish_time(shop: ShopRun, order: str) -> int | None:
     """Returns when an order was first confirmed or rejected, by its reply or else by the books; or None."""
     placed, row = shop.placements[order], shop.orders.get(order)
     if placed.result in FINAL:
@@ -71,15 +71,15 @@ def _finished_ns(shop: ShopRun, order: str) -> int | None:
         return None
     if row.state in ("cancelling", "cancelled"):  # The row no longer says when it was confirmed.
         shipped = [entry.at_us for entry in shop.ledger.get(order, ()) if entry.effect == "shipped"]
-        return shop.time_of(shipped[0]) if shipped else None
-    return shop.time_of(row.changed_us) if row.state in FINAL else None
+        return shop.to_history_ns(shipped[0]) if shipped else None
+    return shop.to_history_ns(row.changed_us) if row.state in FINAL else None
 
 
 def _median(values: Sequence[int]) -> int | None:
     return round(median(values)) if values else None
 
 
-def speed_table(periods: Sequence[Speed]) -> TableRecord:
+def build_speed_table(periods: Sequence[PeriodSpeed]) -> TableRecord:
     rows: list[tuple[str, ...]] = []
     for speed in periods:
         latencies = ["-" if ns is None else format_duration(ns) for ns in (speed.answer_ns, speed.finish_ns)]
@@ -88,7 +88,7 @@ def speed_table(periods: Sequence[Speed]) -> TableRecord:
     return TableRecord("Orders a second, with median latencies", heads, tuple(rows))
 
 
-def speed_figures(periods: Sequence[Speed]) -> Iterator[Figure]:
+def iter_speed_figures(periods: Sequence[PeriodSpeed]) -> Iterator[Figure]:
     """Yields the figures of the last period, which is that of the faults if there were any."""
     for speed in periods[-1:]:
         when = "" if speed.period == "no fault" else f" {speed.period}"

@@ -12,30 +12,35 @@ from faultlab.contract.facts.shop import (
     SagaAction,
 )
 from faultlab.contract.shop import SERVICES, strip_load_prefix
-from faultlab_operator.common.formatting import format_count, names, seconds
+from faultlab_operator.common.formatting import format_count, format_history_time, join_names
 from faultlab_operator.systems.contract import Sentence
-from faultlab_operator.systems.shop.history import Report, ShopRun, has_role
-from faultlab_operator.systems.shop.sightings import LastingDoubt, lasting_doubts
+from faultlab_operator.systems.shop.history import MemberReport, ShopRun, has_role
+from faultlab_operator.systems.shop.sightings import InDoubtTransaction, find_in_doubt_transactions
 
-_MOST_NAMED: Final = 3
-
-
-def timeline(shop: ShopRun) -> tuple[Sentence, ...]:
-    return (*_doubts(shop), *_sagas(shop), *_messages(shop), *_replacements(shop))
+_MAX_NAMED: Final = 3
 
 
-def _step(report: Report[SagaAction]) -> str:
+def narrate_events(shop: ShopRun) -> tuple[Sentence, ...]:
+    return (
+        *_narrate_in_doubt(shop),
+        *_narrate_sagas(shop),
+        *_narrate_messages(shop),
+        *_narrate_projection_changes(shop),
+    )
+
+
+def _format_step(report: MemberReport[SagaAction]) -> str:
     return f"{report.facts.action} {strip_load_prefix(report.facts.order)}"
 
 
-def transaction_name(shop: ShopRun, doubt: LastingDoubt) -> str:
+def name_transaction(shop: ShopRun, doubt: InDoubtTransaction) -> str:
     """Returns the name of an in-doubt transaction: its order, or the cancellation of that order.
 
     A customer only cancels an order that has been committed, so any doubt after that concerns the
     cancellation.
     """
     cancelled = any(
-        cancellation.start < doubt.began_ns for cancellation in shop.cancellations_of(doubt.order)
+        cancellation.start < doubt.began_ns for cancellation in shop.list_cancellations(doubt.order)
     )
     return (
         f"the cancellation of {strip_load_prefix(doubt.order)}"
@@ -44,11 +49,11 @@ def transaction_name(shop: ShopRun, doubt: LastingDoubt) -> str:
     )
 
 
-def describe_doubt(shop: ShopRun, doubt: LastingDoubt) -> str:
+def describe_doubt(shop: ShopRun, doubt: InDoubtTransaction) -> str:
     """Returns a sentence, without a full stop, on who could not decide and what stayed locked."""
     members = sorted({report.member for report in doubt.reports})
-    participants = "All four services" if len(members) == len(SERVICES) else names(members)
-    name = transaction_name(shop, doubt)
+    participants = "All four services" if len(members) == len(SERVICES) else join_names(members)
+    name = name_transaction(shop, doubt)
     text = f"{participants} had voted yes on {name} and heard no decision, so could neither commit nor abort"
     placed = shop.placements.get(doubt.order)
     item = f' for the item "{placed.value["item"]}"' if placed else ""
@@ -60,54 +65,56 @@ def describe_doubt(shop: ShopRun, doubt: LastingDoubt) -> str:
     return f"{text}; {locked} stayed locked" if locked else text
 
 
-def _doubts(shop: ShopRun) -> Iterator[Sentence]:
+def _narrate_in_doubt(shop: ShopRun) -> Iterator[Sentence]:
     survived = {
-        prepared.facts.order: prepared for prepared in reversed(shop.reports("StillPrepared", InDoubt))
+        prepared.facts.order: prepared for prepared in reversed(shop.list_reports("StillPrepared", InDoubt))
     }
-    for doubt in lasting_doubts(shop)[:_MOST_NAMED]:
-        name = transaction_name(shop, doubt)
+    for doubt in find_in_doubt_transactions(shop)[:_MAX_NAMED]:
+        name = name_transaction(shop, doubt)
         yield Sentence(doubt.began_ns, f"{describe_doubt(shop, doubt)}.")
         if report := survived.get(doubt.order):
             text = f"When {report.member} reached its database again, {name} was still prepared there."
             yield Sentence(report.time_ns, text)
         if end := doubt.resolution:
             logged, result = ("a commit", "committed") if end.facts.committed else ("nothing", "aborted")
-            text = f"At {seconds(end.time_ns)} {name} was {result}: its coordinator had logged {logged}."
+            text = f"At {format_history_time(end.time_ns)} {name} was {result}: its coordinator had logged {logged}."
             yield Sentence(end.time_ns, text)
 
 
-def _sagas(shop: ShopRun) -> Iterator[Sentence]:
-    for resumed in shop.reports("SagasResumed", ResumedSagas):
+def _narrate_sagas(shop: ShopRun) -> Iterator[Sentence]:
+    for resumed in shop.list_reports("SagasResumed", ResumedSagas):
         steps = [f"{action} {strip_load_prefix(order)}" for order, action in resumed.facts.commands.items()]
-        listed = names(steps if len(steps) <= _MOST_NAMED else [*steps[:_MOST_NAMED], "others"])
+        listed = join_names(steps if len(steps) <= _MAX_NAMED else [*steps[:_MAX_NAMED], "others"])
         text = f"{resumed.member} read its log, and sent each unfinished saga's last command again: {listed}."
         yield Sentence(resumed.time_ns, text)
-    if timeouts := shop.reports("StepTimedOut", SagaAction):
+    if timeouts := shop.list_reports("StepTimedOut", SagaAction):
         first = timeouts[0]
         text = f"{first.member} gave up waiting for {format_count(len(timeouts), 'step')} and compensated"
-        yield Sentence(first.time_ns, f"{text}, beginning with {_step(first)}.")
-    for report in shop.reports("CompensatedEarly", SagaAction)[:1]:
-        text = f"{report.member} was asked to {_step(report)} before the step that this undoes"
+        yield Sentence(first.time_ns, f"{text}, beginning with {_format_step(first)}.")
+    for report in shop.list_reports("CompensatedEarly", SagaAction)[:1]:
+        text = f"{report.member} was asked to {_format_step(report)} before the step that this undoes"
         yield Sentence(report.time_ns, f"{text}, and left a note for that step.")
-    for report in shop.reports("LateStepIgnored", SagaAction)[:1]:
-        text = f"{report.member} was about to {_step(report)}, saw that it had been compensated already"
+    for report in shop.list_reports("LateStepIgnored", SagaAction)[:1]:
+        text = (
+            f"{report.member} was about to {_format_step(report)}, saw that it had been compensated already"
+        )
         yield Sentence(report.time_ns, f"{text}, and did nothing.")
 
 
-def latest_row(shop: ShopRun) -> Report[LateRow] | None:
+def find_most_overtaken_row(shop: ShopRun) -> MemberReport[LateRow] | None:
     """Returns the outbox row that was overtaken by the most others, or None.
 
     Neighbouring rows swap all the time, and so do the steps that a worker does at once. Neither counts.
     """
     rows = []
-    for row in shop.reports("CommittedLate", LateRow):
+    for row in shop.list_reports("CommittedLate", LateRow):
         usual = 1 if has_role(row.member, "orders") else shop.settings.concurrency
-        if _overtaken_by(row) > usual:
+        if _count_overtakers(row) > usual:
             rows.append(row)
-    return max(rows, key=_overtaken_by, default=None)
+    return max(rows, key=_count_overtakers, default=None)
 
 
-def _overtaken_by(late: Report[LateRow]) -> int:
+def _count_overtakers(late: MemberReport[LateRow]) -> int:
     return late.facts.after - late.facts.number
 
 
@@ -118,32 +125,34 @@ def describe_late_row(row: LateRow) -> str:
     )
 
 
-def describe_gap(report: Report[OffsetJump]) -> str:
+def describe_gap(report: MemberReport[OffsetJump]) -> str:
     offsets = f"offset {report.facts.wanted:,} and got {report.facts.got:,}"
     return f"{report.member} asked its log for {offsets}: the log had dropped the messages in between."
 
 
-def _messages(shop: ShopRun) -> Iterator[Sentence]:
-    duplicates = shop.reports("DuplicateIgnored", SagaAction)
+def _narrate_messages(shop: ShopRun) -> Iterator[Sentence]:
+    duplicates = shop.list_reports("DuplicateIgnored", SagaAction)
     first = {(duplicate.member, duplicate.facts.action): duplicate for duplicate in reversed(duplicates)}
     for report in first.values():
-        text = f"{report.member} was asked again to {_step(report)}, found the message in its inbox"
+        text = f"{report.member} was asked again to {_format_step(report)}, found the message in its inbox"
         yield Sentence(report.time_ns, f"{text}, and did nothing.")
-    if late := latest_row(shop):
+    if late := find_most_overtaken_row(shop):
         yield Sentence(late.time_ns, describe_late_row(late.facts))
-    for jump in shop.reports("MessagesMissed", OffsetJump)[:_MOST_NAMED]:
+    for jump in shop.list_reports("MessagesMissed", OffsetJump)[:_MAX_NAMED]:
         yield Sentence(jump.time_ns, describe_gap(jump))
-    for jump in shop.reports("LogTruncated", OffsetJump)[:_MOST_NAMED]:
+    for jump in shop.list_reports("LogTruncated", OffsetJump)[:_MAX_NAMED]:
         offsets = f"offset {jump.facts.wanted:,}, and found a new message at {jump.facts.got:,}"
         text = f"{jump.member} had read its log up to {offsets}: the log had lost its tail"
         yield Sentence(jump.time_ns, f"{text}, so the reader went on from there.")
 
 
-def changed_projections(shop: ShopRun) -> list[tuple[Report[ModelCheckpoint], Report[ModelCheckpoint]]]:
+def find_projection_changes(
+    shop: ShopRun,
+) -> list[tuple[MemberReport[ModelCheckpoint], MemberReport[ModelCheckpoint]]]:
     """Returns (last old checkpoint, first new checkpoint) for each projector whose code was replaced."""
-    latest: dict[str, Report[ModelCheckpoint]] = {}
+    latest: dict[str, MemberReport[ModelCheckpoint]] = {}
     changes = []
-    for report in shop.reports("ModelAt", ModelCheckpoint):
+    for report in shop.list_reports("ModelAt", ModelCheckpoint):
         before = latest.get(report.member)
         if before is not None and before.facts.projection != report.facts.projection:
             changes.append((before, report))
@@ -151,8 +160,8 @@ def changed_projections(shop: ShopRun) -> list[tuple[Report[ModelCheckpoint], Re
     return changes
 
 
-def _replacements(shop: ShopRun) -> Iterator[Sentence]:
-    for old, new in changed_projections(shop):
+def _narrate_projection_changes(shop: ShopRun) -> Iterator[Sentence]:
+    for old, new in find_projection_changes(shop):
         text = (
             f"{old.member} had applied at least {format_count(old.facts.position, 'event')} with the projection "
             f"{old.facts.projection}. Its replacement read the log again from the start, with the projection "

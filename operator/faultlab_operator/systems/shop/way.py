@@ -10,13 +10,13 @@ from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.shop.history import ShopRun
 
-Step = tuple[int, str, str]
+TraceStep = tuple[int, str, str]
 """The time in ns, the actor, and what happened."""
 
-_SERVICE_OF: Final[dict[str, str]] = {}
+_SERVICE_BY_EFFECT: Final[dict[str, str]] = {}
 """The service that is responsible for each effect, and for the compensation that undoes it."""
 for _service, _effects in zip(("inventory", "payments", "shipping"), UNDONE_BY.items(), strict=True):
-    _SERVICE_OF.update(dict.fromkeys(_effects, _service))
+    _SERVICE_BY_EFFECT.update(dict.fromkeys(_effects, _service))
 _SAGA_EVENTS: Final = {
     "StepTimedOut": "gave up waiting for {action}, and compensated",
     "CompensatedEarly": "had nothing to {action} yet, and left a note for the step",
@@ -25,9 +25,9 @@ _SAGA_EVENTS: Final = {
 }
 
 
-def way(shop: ShopRun, order: str) -> TableRecord:
+def build_order_trace(shop: ShopRun, order: str) -> TableRecord:
     """Returns a table of everything that happened to one order, in order of time."""
-    steps = [*_requests(shop, order), *_stored(shop, order), *_reported(shop, order)]
+    steps = [*_trace_requests(shop, order), *_trace_rows(shop, order), *_trace_events(shop, order)]
     steps.sort(key=lambda step: step[0])
     rows = tuple((f"{at_ns / NS_PER_S:.3f} s", actor, action) for at_ns, actor, action in steps)
     request = shop.placements[order].value if order in shop.placements else None
@@ -35,15 +35,15 @@ def way(shop: ShopRun, order: str) -> TableRecord:
     return TableRecord(f"The way of {strip_load_prefix(order)}{goods}", ("at", "who", "what"), rows)
 
 
-def _requests(shop: ShopRun, order: str) -> Iterator[Step]:
+def _trace_requests(shop: ShopRun, order: str) -> Iterator[TraceStep]:
     placed = [shop.placements[order]] if order in shop.placements else []
-    for request in (*placed, *shop.cancellations_of(order)):
+    for request in (*placed, *shop.list_cancellations(order)):
         yield request.start, "customer", "ordered" if request.f == "order" else "asked to cancel"
         if request.completed is not None:
-            yield request.completed, "customer", _answer(request)
+            yield request.completed, "customer", _describe_reply(request)
 
 
-def _answer(request: Operation) -> str:
+def _describe_reply(request: Operation) -> str:
     if request.outcome == "ok":
         return f"was told: {request.result}"
     if request.outcome == "info":
@@ -51,7 +51,7 @@ def _answer(request: Operation) -> str:
     return "was refused: a row is locked" if (request.error or "").startswith(LOCKED) else "was refused"
 
 
-def _stored(shop: ShopRun, order: str) -> Iterator[Step]:
+def _trace_rows(shop: ShopRun, order: str) -> Iterator[TraceStep]:
     """Yields the steps that the databases recorded, each at the time when its row was written.
 
     In two-phase commit, that time is before the vote.
@@ -60,31 +60,31 @@ def _stored(shop: ShopRun, order: str) -> Iterator[Step]:
     for entry in shop.ledger.get(order, ()):
         again = " again" if entry.effect in done else ""
         done.add(entry.effect)
-        yield shop.time_of(entry.at_us), _SERVICE_OF[entry.effect], f"{entry.effect}{again}"
+        yield shop.to_history_ns(entry.at_us), _SERVICE_BY_EFFECT[entry.effect], f"{entry.effect}{again}"
     if (row := shop.orders.get(order)) is not None:
         changed = row.changed_us != row.placed_us
-        yield shop.time_of(row.placed_us), "orders", "stored" if changed else f"stored as {row.state}"
+        yield shop.to_history_ns(row.placed_us), "orders", "stored" if changed else f"stored as {row.state}"
         if changed:
-            yield shop.time_of(row.changed_us), "orders", row.state
+            yield shop.to_history_ns(row.changed_us), "orders", row.state
 
 
-def _reported(shop: ShopRun, order: str) -> Iterator[Step]:
+def _trace_events(shop: ShopRun, order: str) -> Iterator[TraceStep]:
     for event_type, text in _SAGA_EVENTS.items():
-        for report in shop.reports(event_type, SagaAction):
+        for report in shop.list_reports(event_type, SagaAction):
             if report.facts.order == order:
                 yield report.time_ns, report.member, text.format(action=report.facts.action)
-    for resumed in shop.reports("SagasResumed", ResumedSagas):
+    for resumed in shop.list_reports("SagasResumed", ResumedSagas):
         if command := resumed.facts.commands.get(order):
             yield resumed.time_ns, resumed.member, f"restarted, and sent {command} again"
-    for late in shop.reports("CommittedLate", LateRow):
+    for late in shop.list_reports("CommittedLate", LateRow):
         if late.facts.order == order:
             text = f"published its outbox row {late.facts.number:,}, after row {late.facts.after:,}"
             yield late.time_ns, late.member, text
     for event_type, text in (("InDoubt", "is in doubt"), ("StillPrepared", "still has it prepared")):
-        for doubt in shop.reports(event_type, InDoubt):
+        for doubt in shop.list_reports(event_type, InDoubt):
             if doubt.facts.order == order:
                 locks = f", with a lock in {' and '.join(doubt.facts.tables)}" if doubt.facts.tables else ""
                 yield doubt.time_ns, doubt.member, f"{text}{locks}"
-    for end in shop.reports("DoubtResolved", Resolution):
+    for end in shop.list_reports("DoubtResolved", Resolution):
         if end.facts.order == order:
             yield end.time_ns, end.member, "committed" if end.facts.committed else "aborted"

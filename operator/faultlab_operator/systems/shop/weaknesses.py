@@ -17,7 +17,7 @@ class Weakness(NamedTuple):
 
 
 BROKER: Final = Weakness(
-    lambda shop: shop.settings.messages == "log" and bool(shop.faults_on("broker")),
+    lambda shop: shop.settings.messages == "log" and bool(shop.find_fault_windows("broker")),
     "ordersFinished",
     "The broker lost messages that it had confirmed: a stream confirms before it syncs to disk, unlike a "
     "quorum queue.",
@@ -62,13 +62,13 @@ _WEAKNESSES: Final = (
 )
 
 
-def culprit(shop: ShopRun) -> Weakness | None:
+def find_culprit(shop: ShopRun) -> Weakness | None:
     """Returns the one weakness that can have caused the damage; None if there are none or several.
 
     The books are audited once every outbox is empty and every log is read to its end. An order that is
     unfinished by then waits for a message that is gone.
     """
-    if shop.run.settings.get("breakRule") or shop.reports("MessagesMissed", OffsetJump):
+    if shop.run.settings.get("breakRule") or shop.list_reports("MessagesMissed", OffsetJump):
         return None
     suspects = [
         weakness for weakness in _WEAKNESSES if shop.problems[weakness.breaks] and weakness.applies(shop)

@@ -114,7 +114,7 @@ async def test_the_certificate_is_verified_against_tls_server_name(server: Serve
             await asyncio.to_thread(kube.get, "/version")
     client(tmp_path, server.cluster, {})
     async with KubeClient(find_connection({"KUBECONFIG": str(tmp_path / "config")}), Cache()) as operator:
-        assert await operator.version() == "v1"
+        assert await operator.get_version() == "v1"
 
 
 async def test_older_certificates_pass_and_foreign_ones_do_not(

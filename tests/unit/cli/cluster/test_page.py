@@ -7,7 +7,7 @@ import pytest
 from faultlab.contract.observatory import derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.page import page_of
-from faultlab_operator.kube.shared_key import new_secret, text_in
+from faultlab_operator.kube.shared_key import extract_key_text, new_secret
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
@@ -30,7 +30,7 @@ def page(cluster: Cluster) -> str | None:
 def test_it_has_the_token_that_the_operator_expects(cluster: Cluster) -> None:
     secret = new_secret({"name": "faultlab-agent"})
     cluster.answers[SECRET] = secret
-    key = text_in(secret)
+    key = extract_key_text(secret)
     assert key is not None
     assert page(cluster) == f"http://localhost:8080/#token={derive_page_token(key)}"
     assert derive_page_token(key) not in key

@@ -23,7 +23,7 @@ from faultlab_kube.remote.client import RemoteError
 from faultlab_operator.core import Cache
 from faultlab_operator.errors import Unavailable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.connection import Login, find_connection
+from faultlab_operator.kube.connection import KopfLogin, find_connection
 
 PAST, FUTURE = "2001-02-03T04:05:06Z", "2999-02-03T04:05:06.123456789+01:00"
 Ask = Callable[[], Awaitable[object]]
@@ -105,7 +105,7 @@ async def ask(request: pytest.FixtureRequest, cluster: Cluster) -> AsyncIterator
     """Sends one request, always with the same client."""
     if request.param == "operator":
         async with KubeClient(find_connection({"KUBECONFIG": str(cluster.kubeconfig)}), Cache()) as operator:
-            yield operator.version
+            yield operator.get_version
         return
     kube, server = connect(cluster.kubeconfig, None), None
 
@@ -166,7 +166,7 @@ async def test_the_watches_session_uses_a_certificate_that_the_operators_client_
 ) -> None:
     cluster.issue("certificate", "first", PAST)
     connection = find_connection({"KUBECONFIG": str(cluster.kubeconfig)})
-    login = Login.to(connection)
+    login = KopfLogin.from_connection(connection)
     connector = aiohttp.TCPConnector(ssl=login.as_ssl_context())
     async with (
         aiohttp.ClientSession(connector=connector, headers=login.as_http_headers()) as as_in_kopf,
@@ -174,6 +174,6 @@ async def test_the_watches_session_uses_a_certificate_that_the_operators_client_
     ):
         await (await as_in_kopf.get(f"{login.server}/version")).read()
         cluster.issue("certificate", "second", FUTURE)
-        await operator.version()
+        await operator.get_version()
         await (await as_in_kopf.get(f"{login.server}/version")).read()
     assert cluster.users == ["first", "second", "second"]

@@ -8,7 +8,7 @@ import pytest
 from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.runs.artifacts import fetch
-from faultlab_operator.kube.shared_key import new_secret, text_in
+from faultlab_operator.kube.shared_key import extract_key_text, new_secret
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
@@ -21,7 +21,7 @@ def test_download_depends_on_the_token(
     tmp_path: Path, may_read_token: bool, expected: dict[str, str]
 ) -> None:
     def respond(request: httpx.Request) -> httpx.Response:
-        has_token = request.headers.get(TOKEN_HEADER) == derive_page_token(text_in(secret) or "")
+        has_token = request.headers.get(TOKEN_HEADER) == derive_page_token(extract_key_text(secret) or "")
         return httpx.Response(200, text="full" if has_token else "public")
 
     cluster, secret = Cluster(), new_secret({"name": "faultlab-agent"})

@@ -14,7 +14,7 @@ from faultlab_cli.library import SCENARIOS
 from faultlab_cli.runs.comparison import compare, earlier_run
 from faultlab_cli.runs.overrides import vary
 from faultlab_cli.runs.scenario_file import load_scenario
-from faultlab_operator.overrides import OF_A_SCENARIO
+from faultlab_operator.overrides import SCENARIO_FIELDS
 from faultlab_operator.scenario.resource import ScenarioSpec
 
 from tests.unit.cli.runs.test_run import VERDICT
@@ -143,4 +143,4 @@ def test_only_a_setting_that_changes_the_run_can_prevent_its_anomalies(settings,
 
 
 def test_every_field_of_a_scenario_can_be_set() -> None:
-    assert {field.alias for field in ScenarioSpec.model_fields.values()} == OF_A_SCENARIO
+    assert {field.alias for field in ScenarioSpec.model_fields.values()} == SCENARIO_FIELDS

@@ -13,12 +13,12 @@ from faultlab_embedded.schema.cel import CelRules
 from faultlab_embedded.schema.structural import prune, set_defaults
 from faultlab_embedded.schema.validation import validate
 from faultlab_operator.api import KINDS
-from faultlab_operator.api.generate import crd
+from faultlab_operator.api.generate import build_crd
 from faultlab_operator.scenario.dry_run import unsupported_expectations
 from faultlab_operator.scenario.manifests import fault_manifest
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems.existing.resource import ExistingSystem
-from faultlab_operator.systems.existing.selection import check_selector, selects
+from faultlab_operator.systems.existing.selection import check_selector, matches_selector
 
 Object = dict[str, Any]
 
@@ -107,7 +107,7 @@ def validated(plan: Plan, *, with_rules: bool = False) -> dict[str, Object]:
             _admit(manifest["kind"], json.dumps(manifest["spec"]), manifest["metadata"]["name"], with_rules)
         spec = ExistingSystem.parse(system).spec
         check_selector(spec)
-        assert not selects(spec.selector, {SYSTEM_KIND: "ExistingSystem", "app": "load"})
+        assert not matches_selector(spec.selector, {SYSTEM_KIND: "ExistingSystem", "app": "load"})
     specs = {each["metadata"]["name"]: each["spec"] for each in plan.scenarios}
     assert len(specs) == len(plan.scenarios)
     return specs
@@ -121,13 +121,13 @@ def members(spec: Object, *objects: Object) -> str:
     """The workloads and pods that the operator would select for the scenario's system."""
     selector = ExistingSystem.parse(spec["systems"][0]).spec.selector
     pods = [(each, each["spec"].get("template", each)) for each in objects if "spec" in each]
-    chosen = [each for each, pod in pods if selects(selector, pod["metadata"].get("labels", {}))]
+    chosen = [each for each, pod in pods if matches_selector(selector, pod["metadata"].get("labels", {}))]
     return " ".join(each["metadata"]["name"] for each in chosen if each["kind"] != "Service")
 
 
 @cache
 def _schema(kind: str) -> Any:
-    return crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    return build_crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
 
 
 @cache

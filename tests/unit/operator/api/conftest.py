@@ -20,7 +20,7 @@ class Answer(NamedTuple):
 
 class ApiUnderTest(Protocol):
     def create(self, obj: dict[str, Any]) -> Answer: ...
-    def try_out(self, obj: dict[str, Any]) -> Answer:
+    def validate(self, obj: dict[str, Any]) -> Answer:
         """As the operator tries what a scenario would create."""
 
     def update(self, obj: dict[str, Any], subresource: str = "") -> Answer: ...
@@ -50,7 +50,7 @@ class EmbeddedApi:
         except self._errors.ApiError as error:
             return Answer(False, json.dumps(error.status()), {})
 
-    def try_out(self, obj: dict[str, Any]) -> Answer:
+    def validate(self, obj: dict[str, Any]) -> Answer:
         try:
             return Answer(True, "", self._registry.create(self._resource(obj["kind"]), obj, self._dry))
         except self._errors.ApiError as error:
@@ -88,7 +88,7 @@ class CrdsOnRealApi(RealApi):
         status, answer = self.request("POST", self._path(obj["kind"]), obj)
         return Answer(status == 201, json.dumps(answer), answer)
 
-    def try_out(self, obj: dict[str, Any]) -> Answer:
+    def validate(self, obj: dict[str, Any]) -> Answer:
         path = self._path(obj["kind"]) + "?dryRun=All&fieldValidation=Strict"
         status, answer = self.request("POST", path, obj)
         return Answer(status == 201, json.dumps(answer), answer)

@@ -9,7 +9,7 @@ import pytest
 
 from faultlab_operator.api import API_VERSION, KINDS, Scenario
 from faultlab_operator.faults.partition.resource import TopologyType
-from faultlab_operator.resources.quantity import quantity
+from faultlab_operator.resources.quantity import parse_quantity
 from faultlab_operator.scenario.manifests import everything
 
 from tests.support import ROOT
@@ -44,7 +44,7 @@ def test_good_spec_is_taken_and_understood_by_the_models(api: Any, case: dict[st
     api.delete(case["resource"]["kind"], case["resource"]["metadata"]["name"])
     understood = KINDS[case["resource"]["kind"]].parse(answer.obj)
     parts = everything(understood, seed=1) if isinstance(understood, Scenario) else []
-    assert [tried.message for part in parts if not (tried := api.try_out(part)).accepted] == []
+    assert [tried.message for part in parts if not (tried := api.validate(part)).accepted] == []
 
 
 @pytest.mark.parametrize("case", GOOD, ids=lambda case: case["name"])
@@ -64,7 +64,7 @@ def test_every_manifest_that_the_project_offers_is_taken(api: Any, file: Path) -
         answer = api.create(whole(manifest))
         assert answer.accepted, answer.message
         parts = everything(Scenario.parse(answer.obj), seed=1) if manifest["kind"] == "Scenario" else []
-        assert [tried.message for part in parts if not (tried := api.try_out(part)).accepted] == []
+        assert [tried.message for part in parts if not (tried := api.validate(part)).accepted] == []
         api.delete(manifest["kind"], manifest["metadata"]["name"])
 
 
@@ -92,7 +92,7 @@ def test_what_is_wrong_inside_a_scenario_is_reported_when_its_parts_are_tried(
 ) -> None:
     stored = api.create(whole(case["resource"]))
     assert stored.accepted, stored.message
-    answers = [api.try_out(part) for part in everything(Scenario.parse(stored.obj), seed=1)]
+    answers = [api.validate(part) for part in everything(Scenario.parse(stored.obj), seed=1)]
     api.delete("Scenario", case["resource"]["metadata"]["name"])
     refused = [json.loads(answer.message)["message"] for answer in answers if not answer.accepted]
     assert len(refused) == 1
@@ -108,7 +108,7 @@ def test_amounts_may_be_numbers_as_in_every_pod(api: Any) -> None:
     assert made.accepted, made.message
     cluster: Any = KINDS["RaftCluster"].parse(made.obj)
     assert cluster.spec.resources.limits.wire() == {"cpu": "2", "memory": "268435456"}
-    assert quantity(cluster.spec.storage.size) == 2**28
+    assert parse_quantity(cluster.spec.storage.size) == 2**28
 
 
 def test_replicas_can_be_changed_to_another_odd_number(api: Any) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from faultlab_operator.api import KINDS, Duration, generate
-from faultlab_operator.api.generate import crd, load_crds, main
+from faultlab_operator.api.generate import build_crd, load_crds, main
 from faultlab_operator.faults import FAULTS
 
 
@@ -96,7 +96,7 @@ def nodes(schema: dict[str, Any], path: str) -> Iterator[tuple[str, dict[str, An
 
 @functools.cache
 def schema_of(kind: str) -> dict[str, Any]:
-    return crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    return build_crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
 
 
 @pytest.mark.slow
@@ -137,7 +137,7 @@ def test_no_key_is_a_boolean_to_yaml() -> None:
 
 
 def test_cluster_can_be_scaled_in_the_api_and_shows_its_columns() -> None:
-    version = crd(KINDS["RaftCluster"])["spec"]["versions"][0]
+    version = build_crd(KINDS["RaftCluster"])["spec"]["versions"][0]
     assert version["subresources"]["scale"]["specReplicasPath"] == ".spec.replicas"
     shown = [column["name"] for column in version["additionalPrinterColumns"] if not column.get("priority")]
     assert shown == ["Ready", "Leader", "Term", "Members", "Age"]

@@ -10,8 +10,8 @@ import yaml
 
 from faultlab.contract.member import PeerAddress
 from faultlab_operator.api import LoadTest, RaftCluster
-from faultlab_operator.loads.pod import load_children
-from faultlab_operator.systems.raft.children import Membership, peer_addresses, raft_children
+from faultlab_operator.loads.pod import build_load_children
+from faultlab_operator.systems.raft.children import Membership, build_raft_children, list_peer_addresses
 
 GOLDEN = Path(__file__).parent / "golden"
 IMAGE = "faultlab/faultlab:0.1.0"
@@ -88,8 +88,8 @@ def load(spec: dict[str, Any]) -> LoadTest:
 def rendered(name: str) -> list[dict[str, Any]]:
     if name in CLUSTERS:
         made = cluster(CLUSTERS[name])
-        return raft_children(made, made.spec.image or IMAGE)
-    return load_children(load(LOADS[name]), peer_addresses(cluster({})), seed=42, image=IMAGE)
+        return build_raft_children(made, made.spec.image or IMAGE)
+    return build_load_children(load(LOADS[name]), list_peer_addresses(cluster({})), seed=42, image=IMAGE)
 
 
 ALL = [*CLUSTERS, *LOADS]
@@ -173,7 +173,7 @@ def test_liveness_and_readiness_ask_different_questions() -> None:
 
 def config_of(spec: dict[str, Any], membership: Membership | None = None) -> dict[str, Any]:
     made: dict[str, Any] = json.loads(
-        raft_children(cluster(spec), IMAGE, membership)[0]["data"]["config.json"]
+        build_raft_children(cluster(spec), IMAGE, membership)[0]["data"]["config.json"]
     )
     return made
 
@@ -197,7 +197,7 @@ def test_the_log_leaves_room_for_snapshots_on_a_small_volume() -> None:
 def test_who_is_a_member_restarts_nobody() -> None:
     made = cluster({})
     grown = Membership(
-        (*peer_addresses(made), PeerAddress("demo-3", "demo-3.demo.faultlab.svc", id="demo-3#17")),
+        (*list_peer_addresses(made), PeerAddress("demo-3", "demo-3.demo.faultlab.svc", id="demo-3#17")),
         "existing",
         4,
         1,
@@ -205,14 +205,14 @@ def test_who_is_a_member_restarts_nobody() -> None:
     assert config_of({}, grown) != config_of({})
     hashes = {
         children[2]["spec"]["template"]["metadata"]["annotations"]["faultlab.dev/config-hash"]
-        for children in (raft_children(made, IMAGE), raft_children(made, IMAGE, grown))
+        for children in (build_raft_children(made, IMAGE), build_raft_children(made, IMAGE, grown))
     }
     assert len(hashes) == 1
-    assert raft_children(made, IMAGE, grown)[2]["spec"]["replicas"] == 4
+    assert build_raft_children(made, IMAGE, grown)[2]["spec"]["replicas"] == 4
 
 
 def test_a_leader_has_time_to_hand_over_before_it_is_killed() -> None:
-    grace = lambda spec: raft_children(cluster(spec), IMAGE)[2]["spec"]["template"]["spec"][  # noqa: E731
+    grace = lambda spec: build_raft_children(cluster(spec), IMAGE)[2]["spec"]["template"]["spec"][  # noqa: E731
         "terminationGracePeriodSeconds"
     ]
     assert grace({}) == 5
@@ -220,7 +220,7 @@ def test_a_leader_has_time_to_hand_over_before_it_is_killed() -> None:
 
 
 def template_hash(spec: dict[str, Any], image: str = IMAGE) -> str:
-    (made,) = [child for child in raft_children(cluster(spec), image) if child["kind"] == "StatefulSet"]
+    (made,) = [child for child in build_raft_children(cluster(spec), image) if child["kind"] == "StatefulSet"]
     annotations = made["spec"]["template"]["metadata"]["annotations"]
     assert list(annotations) == ["faultlab.dev/config-hash"]
     return str(annotations["faultlab.dev/config-hash"])
@@ -240,7 +240,7 @@ def test_the_hash_changes_with_whatever_a_member_must_restart_for(change: dict[s
 def test_evictions_never_cost_the_majority(replicas: int, spared: int) -> None:
     (budget,) = [
         child
-        for child in raft_children(cluster({"replicas": replicas}), IMAGE)
+        for child in build_raft_children(cluster({"replicas": replicas}), IMAGE)
         if child["kind"] == "PodDisruptionBudget"
     ]
     assert budget["spec"]["maxUnavailable"] == spared
@@ -251,7 +251,9 @@ def test_two_loads_never_share_keys() -> None:
     second = first.model_copy(deep=True)
     second.metadata.uid = "99999999-2222-3333-4444-555555555555"
     configs = [
-        load_children(one, peer_addresses(cluster({})), seed=1, image=IMAGE)[0]["data"]["config.json"]
+        build_load_children(one, list_peer_addresses(cluster({})), seed=1, image=IMAGE)[0]["data"][
+            "config.json"
+        ]
         for one in (first, second)
     ]
     assert '"keyPrefix": "11111111-"' in configs[0]

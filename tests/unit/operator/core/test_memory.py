@@ -16,11 +16,11 @@ from types import SimpleNamespace
 from faultlab_operator import main
 
 def assemble_only(run):
-    from faultlab_operator.kube.sending import sender_for
+    from faultlab_operator.kube.sending import create_sender
 
     async def connect():
         connection = SimpleNamespace(server="http://127.0.0.1", proxy=None, tls=None, impersonation=[])
-        await sender_for(connection, "test").close()
+        await create_sender(connection, "test").close()
 
     run.close()
     really_run(connect())
@@ -132,7 +132,7 @@ async def test_the_heap_is_trimmed_again_and_again(monkeypatch: pytest.MonkeyPat
     trims: asyncio.Queue[None] = asyncio.Queue()
     trim = heap.trim
     monkeypatch.setattr(heap, "FIRST_TRIM_S", 0)
-    monkeypatch.setattr(heap, "TRIM_S", 0)
+    monkeypatch.setattr(heap, "TRIM_INTERVAL_S", 0)
     monkeypatch.setattr(heap, "trim", lambda: trims.put_nowait(trim()))
     task = asyncio.create_task(heap.keep_trimmed())
     try:

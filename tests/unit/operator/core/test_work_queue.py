@@ -67,11 +67,11 @@ async def test_what_was_done_is_counted_by_kind_and_outcome() -> None:
     reconciler = Recording(takes_s=0.02)
     async with running(reconciler) as queue:
         queue.wake(A)
-        await until(lambda: queue.ended["RaftCluster", "ok"])
+        await until(lambda: queue.outcome_counts["RaftCluster", "ok"])
         reconciler.error = ValueError("no")
         queue.wake(A)
-        await until(lambda: queue.ended["RaftCluster", "error"])
-        assert queue.took_s["RaftCluster"] >= 0.04
+        await until(lambda: queue.outcome_counts["RaftCluster", "error"])
+        assert queue.total_duration_s["RaftCluster"] >= 0.04
 
 
 async def test_a_key_is_never_reconciled_twice_at_once_and_no_wake_is_lost() -> None:

@@ -17,8 +17,8 @@ from faultlab.contract.run import (
 from faultlab.course import catalogue
 from faultlab.history.events import Event, write_events
 from faultlab_cli.library import SCENARIOS
-from faultlab_operator.course.scenarios import manifest_of
-from faultlab_operator.overrides import effective
+from faultlab_operator.course.scenarios import build_lesson_manifest
+from faultlab_operator.overrides import fill_defaults
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, VERDICT_FILE, RunRecord, write_record
 
 LESSON = "async-failover"
@@ -36,8 +36,8 @@ def at(second: float) -> str:
 def write_run(directory: Path, **verdict: Any) -> Path:
     """With the lesson's default settings. `verdict` replaces fields of a Pass."""
     directory.mkdir(parents=True, exist_ok=True)
-    manifest = manifest_of(catalogue.load(LESSON).build_live_run(), SCENARIOS.folder)
-    name, spec = manifest["metadata"]["name"], effective(manifest["spec"])
+    manifest = build_lesson_manifest(catalogue.load(LESSON).build_live_run(), SCENARIOS.folder)
+    name, spec = manifest["metadata"]["name"], fill_defaults(manifest["spec"])
     edges = tuple(CutEdge(*ends) for other in (NEW, THIRD) for ends in ((OLD, other), (other, OLD)))
     faults = (
         FaultRecord(f"{name}-fault-1", "NetworkPartition", at(4), at(4), at(14), at(14), (OLD,), edges),

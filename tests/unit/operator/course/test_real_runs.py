@@ -20,8 +20,8 @@ from faultlab.course.run import Message, Run, Step
 from faultlab_cli.cluster import contexts
 from faultlab_cli.learn import live
 from faultlab_cli.library import SCENARIOS
-from faultlab_operator.course.scenarios import for_lesson, is_run_of, manifest_of
-from faultlab_operator.course.stored import run_of
+from faultlab_operator.course.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
+from faultlab_operator.course.stored import read_lesson_run
 from faultlab_operator.runs.record import EVENTS_FILE, VERDICT_FILE, read_record, write_record
 
 from tests.support import ROOT
@@ -44,7 +44,7 @@ def stored(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def run(stored: Path) -> Run:
-    return run_of(stored)
+    return read_lesson_run(stored)
 
 
 def step(run: Run, words: str) -> Step:
@@ -73,7 +73,7 @@ def test_the_counters_that_the_lab_sampled_are_among_the_facts(tmp_path: Path) -
     sample = RunEvent(1, at(10), "scenario", "StatusSampled", "counters", 10**10, NEW, facts=facts)
     with (tmp_path / EVENTS_FILE).open("ab") as events:
         events.write(msgspec.json.encode(sample) + b"\n")
-    assert run_of(tmp_path).facts["follower_lag"] == 40
+    assert read_lesson_run(tmp_path).facts["follower_lag"] == 40
 
 
 def test_a_fault_is_in_the_picture_from_its_step_until_that_of_its_end(run: Run) -> None:
@@ -91,7 +91,9 @@ def test_a_cut_into_more_than_two_groups_names_each(tmp_path: Path) -> None:
     edges = tuple(CutEdge(*ends) for ends in permutations(record.members["demo"], 2))
     faults = (msgspec.structs.replace(record.faults[0], cut_edges=edges),)
     write_record(tmp_path, msgspec.structs.replace(record, faults=faults))
-    assert step(run_of(tmp_path), "The network splits").text.endswith("into 3 groups: db-0; db-1; db-2.")
+    assert step(read_lesson_run(tmp_path), "The network splits").text.endswith(
+        "into 3 groups: db-0; db-1; db-2."
+    )
 
 
 def test_a_one_way_cut_from_a_pod_that_is_not_shown_gets_the_faults_own_words(tmp_path: Path) -> None:
@@ -100,7 +102,7 @@ def test_a_one_way_cut_from_a_pod_that_is_not_shown_gets_the_faults_own_words(tm
     edges = (CutEdge("hidden", first), CutEdge("hidden", second))
     fault = msgspec.structs.replace(record.faults[0], cut_edges=edges, cut_off=("hidden", first))
     write_record(tmp_path, msgspec.structs.replace(record, faults=(fault,)))
-    assert step(run_of(tmp_path), "The lab ").at_ms == 4000
+    assert step(read_lesson_run(tmp_path), "The lab ").at_ms == 4000
 
 
 def test_split_brain_compares_the_missing_writes_of_both_endings() -> None:
@@ -136,21 +138,21 @@ def test_a_run_that_proves_nothing_is_refused_with_its_reason(
     tmp_path: Path, verdict: dict[str, Any]
 ) -> None:
     with pytest.raises(CourseError, match=r"proves nothing.*the machine was busy"):
-        run_of(write_run(tmp_path, **verdict))
+        read_lesson_run(write_run(tmp_path, **verdict))
 
 
 def test_a_fail_is_a_lesson_and_a_run_without_a_verdict_is_none(tmp_path: Path) -> None:
-    assert run_of(write_run(tmp_path, verdict="Fail")).facts["lost_writes"] == 2
+    assert read_lesson_run(write_run(tmp_path, verdict="Fail")).facts["lost_writes"] == 2
     (tmp_path / VERDICT_FILE).unlink()
     with pytest.raises(CourseError, match="no verdict"):
-        run_of(tmp_path)
+        read_lesson_run(tmp_path)
     with pytest.raises(CourseError, match="cannot be read"):
-        run_of(tmp_path / "nothing")
+        read_lesson_run(tmp_path / "nothing")
 
 
 def test_lost_writes_are_what_the_judge_counted_also_of_counters(tmp_path: Path) -> None:
     check = CheckRecord("kept", "pass", 7, 0, figures=(Figure("incrementsLost", "Increments lost", 5),))
-    assert run_of(write_run(tmp_path, checks=(check,))).facts["lost_writes"] == 5
+    assert read_lesson_run(write_run(tmp_path, checks=(check,))).facts["lost_writes"] == 5
 
 
 @needs_linux
@@ -175,13 +177,13 @@ def test_the_terminal_runs_a_lesson_without_giving_the_answer_away(
 
 def test_a_real_run_of_a_simulated_lesson_says_how_it_differs_and_ends_with_what_was_asked(run: Run) -> None:
     lesson = catalogue.load("linearizability")
-    shown = for_lesson(run, lesson, {})
+    shown = adapt_to_lesson(run, lesson, {})
     assert "The store here is etcd" in shown.steps[0].text
     assert shown.steps[1:-1] == run.steps[1:]
     assert shown.steps[-1].text.endswith(f"missed an acknowledged write: {run.facts['stale_reads']}.")
     (wrong,) = (reply for reply in play.outcome(lesson, shown).observations if not reply.right)
     assert "last step" in wrong.paragraphs[-1]
-    assert for_lesson(run, catalogue.load(LESSON), {}).steps == run.steps
+    assert adapt_to_lesson(run, catalogue.load(LESSON), {}).steps == run.steps
 
 
 def test_only_what_comes_before_a_real_run_names_the_people_of_the_simulated_one() -> None:
@@ -194,11 +196,14 @@ def test_only_what_comes_before_a_real_run_names_the_people_of_the_simulated_one
 
 def test_a_run_fits_only_the_settings_that_it_had(stored: Path) -> None:
     lesson, record = catalogue.load(LESSON), read_record(stored)
-    assert is_run_of(record, manifest_of(lesson.build_live_run(), SCENARIOS.folder))
+    assert is_run_of(record, build_lesson_manifest(lesson.build_live_run(), SCENARIOS.folder))
     assert not is_run_of(
-        record, manifest_of(lesson.build_live_run(lesson.get_comparison_settings()), SCENARIOS.folder)
+        record,
+        build_lesson_manifest(lesson.build_live_run(lesson.get_comparison_settings()), SCENARIOS.folder),
     )
-    assert not is_run_of(record, manifest_of(catalogue.load("fencing").build_live_run(), SCENARIOS.folder))
+    assert not is_run_of(
+        record, build_lesson_manifest(catalogue.load("fencing").build_live_run(), SCENARIOS.folder)
+    )
 
 
 @pytest.fixture
@@ -245,5 +250,7 @@ def test_a_recording_is_small_fits_its_lesson_and_names_no_path(name: str) -> No
         text, run = recordings.path_of(lesson, settings).read_text(), recordings.load(lesson, settings)
         assert len(text) < MAX_RECORDING_BYTES
         assert not re.search(r"[\s\"]/\w+/", text)
-        assert run == for_lesson(run, lesson, settings), "the lesson's scenario has changed: record it again"
+        assert run == adapt_to_lesson(run, lesson, settings), (
+            "the lesson's scenario has changed: record it again"
+        )
         assert play.outcome(lesson, run).problems == ()

@@ -21,12 +21,12 @@ from faultlab.load.dialects.postgres import PostgresConnection
 from faultlab.load.workloads.contract import Invocation
 from faultlab.load.workloads.list_transactions import ListTransactions
 from faultlab_operator.course.schedule import FollowedTransactions
-from faultlab_operator.course.statements import statements_of
-from faultlab_operator.course.stored import run_of
+from faultlab_operator.course.statements import iter_statements
+from faultlab_operator.course.stored import read_lesson_run
 from faultlab_operator.judge.checks.isolation import ISOLATION, run_isolation_check
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.course import FinishedRun, Injected, teaching_of
+from faultlab_operator.systems.course import FinishedRun, InjectedFault, load_teaching
 from faultlab_operator.systems.shop import course_broker
 
 from tests.unit.operator.course.stored_example import write_run
@@ -46,12 +46,12 @@ def event(at_ns: int, member: str, kind: str, facts: Facts) -> RunEvent:
     return RunEvent(1, "", "member", kind, "", at_ns, member, facts=facts.as_json())
 
 
-def fault(start_ns: int, end_ns: int, **fields: Any) -> Injected:
-    return Injected(FaultRecord("fault", "", None, None, None, None, **fields), start_ns, end_ns)
+def fault(start_ns: int, end_ns: int, **fields: Any) -> InjectedFault:
+    return InjectedFault(FaultRecord("fault", "", None, None, None, None, **fields), start_ns, end_ns)
 
 
 def state_of(kind: str, run: FinishedRun, at_ns: int) -> list[Panel]:
-    return list(teaching_of(SYSTEMS[kind]).state(run, at_ns))
+    return list(load_teaching(SYSTEMS[kind]).state(run, at_ns))
 
 
 def cells(table: Panel) -> dict[str, list[str]]:
@@ -87,7 +87,7 @@ def followed(check: str, isolation: Any, *history: Operation) -> FollowedTransac
 
 
 def story(transactions: FollowedTransactions) -> list[str]:
-    schedule = transactions.state(S)[0]
+    schedule = transactions.draw_panels(S)[0]
     assert isinstance(schedule, Schedule)
     return [f"{each.transaction} {each.text}" for each in schedule.statements if each.text]
 
@@ -108,7 +108,7 @@ def test_a_lost_update_is_shown_statement_by_statement_and_then_its_cycle() -> N
         "T1 sets the balance to $20",
         "T1 commits",
     ]
-    states = [shown.state(moment.at_ns) for moment in shown.moments()]
+    states = [shown.draw_panels(moment.at_ns) for moment in shown.iter_cues()]
     assert [len(cast("Schedule", state[0]).statements) for state in states] == [2, 4, 5, 6, 7, 8, 8]
     assert [len(state) for state in states] == [1] * 6 + [2]
     cycle = states[-1][1]
@@ -126,7 +126,7 @@ def test_without_the_anomaly_an_aborted_transaction_is_shown_without_results_or_
         "T2 sets the balance to what it read plus $10",
         f"T2 is {NOT_SERIALIZABLE}",
     ]
-    (schedule,) = shown.state(S)
+    (schedule,) = shown.draw_panels(S)
     assert not any(each.result for each in cast("Schedule", schedule).statements if each.transaction == "T2")
 
 
@@ -169,7 +169,7 @@ def test_each_reader_of_a_long_fork_says_which_commits_it_saw(
         "T3 reads a and b at db-1: it sees T1 and misses T2",
         f"T4 reads a and b at db-0: it {sight}",
     ]
-    assert len(shown.state(S)) == panels
+    assert len(shown.draw_panels(S)) == panels
     lines = story(shown)
     assert lines.index("T1 asks to commit") < lines.index("T2 asks to commit")
     assert lines.index("T2 gets the OK for its commit") < lines.index("T1 gets the OK for its commit")
@@ -223,7 +223,7 @@ def test_the_sql_is_what_the_load_sends(
     answer = workload.perform(cast("Any", channel), invocation, 1)
 
     recorded = operation(0, 1, "txn", invocation.value, answer.value, "db-0")
-    shown = [each.statement.sql for each in statements_of(recorded, "T1", settings, ())]
+    shown = [each.statement.sql for each in iter_statements(recorded, "T1", settings, ())]
     assert shown == sent[sent.index("BEGIN ISOLATION LEVEL SERIALIZABLE") :]
 
 
@@ -271,7 +271,7 @@ def test_a_replica_does_not_seem_to_lag_before_it_is_cut_off() -> None:
         event(round(at * S), name, "ReplicaState", ReplicaState(picture={"writes": writes, "epoch": "1/a"}))
         for at, name, writes in reports
     ]
-    run, caption = failover()._replace(events=events), teaching_of(SYSTEMS["ReplicatedStore"]).caption
+    run, caption = failover()._replace(events=events), load_teaching(SYSTEMS["ReplicatedStore"]).caption
     assert [caption(run, "b", at_ms * MS) for at_ms in (1400, 1700)] == ["~40 writes", "~50 writes"]
 
 
@@ -285,7 +285,7 @@ def test_the_answers_count_only_the_writes_since_the_fault_and_until_the_step() 
 
 
 def test_a_store_that_reports_nothing_shows_the_key_of_a_stale_read(tmp_path: Path) -> None:
-    steps = run_of(write_run(tmp_path)).steps
+    steps = read_lesson_run(write_run(tmp_path)).steps
     (written,) = (step for step in steps if "Follow one key" in step.text)
     (read,) = (step for step in steps if "reads the same key" in step.text)
     value = written.messages[0].label.removeprefix("OK: ")
@@ -295,7 +295,7 @@ def test_a_store_that_reports_nothing_shows_the_key_of_a_stale_read(tmp_path: Pa
 
 
 def test_a_store_that_reports_nothing_shows_when_its_lost_writes_were_acknowledged(tmp_path: Path) -> None:
-    timelines = [cast("Timeline", step.state[1]) for step in run_of(write_run(tmp_path)).steps]
+    timelines = [cast("Timeline", step.state[1]) for step in read_lesson_run(write_run(tmp_path)).steps]
     # The last two steps are both about the final read.
     *earlier, _, last = ({lane.name: lane for lane in timeline.lanes} for timeline in timelines)
     assert not any("acknowledged, but lost" in lanes for lanes in earlier)
@@ -306,7 +306,7 @@ def test_a_store_that_reports_nothing_shows_when_its_lost_writes_were_acknowledg
 
 
 def test_a_store_that_reports_nothing_shows_what_the_member_that_is_cut_off_answered(tmp_path: Path) -> None:
-    run = run_of(write_run(tmp_path))
+    run = read_lesson_run(write_run(tmp_path))
     writes, reads = run.facts["cut_off_writes_ok"], run.facts["cut_off_reads_ok"]
     assert cells(run.steps[-1].state[-1])["db-0"][:3] == ["cut off", str(writes), str(reads)]
 
@@ -411,7 +411,7 @@ def test_an_unfinished_order_is_drawn_where_it_was_placed_once_the_books_are_rea
     run = FinishedRun({}, (), history, (), None, cast("Any", verdict), faults)
 
     def lanes(at_ns: int) -> dict[str, list[tuple[float, float]]]:
-        drawn = course_broker.orders(run, [audit], at_ns).lanes
+        drawn = course_broker.draw_orders_timeline(run, [audit], at_ns).lanes
         return {lane.name: [(each.start, each.end) for each in lane.spans] for lane in drawn}
 
     assert lanes(4 * S) == {"accepted": [(1, 1), (3, 3)], "broker is down": [(2, 4)]}

@@ -7,7 +7,7 @@ import pytest
 
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.wire import Capabilities, Capability, InjectionsStatus, InjectionState
-from faultlab_operator.common.containers import DEFAULT_CONTAINER, ClientPort, serving_container
+from faultlab_operator.common.containers import DEFAULT_CONTAINER, ClientPort, find_serving_container
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import Proof
@@ -122,7 +122,7 @@ TO_REDIS, TO_EXPORTER = {"port": 6379}, {"port": 9121}
 def test_the_serving_container(
     which: Object, services: list[Object], client: ClientPort, expected: str
 ) -> None:
-    assert serving_container(which, services, client) == expected
+    assert find_serving_container(which, services, client) == expected
 
 
 def test_a_container_without_a_status_is_not_replaced_by_another() -> None:

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, Probe
-from faultlab_operator.common.masking import masked
+from faultlab_operator.common.masking import mask_manifest
 from faultlab_operator.core import Key
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.http import FAULT
@@ -124,7 +124,7 @@ def test_secrets_in_headers_and_bodies_are_masked() -> None:
         "body": '{"error": "busy", "password": "g7h8i9j0k1"}',
         "patch": '{"api_key": "l2m3n4o5p6"}',
     }
-    shown = json.dumps(masked({"kind": "HttpFault", "spec": spec}))
+    shown = json.dumps(mask_manifest({"kind": "HttpFault", "spec": spec}))
     assert [each for each in ("a1b2c3", "g7h8i9", "l2m3n4", "busy", '"1"') if each in shown] == [
         "busy",
         '"1"',
@@ -214,7 +214,7 @@ def test_the_value_of_a_header_is_masked_unless_the_header_is_known_to_be_harmle
         "body": "bad signature sekretDDD444",
     }
     override = "timeline.0.fault.spec.match.headers.X-Tenant="
-    assert masked({"spec": spec, "set": [f"{override}checkout"]}) == {
+    assert mask_manifest({"spec": spec, "set": [f"{override}checkout"]}) == {
         "spec": {
             "match": {"path": "/checkout", "headers": {"X-Tenant": "__MASKED__", "X-Trace": "*"}},
             "headers": {"Stripe-Signature": "__MASKED__", **harmless},

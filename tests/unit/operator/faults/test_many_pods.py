@@ -10,7 +10,7 @@ from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract import grudges
 from faultlab_chaos.contract.wire import ProbeDatagram, WantedInjections
 from faultlab_operator.common import edges
-from faultlab_operator.common.workloads import few, pods_in_words
+from faultlab_operator.common.workloads import abbreviate_names, summarize_pods
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.network import proof as network_proof
 from faultlab_operator.faults.scope import find_scope
@@ -136,10 +136,10 @@ def test_any_edges_survive_the_matrix_and_their_sample_leaves_out_no_pod(seed: i
     chance = random.Random(seed)
     pods, share = [f"p{number}" for number in range(chance.randint(2, 40))], chance.random()
     every = {edge for edge in grudges.open_edges(pods, {}) if chance.random() < share}
-    sources = edges.sources_by_target(CutEdge(*edge) for edge in every)
+    sources = edges.group_sources_by_target(CutEdge(*edge) for edge in every)
     names, rows = edges.to_matrix(sources)
     assert edges.from_matrix(tuple(names), tuple(rows)) == sources
-    sample = edges.covering(sources)
+    sample = edges.choose_covering_sample(sources)
     assert set(sample) <= every
     assert {source for source, _ in sample} == {source for source, _ in every}
     assert {target for _, target in sample} == {target for _, target in every}
@@ -149,8 +149,8 @@ def test_any_edges_survive_the_matrix_and_their_sample_leaves_out_no_pod(seed: i
 def test_many_pods_are_counted_by_workload_and_few_are_named() -> None:
     workloads = {f"{name}-{number}": name for name in ("web", "api") for number in range(20)}
     pods = list(workloads)
-    assert pods_in_words(pods[:2], workloads) == "web-0 and web-1"
-    assert pods_in_words(pods[:20], workloads) == "20 pods of web"
-    assert pods_in_words([*pods[:25], "lone"], workloads) == "26 pods (5 of api, 20 of web and 1 more)"
-    assert pods_in_words(pods, {}) == "web-0, web-1, web-2 and 37 more"
-    assert few(pods[:12]) == pods[:12]
+    assert summarize_pods(pods[:2], workloads) == "web-0 and web-1"
+    assert summarize_pods(pods[:20], workloads) == "20 pods of web"
+    assert summarize_pods([*pods[:25], "lone"], workloads) == "26 pods (5 of api, 20 of web and 1 more)"
+    assert summarize_pods(pods, {}) == "web-0, web-1, web-2 and 37 more"
+    assert abbreviate_names(pods[:12]) == pods[:12]

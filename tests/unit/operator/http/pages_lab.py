@@ -32,7 +32,7 @@ class FakeHub:
         self._get_load_status: LoadStatus | None = None
         self._listeners: list[Callable[..., None]] = []
         self._hearing: list[Callable[[MemberEvent], None]] = []
-        self.in_a_hurry: list[tuple[object, ...]] = []
+        self.fast_poll_requests: list[tuple[object, ...]] = []
         self.sent: list[LabUpdate] = []
         """What the load was told of the lab."""
         self.takes_news = True
@@ -56,7 +56,7 @@ class FakeHub:
             reported, latencies=(0, ok, *[0] * 12), latency_sum_s=round(0.002 * ok, 3)
         )
 
-    def statuses(self, _system: Key) -> dict[str, MemberView]:
+    def get_views(self, _system: Key) -> dict[str, MemberView]:
         return self._list_members
 
     def status(self, _namespace: str, _name: str) -> LoadStatus | None:
@@ -65,7 +65,7 @@ class FakeHub:
     def reachable(self, _namespace: str, _name: str) -> bool:
         return self._get_load_status is not None
 
-    async def inform(self, _namespace: str, _name: str, news: LabUpdate) -> None:
+    async def send_lab_events(self, _namespace: str, _name: str, news: LabUpdate) -> None:
         if not self.takes_news:
             raise MemberUnreachable("the load answered 404")
         self.sent.append(news)
@@ -83,12 +83,12 @@ class FakeHub:
             hear(event)
 
     @contextmanager
-    def hurried(self, *who: object) -> Iterator[None]:
-        self.in_a_hurry.append(who)
+    def fast_polling(self, *who: object) -> Iterator[None]:
+        self.fast_poll_requests.append(who)
         try:
             yield
         finally:
-            self.in_a_hurry.remove(who)
+            self.fast_poll_requests.remove(who)
 
 
 @dataclass

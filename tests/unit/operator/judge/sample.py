@@ -10,10 +10,10 @@ import msgspec
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord, RunEvent
 from faultlab.history.events import Event, write_events
-from faultlab_operator.common.times import from_wall_ns, wall_ns
+from faultlab_operator.common.times import format_wall_ns, parse_wall_ns
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, write_record
 
-START = wall_ns("2026-01-31T12:00:00.000000Z")
+START = parse_wall_ns("2026-01-31T12:00:00.000000Z")
 MEMBERS = tuple(f"demo-{index}" for index in range(5))
 MS = 1_000_000
 S = 1000 * MS
@@ -73,7 +73,7 @@ class Sample:
             with_earlier_facts(
                 RunEvent(
                     id=len(self.events) + 1,
-                    wall_time=from_wall_ns(START + at_ns),
+                    wall_time=format_wall_ns(START + at_ns),
                     type=type_,
                     time_ns=at_ns,
                     **fields,
@@ -91,7 +91,7 @@ def sample(seed: int = 1, rate: int = 400) -> Sample:
 
 
 def at(nanoseconds: int) -> str:
-    return from_wall_ns(START + nanoseconds)
+    return format_wall_ns(START + nanoseconds)
 
 
 def _record() -> RunRecord:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from faultlab.contract.audits import Audit
 from faultlab.contract.users import ExceptionTally
 from faultlab_cli.runs import junit
-from faultlab_operator.common.pod_problems import Unready
+from faultlab_operator.common.pod_problems import UnreadyContainer
 from faultlab_operator.runs.record import ABORTED, RunRecord
 from faultlab_pytest.result import Result
 
@@ -175,7 +175,9 @@ def test_the_story_tells_of_a_wait_for_the_service(tmp_path: Path, has_waited: b
 
 
 def _unready(workloads: dict[str, str]) -> Callable[[RunRecord], RunRecord]:
-    return lambda record: replace(record, unready=(Unready("db-0", "db", "restarting"),), workloads=workloads)
+    return lambda record: replace(
+        record, unready=(UnreadyContainer("db-0", "db", "restarting"),), workloads=workloads
+    )
 
 
 def _fault(**fields: Any) -> Callable[[RunRecord], RunRecord]:

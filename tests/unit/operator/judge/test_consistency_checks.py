@@ -3,9 +3,9 @@
 from pathlib import Path
 
 from faultlab.history import Event
-from faultlab_operator.loads.pod import load_config
+from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
-from faultlab_operator.replay.proofs import proofs_of
+from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.scenario.manifests import load_manifest
 from faultlab_operator.scenario.resource import Scenario
 
@@ -27,7 +27,7 @@ def test_a_violation_fails_the_run_unless_it_is_expected(tmp_path: Path) -> None
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Fail"
     assert [check.result for check in verdict.checks[:3]] == ["fail", "pass", "pass"]
-    write, read = next(proofs_of(verdict.checks, 0)).cycle
+    write, read = next(extract_proofs(verdict.checks, 0)).cycle
     assert write.operation.endswith("session 9001 wrote solo = 1")
     assert "did not see" in read.why
 
@@ -46,5 +46,5 @@ def test_expecting_eventual_makes_the_final_read_wait_and_ask_every_member() -> 
     for check, expected in (("eventual", (True, 2000)), ("causal", (False, 0))):
         metadata = {"name": "run", "namespace": "lab", "uid": "1"}
         scenario = Scenario.parse({"metadata": metadata, "spec": {**SPEC, "expect": [{"check": check}]}})
-        config = load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1)
+        config = build_load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1)
         assert (config.read_every_member, config.quiet_ms) == expected

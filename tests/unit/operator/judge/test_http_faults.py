@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from faultlab.contract.http_calls import CallReading, CallsRecord, HttpCounts
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.http_faults import affected_nothing
 from faultlab_operator.judge_run import judge_directory
 
@@ -38,7 +38,7 @@ def http_run(expect, calls=lambda _time, _endpoint: 1, counts=COUNTS, service=la
     run = service_run(service, expect, **options)
     made = [(each.time, calls(each.time, each.key)) for each in run.history if each.type == "invoke"]
     readings = tuple(
-        CallReading(wall_ns(at(now)), sum(count for time, count in made if time < now), 0, 3)
+        CallReading(parse_wall_ns(at(now)), sum(count for time, count in made if time < now), 0, 3)
         for now in range(-S, ENDS + S, 500 * MS)
     )
     observed_at = at(BEGINS) if counts.affected else None
@@ -54,7 +54,9 @@ def retries(times, start_ns=BEGINS, end_ns=HEALED, endpoint=""):
 
 def with_readings(run, change):
     (calls,) = run.record.calls
-    readings = tuple(filter(None, (change(each, each.time_ns - wall_ns(at(0))) for each in calls.readings)))
+    readings = tuple(
+        filter(None, (change(each, each.time_ns - parse_wall_ns(at(0))) for each in calls.readings))
+    )
     run.record = replace(run.record, calls=(replace(calls, readings=readings),))
     return run
 

@@ -17,7 +17,7 @@ from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.raft.client_checks import counted_once, no_foreign_writes
+from faultlab_operator.systems.raft.client_checks import check_counted_once, check_no_foreign_writes
 
 MS = 10**6
 
@@ -126,10 +126,10 @@ def test_a_period_beyond_the_timeline_is_refused() -> None:
 @pytest.mark.parametrize(("outcome", "twice"), [("info", False), ("fail", True)])
 def test_an_increment_with_an_unknown_outcome_may_have_counted(outcome: Outcome, twice: bool) -> None:
     run = SystemRun({}, (), (), (), (), [op("incr", 1), op("incr", None, outcome), op("read", "2")])
-    assert bool(counted_once(run)[1]) == twice
+    assert bool(check_counted_once(run)[1]) == twice
 
 
 @pytest.mark.parametrize(("read", "foreign"), [("a", False), ("b", False), (None, False), ("c", True)])
 def test_a_value_is_foreign_if_no_client_sent_it(read: str | None, foreign: bool) -> None:
     run = SystemRun({}, (), (), (), (), [op("write", "a"), op("cas", ["c", "b"], "info"), op("read", read)])
-    assert bool(no_foreign_writes(run)[1]) == foreign
+    assert bool(check_no_foreign_writes(run)[1]) == foreign

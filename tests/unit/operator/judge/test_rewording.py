@@ -20,7 +20,7 @@ from faultlab.contract.run import RunEvent
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.runs.record import EVENTS_FILE, read_run_events
 from faultlab_operator.systems import SYSTEMS
 
@@ -58,7 +58,7 @@ def verdict_of(directory: Path) -> Any:
 
 def picture_of(directory: Path) -> list[Any]:
     """What the page gets, without the sentences that it prints and the `Run`, which has the files' sizes."""
-    changes = [each for each in replay(directory).changes if not isinstance(each, Run)]
+    changes = [each for each in build_replay(directory).changes if not isinstance(each, Run)]
     return [replace(each, message="") if isinstance(each, Mark) else each for each in changes]
 
 

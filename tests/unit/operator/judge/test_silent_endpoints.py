@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.history.events import Event
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 
 from tests.unit.operator.judge.sample import MS, S, Sample, at
@@ -292,7 +292,7 @@ def test_a_sequence_that_finishes_soon_after_the_fault_is_not_missed(tmp_path: P
 
 
 def on_a_busy_machine(made: Sample) -> Sample:
-    readings = tuple(CpuReading(wall_ns(at(s * S)), 0.5 * s, 0.2 * s, 1.5 * s) for s in range(32))
+    readings = tuple(CpuReading(parse_wall_ns(at(s * S)), 0.5 * s, 0.2 * s, 1.5 * s) for s in range(32))
     made.change(cpu=(MachineCpu(("node",), 2, readings),))
     return made
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.history.events import Event
 from faultlab_chaos.contract.cpu import CpuCounters, RunQueue
-from faultlab_operator.replay.playback import _fault_manifest
+from faultlab_operator.replay.playback import _rebuild_fault_manifest
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 from faultlab_operator.scenario.collection.cpu_sampler import MachineMeter
 
@@ -161,7 +161,7 @@ def test_the_verdict_states_the_length_of_an_extended_fault(tmp_path: Path) -> N
     run = failover_run(500, timeline=[entry])
     run.change(faults=(replace(run.record.faults[0], spec={"duration": "10s"}),))
     assert any("extended from 6s to 10s" in note for note in recounted(run, tmp_path).notes)
-    replayed = _fault_manifest(replace(run.record, scenario="raft"), run.record.faults[0])
+    replayed = _rebuild_fault_manifest(replace(run.record, scenario="raft"), run.record.faults[0])
     assert replayed["spec"]["duration"] == "10s"
 
 

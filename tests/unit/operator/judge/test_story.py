@@ -109,17 +109,17 @@ def test_a_leader_that_hands_over_after_the_heal_was_not_deposed(tmp_path: Path)
 
 def test_groups_are_only_reported_where_the_cut_makes_some() -> None:
     members = MEMBERS
-    assert Reachability(members, ()).groups() == (members,)
-    assert Reachability(members, edges(members[:1], members[1:])).groups() == (members[:1], members[1:])
+    assert Reachability(members, ()).find_groups() == (members,)
+    assert Reachability(members, edges(members[:1], members[1:])).find_groups() == (members[:1], members[1:])
     one_way = [CutEdge(members[0], other) for other in members[1:]]
-    assert Reachability(members, one_way).groups() is None
+    assert Reachability(members, one_way).find_groups() is None
     assert not Reachability(members, one_way).can_lead(members[0])
     # A bridge: demo-2 hears both sides, which do not hear each other.
     bridge = Reachability(members, edges(members[:2], members[3:]))
-    assert bridge.groups() is None
+    assert bridge.find_groups() is None
     assert [member for member in members if bridge.can_lead(member)] == list(members)
     # Edges that end at clients say nothing of the members.
-    assert Reachability(members, [CutEdge("demo-load", members[0])]).whole
+    assert Reachability(members, [CutEdge("demo-load", members[0])]).is_fully_connected
 
 
 def test_a_split_brain_is_explained_without_redis_terms(tmp_path: Path) -> None:

@@ -27,11 +27,11 @@ import faultlab_operator.process
 from faultlab_kube.kubeconfig import Chosen
 from faultlab_operator.core import Cache
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.connection import Connection
+from faultlab_operator.kube.connection import KubeConnection
 
 async def main(address, token, name):
     chosen = Chosen("tests", "", {"server": address}, {"token": token}, dict)
-    async with KubeClient(Connection(chosen), Cache()) as kube:
+    async with KubeClient(KubeConnection(chosen), Cache()) as kube:
         await kube.patch("Namespace", "", name, {"metadata": {"labels": {"seen": "yes"}}})
         print((await kube.get("Namespace", "", name))["metadata"]["labels"]["seen"])
 
@@ -43,7 +43,7 @@ asyncio.run(main(*sys.argv[1:]))
 async def api(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[tuple[Any, KubeClient, Cache]]:
-    monkeypatch.setattr("faultlab_operator.kube.client.sender_for", request.param)
+    monkeypatch.setattr("faultlab_operator.kube.client.create_sender", request.param)
     cache = Cache()
     async with serving(["RaftCluster"]) as (registry, address), client(address, cache) as kube:
         yield registry, kube, cache
@@ -69,7 +69,7 @@ async def test_apply_creates_and_then_changes_and_the_cache_knows_at_once(api: A
 
 async def test_the_server_says_its_version(api: Any) -> None:
     _, kube, _ = api
-    assert (await kube.version()).startswith("v1.")
+    assert (await kube.get_version()).startswith("v1.")
 
 
 async def test_applying_the_same_again_changes_nothing(api: Any) -> None:
@@ -81,15 +81,15 @@ async def test_applying_the_same_again_changes_nothing(api: Any) -> None:
 
 async def test_trying_an_object_out_leaves_nothing_and_says_what_is_wrong(api: Any) -> None:
     _, kube, cache = api
-    await kube.try_out(cluster("tried"))
+    await kube.validate(cluster("tried"))
     with pytest.raises(NotFound):
         await kube.get("RaftCluster", NAMESPACE, "tried")
     assert cache.get("RaftCluster", NAMESPACE, "tried") is None
     await kube.apply(cluster("there"))
-    await kube.try_out(cluster("there"))
+    await kube.validate(cluster("there"))
     for spec, expected in (({"replicas": 4}, "replicas must be odd"), ({"replica": 3}, '"spec.replica"')):
         with pytest.raises(Refused) as refusal:
-            await kube.try_out(cluster("there", **spec))
+            await kube.validate(cluster("there", **spec))
         assert expected in refusal.value.server_message
         assert "POST" not in refusal.value.server_message
 

@@ -19,8 +19,8 @@ from faultlab_operator.core import Cache
 from faultlab_operator.errors import LeadershipLost, Unavailable
 from faultlab_operator.kinds import RESOURCES, WATCHED
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.connection import Connection, find_connection
-from faultlab_operator.process import _kopf_settings
+from faultlab_operator.kube.connection import KubeConnection, find_connection
+from faultlab_operator.process import _create_kopf_settings
 
 from tests.support.polling import MAX_WAIT_S, until
 
@@ -76,7 +76,7 @@ def _discovery(path: str) -> dict[str, Any] | None:
 
 @pytest.fixture
 async def api(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[ApiServer]:
-    monkeypatch.setattr(watch, "SAME_AGAIN_S", 0.05)
+    monkeypatch.setattr(watch, "LOGIN_RETRY_S", 0.05)
     server = ApiServer()
     app = web.Application()
     app.router.add_route("*", "/{path:.*}", server.answer)
@@ -92,13 +92,17 @@ async def test_watches_and_requests_go_on_with_the_newer_token(api: ApiServer, t
     file = tmp_path / "token"
     file.write_text("first")
     user = {"tokenFile": str(file), "as": "ann", "as-groups": ["dev", "ops"]}
-    connection = Connection(Chosen("tests", "", {"server": api.address}, user, lambda: user))
+    connection = KubeConnection(Chosen("tests", "", {"server": api.address}, user, lambda: user))
     registry = kopf.OperatorRegistry()
-    watch.login(connection, registry)
+    watch.register_login(connection, registry)
     watch.register(registry, Cache(), ())
     running = asyncio.create_task(
         kopf.operator(
-            registry=registry, settings=_kopf_settings(), standalone=True, clusterwide=True, identity="tests"
+            registry=registry,
+            settings=_create_kopf_settings(),
+            standalone=True,
+            clusterwide=True,
+            identity="tests",
         )
     )
     try:
@@ -131,7 +135,7 @@ async def test_a_write_whose_token_was_refused_is_not_sent_again_without_the_lea
     file = tmp_path / "token"
     file.write_text("old")
     user = {"tokenFile": str(file)}
-    connection = Connection(Chosen("tests", "", {"server": api.address}, user, lambda: user))
+    connection = KubeConnection(Chosen("tests", "", {"server": api.address}, user, lambda: user))
     assert connection.authorization().header == "Bearer old"
     file.write_text("first")
     held = iter([True, False])
@@ -179,6 +183,6 @@ def test_a_pod_asks_as_its_service_account(tmp_path: Path, host: str, server: st
     (tmp_path / "ca.crt").write_bytes(make_certificates([]).ca)
     found = service_account(environ, tmp_path)
     assert found is not None
-    connection = Connection(found)
+    connection = KubeConnection(found)
     assert connection.server == f"https://{server}:6443"
     assert connection.authorization().header == "Bearer mounted"

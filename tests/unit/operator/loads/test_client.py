@@ -15,10 +15,10 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.own_client.new import starter_files
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.api import Scenario
-from faultlab_operator.common.masking import masked, placeholder_problem
+from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
 from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.scenario.dry_run import unsupported_expectations
-from faultlab_operator.systems.existing.own_client import ClientReader, leader_seen_by
+from faultlab_operator.systems.existing.own_client import ClientReader, infer_leader
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 
 from tests.support.polling import until
@@ -82,7 +82,7 @@ async def test_the_leader_is_whom_the_load_names_if_that_is_a_member(
         ({FIRST: "a-stranger", SECOND: None}, None),
     ]:
         status = LoadStatus("mine", "running", 0, 0, 0, 0, 1, window, 0, "", 0, leaders=dict(views))
-        monkeypatch.setattr(lab.services.loads, "status", lambda *_, status=status: status)
+        monkeypatch.setattr(lab.services.loads, "get_status", lambda *_, status=status: status)
         seen = await lab.services.members.refresh(shop.KEY)
         assert find_leader(seen) == leader
         assert all(view.status and view.status.ready == bool(leader) for view in seen.values())
@@ -93,7 +93,7 @@ async def test_a_restarted_leader_does_not_lead_again_before_it_is_ready(
 ) -> None:
     reader = ClientReader(ExistingSystemSpec.model_validate(STORE), shop.KEY, cast("Any", None))
     load = SimpleNamespace(leaders={FIRST: FIRST}, phase="running")
-    monkeypatch.setattr(reader, "_load", lambda: load)
+    monkeypatch.setattr(reader, "_find_reporting_load", lambda: load)
     roles = []
     for started_at, ready in [
         ("1", True),
@@ -110,7 +110,7 @@ async def test_a_restarted_leader_does_not_lead_again_before_it_is_ready(
 
 def test_a_member_that_takes_itself_for_the_leader_is_believed() -> None:
     views = {"a": "a", "b": "c", "c": "c"}
-    assert [leader_seen_by(each, views) for each in "abcd"] == ["a", "c", "c", None]
+    assert [infer_leader(each, views) for each in "abcd"] == ["a", "c", "c", None]
 
 
 @pytest.mark.parametrize(
@@ -170,9 +170,9 @@ def test_a_check_or_a_protocol_that_does_not_fit_is_refused_before_anything_is_d
 
 def test_a_clients_secrets_are_masked_in_the_stored_manifest() -> None:
     client = {"inline": 'PASSWORD = "marker-1x"', "env": {"DB_TOKEN": "marker-2x"}}
-    stored = masked(_scenario(client=client)["spec"])
+    stored = mask_manifest(_scenario(client=client)["spec"])
     assert "marker" not in str(stored)
-    assert "--client FILE" in placeholder_problem(stored)
+    assert "--client FILE" in describe_placeholder_problem(stored)
 
 
 @pytest.mark.parametrize(("reads_s", "is_late"), [(100, False), (200, True)])

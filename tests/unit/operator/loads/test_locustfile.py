@@ -11,8 +11,8 @@ from aiohttp.test_utils import TestServer
 
 from faultlab.contract.load import LoadConfig
 from faultlab_operator.api import LoadTest
-from faultlab_operator.loads.own_code import CannotStart, certificates
-from faultlab_operator.loads.pod import load_children
+from faultlab_operator.loads.own_code import CannotStart, read_ca_certificates
+from faultlab_operator.loads.pod import build_load_children
 from faultlab_operator.members.loads import LoadsHub
 from faultlab_operator.systems.contract import Tls
 
@@ -46,7 +46,7 @@ def create(lab: Lab, resource: str, name: str, data: dict[str, str]) -> None:
 def test_the_pod_of_a_locustfile_gets_no_secret_and_no_token() -> None:
     spec = {"system": SYSTEM, "locustfile": {"inline": "code"}, "clientAuth": {"secretName": "other"}}
     load = LoadTest.parse({"metadata": {"name": "mine", "uid": "1"}, "spec": spec})
-    config, pod = load_children(
+    config, pod = build_load_children(
         load, (), 1, "lab", speaks="http", login="users", tls=Tls("shop-tls"), certificates=CERTIFICATE
     )
     assert b"secret" not in msgspec.json.encode(pod).lower()
@@ -65,7 +65,7 @@ def test_the_pod_of_a_locustfile_gets_no_secret_and_no_token() -> None:
 def test_the_pod_finds_the_files_where_its_configuration_says() -> None:
     own = {"files": {"load/shop.py": "code"}, "packedFiles": {"a.bin": "AAAA"}, "path": "load/shop.py"}
     load = LoadTest.parse({"metadata": {"name": "mine"}, "spec": {"system": SYSTEM, "locustfile": own}})
-    config, pod = load_children(load, (), 1, "lab", speaks="http")
+    config, pod = build_load_children(load, (), 1, "lab", speaks="http")
     folders = {each["name"]: each["mountPath"] for each in pod["spec"]["containers"][0]["volumeMounts"]}
     files = {
         f"{folders[volume['name']]}/{item['path']}": msgspec.json.decode(config["data"][item["key"]])
@@ -101,10 +101,10 @@ async def test_only_certificates_are_taken_from_the_secret_of_the_ca(lab: Lab) -
     create(
         lab, "secrets", "tls", {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
     )
-    assert await certificates(lab.services.kube, NAMESPACE, Tls("tls", "both")) == CERTIFICATE
+    assert await read_ca_certificates(lab.services.kube, NAMESPACE, Tls("tls", "both")) == CERTIFICATE
     for tls in (Tls("tls", "password"), Tls("tls"), Tls("none")):
         with pytest.raises(CannotStart, match="there is no certificate"):
-            await certificates(lab.services.kube, NAMESPACE, tls)
+            await read_ca_certificates(lab.services.kube, NAMESPACE, tls)
 
 
 async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not_there(lab: Lab) -> None:
@@ -150,7 +150,7 @@ async def test_the_operator_follows_no_redirect_of_a_load() -> None:
     async with TestServer(app) as server, ClientSession() as http:
         hub = LoadsHub(http, port=server.port or 0)
         hub.follow(NAMESPACE, "mine", server.host)
-        await hub.fetch_page(NAMESPACE, "mine", "stats/report", longest=100)
+        await hub.fetch_page(NAMESPACE, "mine", "stats/report", max_bytes=100)
         await hub.close()
     assert "/stats/report" in asked
     assert "/elsewhere" not in asked

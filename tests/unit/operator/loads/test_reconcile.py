@@ -200,7 +200,7 @@ async def test_a_load_that_is_asked_to_finish_says_so(lab: Lab, load: FakeLoad, 
     await lab.services.loads.finish(NAMESPACE, "demo")
     await until(lambda: phase(lab) == "Finished")
     size = await lab.services.loads.fetch_history(
-        NAMESPACE, "demo", tmp_path / "history.ndjson", longest=10**6
+        NAMESPACE, "demo", tmp_path / "history.ndjson", max_bytes=10**6
     )
     assert (tmp_path / "history.ndjson").read_bytes() == b'{"a": 1}\n'
     assert size == 9

@@ -40,8 +40,8 @@ async def test_every_member_is_seen_and_one_without_an_address_is_not_reachable(
     hub: MembersHub, members: list[Any]
 ) -> None:
     follow(hub, members[:2])
-    await until(lambda: sum(view.reachable for view in hub.statuses(DEMO).values()) == 2)
-    views = hub.statuses(DEMO)
+    await until(lambda: sum(view.reachable for view in hub.get_views(DEMO).values()) == 2)
+    views = hub.get_views(DEMO)
     assert list(views) == list(NAMES)
     assert not views["demo-2"].reachable
     assert views["demo-0"].status is not None
@@ -64,7 +64,7 @@ async def test_events_after_a_broken_stream_come_once_and_none_is_missing(
     assert ids(seen, "demo-0") == [("demo-0-1", number) for number in range(1, 22)]
     assert len(members[0].asked_after) > 1
     assert members[0].asked_after[1] == "6"
-    assert hub.lost_events(DEMO) == 0
+    assert hub.count_lost_events(DEMO) == 0
 
 
 async def test_a_restarted_member_is_accepted_from_its_first_event(
@@ -77,12 +77,12 @@ async def test_a_restarted_member_is_accepted_from_its_first_event(
         members[1].emit("RoleChanged", term=number)
     await until(lambda: len(ids(seen, "demo-1")) == 6)
     await members[1].stop()
-    await until(lambda: not hub.statuses(DEMO)["demo-1"].reachable)
+    await until(lambda: not hub.get_views(DEMO)["demo-1"].reachable)
     await members[1].start()
     members[1].emit("LeaderKnown", leader="demo-0")
     await until(lambda: len(ids(seen, "demo-1")) == 8)
     assert ids(seen, "demo-1")[6:] == [("demo-1-2", 1), ("demo-1-2", 2)]
-    assert hub.lost_events(DEMO) == 0
+    assert hub.count_lost_events(DEMO) == 0
 
 
 async def test_the_events_of_a_member_that_comes_up_do_not_wait_for_the_back_off(
@@ -94,7 +94,7 @@ async def test_the_events_of_a_member_that_comes_up_do_not_wait_for_the_back_off
     follow(hub, members)
     await until(lambda: ids(seen, "demo-1"))
     await members[1].stop()
-    await until(lambda: not hub.statuses(DEMO)["demo-1"].reachable)
+    await until(lambda: not hub.get_views(DEMO)["demo-1"].reachable)
     await members[1].start()
     await until(lambda: ("demo-1-2", 1) in ids(seen, "demo-1"))
 
@@ -106,7 +106,7 @@ async def test_events_that_never_came_are_counted(hub: MembersHub, members: list
     follow(hub, members)
     await until(lambda: ids(seen, "demo-2"))
     assert ids(seen, "demo-2") == [("demo-2-1", 5)]
-    assert hub.lost_events(DEMO) == 4
+    assert hub.count_lost_events(DEMO) == 4
 
 
 async def test_who_subscribes_late_hears_what_was_before(hub: MembersHub, members: list[Any]) -> None:
@@ -140,7 +140,7 @@ async def test_a_change_of_leader_is_reported_at_once(
     hub: MembersHub, members: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # So that only the event can bring the news, not the next poll.
-    monkeypatch.setattr("faultlab_operator.members.follower.SLOW_S", 3600.0)
+    monkeypatch.setattr("faultlab_operator.members.follower.SLOW_POLL_S", 3600.0)
     changes: list[Key] = []
     hub.listen(changes.append)
     follow(hub, members)
@@ -153,7 +153,7 @@ async def test_a_change_of_leader_is_reported_at_once(
     members[1].emit("LeaderElected", term=2)
     await until(lambda: changes)
     assert changes[0] == DEMO
-    assert hub.statuses(DEMO)["demo-1"].status.term == 2  # type: ignore[union-attr]
+    assert hub.get_views(DEMO)["demo-1"].status.term == 2  # type: ignore[union-attr]
     assert not hub.is_settled(DEMO)
 
 
@@ -162,7 +162,7 @@ async def test_a_settled_cluster_is_polled_seldom_and_often_in_a_hurry(
 ) -> None:
     """Looks at the pauses that a follower asks for, which do not depend on the machine's speed."""
     pauses_s: list[float] = []
-    wait = follower._wait
+    wait = follower._wait_at_most
 
     async def recording_wait(event: asyncio.Event, seconds: float) -> None:
         task = asyncio.current_task()
@@ -170,28 +170,28 @@ async def test_a_settled_cluster_is_polled_seldom_and_often_in_a_hurry(
             pauses_s.append(seconds)
         await wait(event, min(seconds, 0.05))
 
-    monkeypatch.setattr(follower, "_wait", recording_wait)
+    monkeypatch.setattr(follower, "_wait_at_most", recording_wait)
     for member in members:
         member.leader = "demo-0"
     members[0].role = "leader"
     follow(hub, members)
     await until(lambda: hub.is_settled(DEMO))
-    await until(lambda: follower.SLOW_S in pauses_s)
+    await until(lambda: follower.SLOW_POLL_S in pauses_s)
 
     pauses_s.clear()
     before = members[0].polls
-    with hub.hurried(DEMO):
+    with hub.fast_polling(DEMO):
         await until(lambda: len(pauses_s) >= 3 and members[0].polls >= before + 3)
-        assert set(pauses_s) == {follower.FAST_S}
-    await until(lambda: follower.SLOW_S in pauses_s)
-    assert follower.SLOW_S > 5 * follower.FAST_S
+        assert set(pauses_s) == {follower.FAST_POLL_S}
+    await until(lambda: follower.SLOW_POLL_S in pauses_s)
+    assert follower.SLOW_POLL_S > 5 * follower.FAST_POLL_S
 
 
 async def test_a_cluster_that_is_forgotten_is_left_alone(hub: MembersHub, members: list[Any]) -> None:
     follow(hub, members)
-    await until(lambda: all(view.reachable for view in hub.statuses(DEMO).values()))
+    await until(lambda: all(view.reachable for view in hub.get_views(DEMO).values()))
     hub.forget(DEMO)
-    assert hub.statuses(DEMO) == {}
+    assert hub.get_views(DEMO) == {}
     await until(lambda: all(one.is_closing() for member in members for one in member._streams))
 
 
@@ -219,15 +219,15 @@ async def test_a_member_that_moved_is_followed_to_its_new_address(
     hub: MembersHub, members: list[Any]
 ) -> None:
     hub.follow(DEMO, ("demo-0",), {"demo-0": "127.77.0.99"})
-    await until(lambda: hub.addresses(DEMO) == {"demo-0": "127.77.0.99"})
-    assert not hub.statuses(DEMO)["demo-0"].reachable
+    await until(lambda: hub.get_addresses(DEMO) == {"demo-0": "127.77.0.99"})
+    assert not hub.get_views(DEMO)["demo-0"].reachable
     hub.follow(DEMO, ("demo-0",), {"demo-0": members[0].address})
-    await until(lambda: hub.statuses(DEMO)["demo-0"].reachable)
+    await until(lambda: hub.get_views(DEMO)["demo-0"].reachable)
 
 
 async def test_a_refresh_is_what_members_say_now(hub: MembersHub, members: list[Any]) -> None:
     follow(hub, members)
-    await until(lambda: all(view.reachable for view in hub.statuses(DEMO).values()))
+    await until(lambda: all(view.reachable for view in hub.get_views(DEMO).values()))
     members[0].term = 9
     await members[1].stop()
     views = await hub.refresh(DEMO)
@@ -244,12 +244,12 @@ async def test_two_kinds_of_system_of_one_name_are_two(hub: MembersHub, members:
     hub.subscribe(DEMO, seen.append)
     hub.listen(changed.append)
     hub.follow(other, ("demo-0",), {"demo-0": members[0].address})
-    await until(lambda: hub.statuses(other)["demo-0"].reachable)
-    assert (hub.statuses(DEMO), seen, set(changed)) == ({}, [], {other})
+    await until(lambda: hub.get_views(other)["demo-0"].reachable)
+    assert (hub.get_views(DEMO), seen, set(changed)) == ({}, [], {other})
     follow(hub, members)
     await until(lambda: len(seen) == 3)
     hub.forget(other)
-    assert list(hub.statuses(DEMO)) == list(NAMES)
+    assert list(hub.get_views(DEMO)) == list(NAMES)
 
 
 async def test_no_event_is_later_than_its_arrival_whatever_a_members_clock_says(

@@ -13,7 +13,7 @@ from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.run import find_leader
 from faultlab_operator.core import Key
 from faultlab_operator.members import MembersHub
-from faultlab_operator.members.changes import Changes, present
+from faultlab_operator.members.changes import ChangeDetector, derive_initial_events
 
 from tests.support.polling import until
 
@@ -63,7 +63,7 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
     def event_messages() -> list[str]:
         return sorted(event.message for event in seen)
 
-    with hub.hurried(STORE):
+    with hub.fast_polling(STORE):
         hub.follow(
             STORE, NAMES, {name: f"10.0.0.{name[-1]}" for name in NAMES}, fetch_status=store.fetch_status
         )
@@ -78,12 +78,12 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
         ]
         seen.clear()
         store.silent = {"store-0"}
-        await until(lambda: not hub.statuses(STORE)["store-0"].reachable)
-        assert (seen, hub.is_settled(STORE), find_leader(hub.statuses(STORE))) == ([], False, None)
+        await until(lambda: not hub.get_views(STORE)["store-0"].reachable)
+        assert (seen, hub.is_settled(STORE), find_leader(hub.get_views(STORE))) == ([], False, None)
         store.primary = "store-1"
         await until(lambda: len(seen) == 2)
         assert event_messages() == ["store-1 is now the primary", "store-2 follows store-1"]
-        assert find_leader(hub.statuses(STORE)) == "store-1"
+        assert find_leader(hub.get_views(STORE)) == "store-1"
         seen.clear()
         store.silent, store.starts = set(), {"store-0": 3}
         await until(lambda: hub.is_settled(STORE) and len(seen) == 2)
@@ -96,10 +96,10 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
 async def test_a_polled_member_is_polled_slowly_unless_hurried(hub: MembersHub) -> None:
     store = FakeStore(primary="elsewhere")
     hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, fetch_status=store.fetch_status)
-    await until(lambda: hub.statuses(STORE)[NAMES[0]].reachable)
+    await until(lambda: hub.get_views(STORE)[NAMES[0]].reachable)
     await asyncio.sleep(0.3)
     assert store.asked == 1
-    with hub.hurried(STORE):
+    with hub.fast_polling(STORE):
         await until(lambda: store.asked >= 4, within_s=1.0)
 
 
@@ -111,18 +111,18 @@ async def test_a_reconcile_that_fails_in_an_unforeseen_way_is_tried_again(hub: M
             raise failure
         return await store.fetch_status(name, address)
 
-    with hub.hurried(STORE):
+    with hub.fast_polling(STORE):
         hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, fetch_status=fetch_status)
-        await until(lambda: hub.statuses(STORE)[NAMES[0]].reachable)
+        await until(lambda: hub.get_views(STORE)[NAMES[0]].reachable)
 
 
 def events_between(*statuses: dict[str, Any]) -> list[tuple[str, str]]:
     """Weight and message of what follows from the last of several answers of `a`."""
-    changes = Changes()
+    changes = ChangeDetector()
     events: list[MemberEvent] = []
     for number, fields in enumerate(statuses):
         status = MemberStatus(**{"system": "s", "member": "a", **fields})
-        events = changes.since(status, BEGUN + timedelta(hours=1, seconds=number), number)
+        events = changes.derive_events(status, BEGUN + timedelta(hours=1, seconds=number), number)
     return [(event.weight, event.message) for event in events]
 
 
@@ -173,16 +173,16 @@ def test_what_differs_between_two_answers_is_reported(
 def test_a_restart_that_is_known_to_the_second_is_not_put_before_its_cause(
     started: str, seen: str, shown: str
 ) -> None:
-    changes, minute = Changes(), "2026-01-01T00:00:{}Z"
+    changes, minute = ChangeDetector(), "2026-01-01T00:00:{}Z"
     for second in ("01", started):
         status = MemberStatus(system="s", member="a", started_at=minute.format(second))
-        [event] = changes.since(status, datetime.fromisoformat(minute.format(seen)), 0)
+        [event] = changes.derive_events(status, datetime.fromisoformat(minute.format(seen)), 0)
     assert datetime.fromisoformat(event.wall_time) == datetime.fromisoformat(minute.format(shown))
 
 
 def test_a_late_subscriber_gets_a_members_state_but_not_its_past() -> None:
     def event_messages(**fields: Any) -> list[tuple[str, str]]:
-        events = present(MemberStatus(system="s", member="a", **fields), BEGUN)
+        events = derive_initial_events(MemberStatus(system="s", member="a", **fields), BEGUN)
         assert {event.incarnation for event in events} == {""}
         return [(event.type, event.message) for event in events]
 

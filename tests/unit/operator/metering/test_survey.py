@@ -11,7 +11,7 @@ from faultlab.contract.http_calls import HttpCounts
 from faultlab.contract.replacement import RemovedPod, Replacement
 from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab_chaos.contract.metering import CONNECT, SCRAPE, Count, Flow, MeterReading
-from faultlab_operator.common.times import from_wall_ns
+from faultlab_operator.common.times import format_wall_ns
 from faultlab_operator.metering.series import MAX_READINGS, Series, Span
 from faultlab_operator.metering.survey import Survey
 from faultlab_operator.metering.traces import NODE, Pod, Traces
@@ -44,7 +44,7 @@ REQUESTS = work("load", "web-0", 0.1, phase_s=0)
 
 
 def at(time_s):
-    return from_wall_ns(int((EPOCH + time_s) * 1e9))
+    return format_wall_ns(int((EPOCH + time_s) * 1e9))
 
 
 def fault_on(*pods, **fields):

@@ -14,7 +14,7 @@ from faultlab.contract.replacement import (
     UnreadyWorkload,
 )
 from faultlab.contract.run import CutEdge, FaultRecord, VerdictDocument
-from faultlab_operator.replay.playback import Recorded, marks_of
+from faultlab_operator.replay.playback import RecordedRun, iter_marks
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 
 from tests.e2e.recount import discrepancies
@@ -160,7 +160,7 @@ def test_a_later_successor_is_no_bridge_over_an_earlier_partition(tmp_path: Path
 
 def test_a_replay_marks_the_steps_of_the_pods(tmp_path: Path) -> None:
     judged(shop(), tmp_path)
-    messages = [mark.message for mark in marks_of(Recorded(tmp_path))]
+    messages = [mark.message for mark in iter_marks(RecordedRun(tmp_path))]
     assert {"web-old begins to terminate", "web-old is gone", "web-new is Ready"} <= set(messages)
 
 

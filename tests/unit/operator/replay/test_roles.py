@@ -3,7 +3,7 @@
 import pytest
 
 from faultlab.contract.run import RunEvent
-from faultlab_operator.replay.members import Members
+from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.runs.record import RunRecord
 
 AT = "2026-01-01T00:00:00.000000Z"
@@ -30,5 +30,5 @@ def test_a_member_is_drawn_as_a_leader_only_while_it_claims_to_lead(
     ]
     for event_type, leader in changes:
         events.append(RunEvent(len(events) + 1, AT, "member", event_type, "", subject="a", leader=leader))
-    *_, last = Members(record, lambda name: f"ExistingSystem/lab/{name}").changes(events)
+    *_, last = MemberTracker(record, lambda name: f"ExistingSystem/lab/{name}").iter_changes(events)
     assert [member.role for member in last.members] == [role, "leader"]

@@ -1,5 +1,5 @@
 from faultlab.contract.run import RunEvent
-from faultlab_operator.replay.members import Members
+from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.runs.record import RunRecord
 
 AT = "2026-01-01T00:00:00.000000Z"
@@ -11,7 +11,7 @@ def _term_after_campaign(kind: str) -> int | None:
         RunEvent(1, AT, "member", "LeaderKnown", "", subject="a", leader="b", term=1),
         RunEvent(2, AT, "member", "ElectionStarted", "", subject="a", term=2, facts={"kind": kind}),
     ]
-    *_, last = Members(record, lambda name: f"RaftCluster/lab/{name}").changes(events)
+    *_, last = MemberTracker(record, lambda name: f"RaftCluster/lab/{name}").iter_changes(events)
     return last.members[0].term
 
 

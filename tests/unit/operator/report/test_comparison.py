@@ -12,7 +12,7 @@ from faultlab_operator.api import Scenario
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report import comparison
 
 from tests.unit.operator.judge.sample import Sample, sample
@@ -22,7 +22,7 @@ def judged(made: Sample, directory: Path) -> comparison.Judged:
     directory.mkdir()
     run = load_run(made.write(directory))
     verdict = judge(run, faultlab_checker, time.monotonic() + 20)
-    return comparison.Judged(run, verdict, replay(directory, verdict).changes)
+    return comparison.Judged(run, verdict, build_replay(directory, verdict).changes)
 
 
 def test_only_what_differs_is_named_and_systems_go_by_their_names() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from faultlab.contract.lesson import Unit
-from faultlab_operator.common.formatting import milliseconds, quantity
+from faultlab_operator.common.formatting import format_milliseconds, format_quantity
 
 
 @pytest.mark.parametrize(
@@ -34,8 +34,8 @@ from faultlab_operator.common.formatting import milliseconds, quantity
     ],
 )
 def test_a_quantity_is_written_by_its_unit(value: float, unit: Unit, text: str) -> None:
-    assert quantity(value, unit) == text
+    assert format_quantity(value, unit) == text
 
 
 def test_milliseconds_keep_their_unit_beyond_a_second() -> None:
-    assert milliseconds(1070) == "1,070 ms"
+    assert format_milliseconds(1070) == "1,070 ms"

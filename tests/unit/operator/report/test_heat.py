@@ -19,14 +19,14 @@ from faultlab_operator.report import comparison
 from faultlab_operator.report.heat import heat_map as drawn
 from faultlab_operator.report.page import render_report
 from faultlab_operator.report.time_axis import TimeAxis
-from faultlab_operator.systems.sharding.heat import MAX_COLUMNS, MAX_MARKS, MAX_SHARDS, heat_map
+from faultlab_operator.systems.sharding.heat import MAX_COLUMNS, MAX_MARKS, MAX_SHARDS, build_heat_map
 
 from tests.unit.operator.judge.sample import sample
 from tests.unit.operator.report.hot_store import S, hot_store
 
 
 def made(events: list[RunEvent]) -> HeatMap:
-    heat = heat_map(events)
+    heat = build_heat_map(events)
     assert heat is not None
     return heat
 
@@ -93,7 +93,7 @@ def test_decisions_are_marked_where_they_were_made_and_only_the_most_significant
 
 
 def test_nothing_is_shown_of_a_store_that_reported_nothing() -> None:
-    assert heat_map([event for event in hot_store(cured=True) if event.type != "LoadSeen"]) is None
+    assert build_heat_map([event for event in hot_store(cured=True) if event.type != "LoadSeen"]) is None
 
 
 @pytest.mark.slow

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.replay.proofs import proofs_of
-from faultlab_operator.replay.values import in_words
+from faultlab_operator.replay.proofs import extract_proofs
+from faultlab_operator.replay.values import format_value
 from faultlab_operator.report.evidence import describe_operation
 from faultlab_operator.report.time_axis import LETTER, WIDTH, Band, TimeAxis, chart
 
@@ -49,7 +49,7 @@ def test_a_faults_label_begins_or_ends_with_its_band_and_meets_no_other() -> Non
     ],
 )
 def test_a_value_is_put_into_words_instead_of_being_cut(value: Any, of: str, words: str) -> None:
-    assert in_words(value, of) == words
+    assert format_value(value, of) == words
 
 
 def ordered(outcome: str, error: str | None = None) -> dict[str, Any]:
@@ -60,7 +60,7 @@ def ordered(outcome: str, error: str | None = None) -> dict[str, Any]:
 
 def test_refused_operations_get_no_bars_within_which_they_took_effect() -> None:
     accepted, refused = (
-        next(proofs_of([CheckRecord("blocked", "fail", 1, 0.0, "it blocks", {"operations": [each]})], 0))
+        next(extract_proofs([CheckRecord("blocked", "fail", 1, 0.0, "it blocks", {"operations": [each]})], 0))
         for each in (ordered("ok"), ordered("fail", "a row is locked"))
     )
     assert [bar.did for bar in accepted.operations] == [

@@ -21,7 +21,7 @@ from faultlab_cli.runs.summary import print_verdict
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.replay.view_model import with_lesson
+from faultlab_operator.replay.view_model import add_verdict
 from faultlab_operator.report.page import render_report
 
 from tests.unit.operator.judge.short_run import short_run
@@ -127,7 +127,7 @@ def test_an_anomaly_of_an_earlier_release_is_known_by_its_name(
     assert "! anomaly staleRead" in terminal(run, old)
     assert "! anomaly staleRead" in report(run, old)
     assert "| anomaly staleRead | 🟠 shown |" in summary(run, old)
-    (check,) = with_lesson(Run(id="1", at_ms=0, namespace="a", name="b", phase="Done"), old).checks
+    (check,) = add_verdict(Run(id="1", at_ms=0, namespace="a", name="b", phase="Done"), old).checks
     assert check.shown
 
 

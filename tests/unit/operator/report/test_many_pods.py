@@ -10,7 +10,7 @@ from faultlab.contract.observatory import Change, Fault, System
 from faultlab.contract.replacement import RemovedPod, Replacement, SuccessorPod
 from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report import pods
 from faultlab_operator.report.series import Stretch
 
@@ -73,7 +73,7 @@ def test_the_report_counts_each_workloads_pods_and_says_what_became_of_replaced_
 
 
 def test_a_replay_has_each_pod_only_while_it_is_a_member(run: Path) -> None:
-    changes: tuple[Change, ...] = replay(run).changes
+    changes: tuple[Change, ...] = build_replay(run).changes
     states = [
         {each.name: each.reachable for each in change.members if each.name in ("web-0", "web-new")}
         for change in changes

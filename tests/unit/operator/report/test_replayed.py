@@ -19,7 +19,7 @@ from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report.embedded_replay import EmbeddedReplay, Recording, embed_replay
 from faultlab_operator.report.page import render_report
 
@@ -51,7 +51,7 @@ def many(count: int) -> list[Change]:
 
 def test_the_report_plays_what_the_page_plays(tmp_path: Path) -> None:
     run, verdict = judged(tmp_path)
-    changes = replay(tmp_path, verdict).changes
+    changes = build_replay(tmp_path, verdict).changes
     page = render_report(run, verdict, changes)
     (text,) = re.findall(r'<script type="text/plain">([^<]+)</script>', page)
     assert unpacked(EmbeddedReplay(text)) == changes
@@ -61,7 +61,7 @@ def test_the_report_plays_what_the_page_plays(tmp_path: Path) -> None:
 def test_a_verdict_that_is_given_again_does_not_lengthen_the_run(tmp_path: Path) -> None:
     run, verdict = judged(tmp_path)
     assert verdict.ended_at[:10] > run.record.started_at[:10]
-    moments = [change.at_ms for change in replay(tmp_path, verdict).changes]
+    moments = [change.at_ms for change in build_replay(tmp_path, verdict).changes]
     assert max(moments) - min(moments) < 40_000
 
 

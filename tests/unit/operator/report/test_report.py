@@ -14,10 +14,10 @@ from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run, paired
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.judge_run import main
-from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report.page import SCRIPT, render_report
 from faultlab_operator.report.series import BUCKET_MS, bucketed, role_lanes
-from faultlab_operator.report.svg import Linear, ticks
+from faultlab_operator.report.svg import Linear, compute_ticks
 
 from tests.unit.operator.judge.sample import CUT_AT, MEMBERS, MS, S, Sample, sample
 from tests.unit.operator.judge.split_brain import split_brain
@@ -26,7 +26,7 @@ from tests.unit.operator.judge.split_brain import split_brain
 def rendered(made: Sample, directory: Path) -> str:
     run = load_run(made.write(directory))
     verdict = judge(run, faultlab_checker, time.monotonic() + 20)
-    return render_report(run, verdict, replay(directory, verdict).changes)
+    return render_report(run, verdict, build_replay(directory, verdict).changes)
 
 
 class Tags(HTMLParser):
@@ -189,9 +189,9 @@ def test_a_system_without_terms_is_drawn_with_its_own_names_for_roles(tmp_path: 
 
 
 def test_ticks_are_round_and_within() -> None:
-    assert ticks(0, 600, 5) == [0, 200, 400, 600]
-    assert ticks(2, 26, 12) == [2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22, 24, 26]
-    assert all(0.1 <= tick <= 0.9 for tick in ticks(0.1, 0.9, 4))
+    assert compute_ticks(0, 600, 5) == [0, 200, 400, 600]
+    assert compute_ticks(2, 26, 12) == [2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22, 24, 26]
+    assert all(0.1 <= tick <= 0.9 for tick in compute_ticks(0.1, 0.9, 4))
 
 
 def test_scales_put_their_ends_where_they_belong() -> None:

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 import yaml
 
-from faultlab_operator.common.masking import placeholder_problem
+from faultlab_operator.common.masking import describe_placeholder_problem
 from faultlab_operator.report import reproduce
 from faultlab_operator.report.page import render_report
 
@@ -41,7 +41,7 @@ def test_a_report_omits_secrets_that_no_pattern_finds(tmp_path: Path) -> None:
     assert markers_in(page, depth=0) == set()
     (text,) = re.findall(r"<pre>(apiVersion.*?)</pre>", page, re.DOTALL)
     assert "load.users=5" in text
-    assert "env.MAGIC" in placeholder_problem(yaml.safe_load(html.unescape(text))["spec"])
+    assert "env.MAGIC" in describe_placeholder_problem(yaml.safe_load(html.unescape(text))["spec"])
 
 
 @pytest.mark.skipif(shutil.which("jq") is None, reason="needs jq")

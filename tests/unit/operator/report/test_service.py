@@ -14,8 +14,8 @@ from faultlab_cli.runs import junit
 from faultlab_cli.runs.summary import print_verdict
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.replay.playback import replay
-from faultlab_operator.replay.proofs import proofs
+from faultlab_operator.replay.playback import build_replay
+from faultlab_operator.replay.proofs import read_proofs
 from faultlab_operator.report import comparison
 
 from tests.unit.operator.judge.sample import MS, S
@@ -58,7 +58,7 @@ def test_junit_lists_the_requests(failed: tuple[Path, VerdictDocument]) -> None:
 
 
 def test_the_labs_page_gets_the_requests_as_proof(failed: tuple[Path, VerdictDocument]) -> None:
-    found = proofs(failed[0]).proofs
+    found = read_proofs(failed[0]).proofs
     assert [proof.check for proof in found] == ["errorRate during fault", "recovered"]
     assert all(mark.message.startswith("GET /cart: rejected") for proof in found for mark in proof.events)
 
@@ -77,7 +77,7 @@ def test_the_replay_counts_as_the_verdict_does(tmp_path: Path, failures: list[st
     made = service_run(between(BEGINS, ENDS, NOT_FOUND), EXPECT, users=2, failures=failures)
     for pod in made.record.members["shop"]:
         made.say("Started", -3600 * S, subject=pod)
-    changes = replay(made.write(tmp_path)).changes
+    changes = build_replay(made.write(tmp_path)).changes
     slices = [each for tick in changes if isinstance(tick, Tick) for each in tick.loads.values()]
     assert any(each.fail for each in slices) == fails
     assert [each.ready for each in changes if isinstance(each, System)][-1], "pods older than the run are up"

@@ -15,7 +15,7 @@ from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.run import MemberView, RunEvent
 from faultlab.history.events import Event, write_events
 from faultlab_operator.common.times import format_time
-from faultlab_operator.core import Cache, Key, Settings, SystemClock, rfc3339
+from faultlab_operator.core import Cache, Key, Settings, SystemClock, format_rfc3339
 from faultlab_operator.errors import MemberUnreachable, Refused
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.runs.store import RunStore
@@ -43,7 +43,7 @@ class FakeKube(CachedKube):
     async def version(self) -> str:
         return "v1.34.4"
 
-    async def try_out(self, obj: Mapping[str, Any]) -> None:
+    async def validate(self, obj: Mapping[str, Any]) -> None:
         """Takes clusters of three or five."""
         if obj["kind"] == "RaftCluster" and obj["spec"].get("replicas", 5) not in (3, 5):
             raise Refused(422, "Invalid", "POST /somewhere: 422 Invalid: write replicas: 3")
@@ -77,13 +77,13 @@ class FakeHub:
         return lambda: self.subscribers.remove(callback)
 
     @contextmanager
-    def hurried(self, *_whom: Any) -> Iterator[None]:
+    def fast_polling(self, *_whom: Any) -> Iterator[None]:
         yield
 
-    def lost_events(self, _system: Key) -> int:
+    def count_lost_events(self, _system: Key) -> int:
         return self.lost
 
-    def statuses(self, _system: Key) -> dict[str, MemberView]:
+    def get_views(self, _system: Key) -> dict[str, MemberView]:
         return self.views
 
     def status(self, _namespace: str, name: str) -> LoadStatus | None:
@@ -127,7 +127,7 @@ LEADS = MemberStatus(
 
 
 def elected(term: int) -> MemberEvent:
-    now = rfc3339(CLOCK.now())
+    now = format_rfc3339(CLOCK.now())
     return MemberEvent(term, "demo-0", "LeaderElected", term, now, 0, "a")
 
 
@@ -197,7 +197,7 @@ class Lab:
             self.hub.phase, self.hub.started = "running", _monotonic_ns()
             self._say(now, {"phase": "Running"})
         if key.kind == "NetworkPartition":
-            moment = rfc3339(CLOCK.now())
+            moment = format_rfc3339(CLOCK.now())
             times = dict.fromkeys(("injectedAt", "observedAt", "healedAt", "healVerifiedAt"), moment)
             edges = [{"source": "demo-0", "target": "demo-1"}]
             chosen = {"type": "Selected", "status": "True", "reason": "Chosen", "lastTransitionTime": moment}

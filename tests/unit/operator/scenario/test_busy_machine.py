@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from faultlab.contract.run import VerdictDocument
 from faultlab_chaos.contract.cpu import CpuCounters
-from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.scenario.collection import cpu_sampler
 from faultlab_operator.scenario.collection.cpu_sampler import MachineMeter
 
@@ -40,7 +40,7 @@ def measured(made: Sample, load: tuple[float, ...], start_ns: int, end_ns: int) 
     """With a machine that has this load for some time, and is quiet otherwise."""
     meter, now = MachineMeter(), IDLE
     for time_ns in range(0, ENDS + S, S):
-        meter.add(wall_ns(at(time_ns)), {"node": now})
+        meter.add(parse_wall_ns(at(time_ns)), {"node": now})
         pressure, own, outside = load if start_ns <= time_ns < end_ns else QUIET
         now = replace(
             now,

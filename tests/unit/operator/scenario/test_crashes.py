@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_operator.common.pod_problems import Crash, crashes
+from faultlab_operator.common.pod_problems import Crash, find_crashes
 
 from tests.unit.operator.judge.service_run import OK, service_run
 from tests.unit.operator.judge.short_run import recounted
@@ -34,9 +34,9 @@ def ended(code: int, reason: str = "Error") -> dict[str, Any]:
 def test_only_a_container_that_ended_by_itself_and_is_not_ready_counts(state, last, ready, codes) -> None:
     container = {"name": "app", "state": state, "lastState": last, "ready": ready}
     pod = {"metadata": {"name": "web-1"}, "status": {"containerStatuses": [container]}}
-    assert crashes([pod]) == tuple(Crash("web-1", "app", code) for code in codes)
+    assert find_crashes([pod]) == tuple(Crash("web-1", "app", code) for code in codes)
     pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    assert crashes([pod]) == ()
+    assert find_crashes([pod]) == ()
 
 
 @pytest.mark.parametrize(

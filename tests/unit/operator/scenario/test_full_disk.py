@@ -107,7 +107,7 @@ async def history_of_a_load(tmp_path: Path) -> Any:
         path = tmp_path / "history.ndjson"
 
         async def fetch(longest: int = 10**6) -> int:
-            return await hub.fetch_history("lab", "demo", path, longest=longest)
+            return await hub.fetch_history("lab", "demo", path, max_bytes=longest)
 
         yield fetch, path
         await hub.close()

@@ -6,10 +6,16 @@ from typing import Any
 from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.history.events import Event, write_events
 from faultlab.history.reading import read_events
-from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, from_wall_ns, load_start_wall_ns, wall_ns
+from faultlab_operator.common.times import (
+    NS_PER_MS,
+    NS_PER_S,
+    compute_load_start_ns,
+    format_wall_ns,
+    parse_wall_ns,
+)
 from faultlab_operator.scenario.collection.history_merge import as_one, merge, placed
 
-BOOT = wall_ns("2026-01-31T12:00:00.000000Z")
+BOOT = parse_wall_ns("2026-01-31T12:00:00.000000Z")
 NOW = 100 * NS_PER_S
 
 
@@ -19,7 +25,7 @@ def make_event(
     """Of a process on a machine that was booted then, which began so long ago."""
     return LoadStatus(
         "", phase, 1, 0, 0, 0, 5, LoadWindow(1, 1, 1, 0, 0, 1.0, 2.0), NOW,
-        from_wall_ns(boot_ns + NOW + wall_late_ns), NOW - started_ms * NS_PER_MS, NOW - NS_PER_S,
+        format_wall_ns(boot_ns + NOW + wall_late_ns), NOW - started_ms * NS_PER_MS, NOW - NS_PER_S,
     )  # fmt: skip
 
 
@@ -63,7 +69,7 @@ def test_all_writers_are_one_load_that_begins_and_ends_with_the_last_of_them() -
     both = as_one({"a": make_event(300), "b": make_event(100)})
     assert both is not None
     assert (both.phase, both.ok, both.users) == ("running", 2, 10)
-    assert load_start_wall_ns(both) == BOOT + NOW - 300 * NS_PER_MS
+    assert compute_load_start_ns(both) == BOOT + NOW - 300 * NS_PER_MS
     phases = [
         ("running", "finished"),
         ("finished", "finished"),

@@ -18,7 +18,7 @@ from faultlab.history.source import open_plain
 from faultlab_cli.main import app
 from faultlab_operator.core import Settings
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.runs import limits, recorder
 from faultlab_operator.runs.record import HISTORY_FILE, read_record, read_run_events
 from faultlab_operator.runs.store import RunStore
@@ -48,7 +48,7 @@ def test_a_run_on_disk_gets_the_same_verdict_and_replay(
 ) -> None:
     def judged() -> object:
         verdict = judge_directory(tmp_path)
-        ticks = [change for change in replay(tmp_path).changes if type(change).__name__ == "Tick"]
+        ticks = [change for change in build_replay(tmp_path).changes if type(change).__name__ == "Tick"]
         return replace(verdict, ended_at="", checks=[replace(c, time_ms=0) for c in verdict.checks]), ticks
 
     make().write(tmp_path)
@@ -59,7 +59,7 @@ def test_a_run_on_disk_gets_the_same_verdict_and_replay(
         assert judged() == in_memory
         assert any(message.startswith("looking for lost writes: ") for message in messages)
         messages.clear()
-        replay(tmp_path)
+        build_replay(tmp_path)
     assert not messages, "the ticks come from their cache"
 
 

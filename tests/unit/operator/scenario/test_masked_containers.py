@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import Secrets, masked
+from faultlab_operator.common.masking import ManifestSecrets, mask_manifest
 
 COMMANDS = [
     "curl -H 'X-Api-Key: §' http://shop/",
@@ -58,9 +58,9 @@ def assert_masks_only_secret(container: dict[str, Any]) -> None:
     # The first is too short to be masked as a known value.
     for secret in ("s3c", "Mk7Here@+:1"):
         original = json.loads(template.replace("§", secret))
-        assert masked(original) == expected
-    assert Secrets(original).masker.mask(f"refused {secret}") == f"refused {PLACEHOLDER}"
-    assert masked(expected) == expected
+        assert mask_manifest(original) == expected
+    assert ManifestSecrets(original).masker.mask(f"refused {secret}") == f"refused {PLACEHOLDER}"
+    assert mask_manifest(expected) == expected
 
 
 @pytest.mark.parametrize("script", COMMANDS + SCRIPTS)
@@ -99,4 +99,4 @@ def test_a_password_inside_a_variable_is_masked(value: str) -> None:
 )
 def test_a_script_without_a_password_is_unchanged(script: str) -> None:
     container = {"command": ["sh", "-c", script]}
-    assert masked(container) == container
+    assert mask_manifest(container) == container

@@ -14,8 +14,8 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.runs.locustfile import with_locustfile
 from faultlab_cli.runs.overrides import vary
 from faultlab_cli.runs.runner import Place, world_for
-from faultlab_operator.common.masking import masked, placeholder_problem
-from faultlab_operator.common.pod_problems import problem_of
+from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
+from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.report.side_by_side import setting_rows
 
 from tests.support import ROOT
@@ -61,10 +61,10 @@ PLACES = {
 def test_a_secret_becomes_a_placeholder_that_is_refused_by_name(field: str) -> None:
     spec = PLACES[field]
     assert markers_in(json.dumps(spec)) == {"Mk7Here"}
-    assert placeholder_problem(spec) == ""
-    stored = masked(spec)
+    assert describe_placeholder_problem(spec) == ""
+    stored = mask_manifest(spec)
     assert markers_in(json.dumps(stored)) == set()
-    assert masked(stored) == stored
+    assert mask_manifest(stored) == stored
     scenario = {"metadata": {"name": "again"}, "spec": stored}
     with pytest.raises(CliError) as refused, world_for([scenario], Place(), Console()):
         pass
@@ -75,7 +75,9 @@ def test_a_secret_becomes_a_placeholder_that_is_refused_by_name(field: str) -> N
 
 def test_the_load_says_which_of_its_settings_are_secret() -> None:
     spec = of_load(configMap={"name": "unseen"}, settings={"pin": "1234", "shop": "lamps", "tags": "buy"})
-    before, after = (masked(spec, each)["load"]["locustfile"]["settings"] for each in (None, ["--pin"]))
+    before, after = (
+        mask_manifest(spec, each)["load"]["locustfile"]["settings"] for each in (None, ["--pin"])
+    )
     assert before == {"pin": PLACEHOLDER, "shop": PLACEHOLDER, "tags": "buy"}
     assert after == {"pin": PLACEHOLDER, "shop": "lamps", "tags": "buy"}
 
@@ -87,27 +89,27 @@ def test_repetitions_are_masked_and_need_no_value() -> None:
         "expect": [{"endpoint": "GET /Mk7Here", "preventedBy": "env.PASSWORD=Mk7Other"}],
     }
     applied = {"kubectl.kubernetes.io/last-applied-configuration": json.dumps({"spec": spec})}
-    stored = masked({"metadata": {"name": "a", "annotations": applied}, "spec": spec})
+    stored = mask_manifest({"metadata": {"name": "a", "annotations": applied}, "spec": spec})
     assert markers_in(json.dumps(stored)) == set()
     assert stored["spec"]["invocation"]["source"] == ["--secret=login"]
-    assert placeholder_problem(vary(stored, ["load.locustfile.env.API_TOKEN=new"])["spec"]) == ""
+    assert describe_placeholder_problem(vary(stored, ["load.locustfile.env.API_TOKEN=new"])["spec"]) == ""
 
 
 def test_locust_conf_supplies_a_masked_setting(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("locustfile.py").write_text("import locust")
     Path("locust.conf").write_text("api-token = new\nshop = other")
-    stored = {"spec": masked(of_load(inline="pass", settings={"api-token": "old", "shop": "lamps"}))}
+    stored = {"spec": mask_manifest(of_load(inline="pass", settings={"api-token": "old", "shop": "lamps"}))}
     again = with_locustfile(stored, Path("locustfile.py"))
     assert again["spec"]["load"]["locustfile"]["settings"] == {"api-token": "new", "shop": "lamps"}
 
 
 def test_a_secret_may_supply_variables_but_no_code() -> None:
     own = {"secrets": [{"name": "login", "key": "token"}], "env": {"API_TOKEN": "old"}}
-    stored = masked(of_load(**own))
+    stored = mask_manifest(of_load(**own))
     assert stored["load"]["locustfile"]["secrets"] == own["secrets"]
-    assert placeholder_problem(stored) == ""
-    assert "inline" in placeholder_problem(masked(of_load(**own, inline='TOKEN = "old"')))
+    assert describe_placeholder_problem(stored) == ""
+    assert "inline" in describe_placeholder_problem(mask_manifest(of_load(**own, inline='TOKEN = "old"')))
 
 
 def test_a_password_that_is_also_a_name_spoils_nothing_else() -> None:
@@ -115,7 +117,7 @@ def test_a_password_that_is_also_a_name_spoils_nothing_else() -> None:
         env = [{"name": "DB_PASSWORD", "value": password}, {"name": "DB_HOST", "value": "bookshop"}]
         return of_container(image="bookshop:1", env=env) | {"title": "The bookshop loses a pod"}
 
-    assert masked(spec("bookshop")) == spec(PLACEHOLDER)
+    assert mask_manifest(spec("bookshop")) == spec(PLACEHOLDER)
 
 
 def test_the_labs_own_scenarios_and_examples_have_nothing_to_mask() -> None:
@@ -123,12 +125,12 @@ def test_the_labs_own_scenarios_and_examples_have_nothing_to_mask() -> None:
     assert len(files) > 50
     for file in files:
         documents = list(yaml.load_all(file.read_text(), Loader=yaml.CSafeLoader))
-        assert masked(documents) == documents, file
+        assert mask_manifest(documents) == documents, file
 
 
 def test_a_comparison_with_an_earlier_releases_run_shows_no_secret() -> None:
     old = of_load(env={"API_TOKEN": "Mk7Here", "SHOP": "a"})
-    rows = setting_rows([old, masked(of_load(env={"API_TOKEN": "Mk7Other", "SHOP": "b"}))])
+    rows = setting_rows([old, mask_manifest(of_load(env={"API_TOKEN": "Mk7Other", "SHOP": "b"}))])
     assert [row.texts for row in rows] == [["a", "b"]]
 
 
@@ -136,7 +138,7 @@ def test_a_crashed_containers_last_line_is_masked() -> None:
     container = {"name": "web", "env": [{"name": "DB_PASSWORD", "value": "Mk7Here"}]}
     ended = {"exitCode": 1, "message": "cannot log in with Mk7Here"}
     status = {"containerStatuses": [{"name": "web", "restartCount": 1, "state": {"terminated": ended}}]}
-    problem = problem_of(
+    problem = find_pod_problem(
         {"metadata": {"name": "web-0"}, "spec": {"containers": [container]}, "status": status}
     )
     assert problem is not None
@@ -162,13 +164,13 @@ def test_an_earlier_releases_run_keeps_its_verdict_and_loses_its_secret(tmp_path
 def test_expectations_keep_distinct_endpoints() -> None:
     spec = {"expect": [{"endpoint": f"GET /?token={each}"} for each in "aba"]}
     name = f"GET /?token={PLACEHOLDER}"
-    assert [each["endpoint"] for each in masked(spec)["expect"]] == [name, f"{name}~2", name]
-    assert masked(masked(spec)) == masked(spec)
+    assert [each["endpoint"] for each in mask_manifest(spec)["expect"]] == [name, f"{name}~2", name]
+    assert mask_manifest(mask_manifest(spec)) == mask_manifest(spec)
 
 
 def test_the_endpoints_of_timeouts_are_numbered_after_those_of_expectations() -> None:
     timeouts = [{"endpoint": f"GET /?token={each}"} for each in "ba"]
-    found = masked({"endpointTimeouts": timeouts, "expect": timeouts[1:]})["endpointTimeouts"]
+    found = mask_manifest({"endpointTimeouts": timeouts, "expect": timeouts[1:]})["endpointTimeouts"]
     name = f"GET /?token={PLACEHOLDER}"
     assert [each["endpoint"] for each in found] == [f"{name}~2", name]
 
@@ -176,7 +178,7 @@ def test_the_endpoints_of_timeouts_are_numbered_after_those_of_expectations() ->
 def test_a_refusal_names_every_variable_however_many_files_there_are() -> None:
     files = {f"{number}.txt": PLACEHOLDER for number in range(30)}
     env = {f"TOKEN_{number}": PLACEHOLDER for number in range(12)}
-    problem = placeholder_problem(of_load(files=files, env=env, secrets=[{"name": "login"}]))
+    problem = describe_placeholder_problem(of_load(files=files, env=env, secrets=[{"name": "login"}]))
     assert [name for name in env if f"env.{name}," not in problem] == []
     assert "files.19.txt and 10 more of the load's files" in problem
 
@@ -184,6 +186,6 @@ def test_a_refusal_names_every_variable_however_many_files_there_are() -> None:
 def test_only_what_the_secrets_have_is_left_to_them() -> None:
     own = {"env": {"A": PLACEHOLDER}, "settings": {"api-token": PLACEHOLDER}, "indexUrl": PLACEHOLDER}
     spec = of_load(**own, secrets=[{"name": "login"}])
-    assert placeholder_problem(spec, from_secrets=["A", "LOCUST_API_TOKEN", "PIP_INDEX_URL"]) == ""
-    problem = placeholder_problem(spec, from_secrets=["LOCUST_API_TOKEN", "PIP_INDEX_URL"])
+    assert describe_placeholder_problem(spec, from_secrets=["A", "LOCUST_API_TOKEN", "PIP_INDEX_URL"]) == ""
+    problem = describe_placeholder_problem(spec, from_secrets=["LOCUST_API_TOKEN", "PIP_INDEX_URL"])
     assert "in load.locustfile.env.A. Give" in problem

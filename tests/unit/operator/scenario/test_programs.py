@@ -23,7 +23,7 @@ async def test_verdict_terminal_and_report_name_every_version_and_substitution(
         view = MemberView(
             name="demo-1", reachable=True, status=msgspec.structs.replace(LEADS, version=version)
         )
-        monkeypatch.setattr(lab.hub, "statuses", lambda _: {"demo-1": view})
+        monkeypatch.setattr(lab.hub, "get_views", lambda _: {"demo-1": view})
 
     monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
     lab, warning = Lab(tmp_path), "store:2 runs store 1.9, not 2"
@@ -48,5 +48,5 @@ async def test_verdict_terminal_and_report_name_every_version_and_substitution(
 
 
 def test_valkey_is_not_reported_as_the_redis_that_it_is_compatible_with() -> None:
-    status = redis.read("a", "PONG", "redis_version:7.2.4\nvalkey_version:9.1.0\nrole:master")
+    status = redis.parse_status("a", "PONG", "redis_version:7.2.4\nvalkey_version:9.1.0\nrole:master")
     assert (status.program, status.version) == ("valkey", "9.1.0")

@@ -7,7 +7,7 @@ import pytest
 
 from faultlab.contract.load import LoadPace
 from faultlab.contract.timeouts import Timeouts
-from faultlab_operator.loads.pod import load_config
+from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.scenario.manifests import load_manifest
 from faultlab_operator.scenario.resource import Scenario
@@ -109,4 +109,4 @@ def test_mistakes_are_refused(entries: list[dict[str, str]], of_requests: bool, 
 def test_the_load_gets_the_timeouts_only_if_there_are_any(fields: dict[str, Any], timeouts: Any) -> None:
     metadata = {"name": "poll", "namespace": "shop", "uid": "1"}
     scenario = Scenario.parse({"metadata": metadata, "spec": spec(**fields).wire()})
-    assert load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1).timeouts == timeouts
+    assert build_load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1).timeouts == timeouts

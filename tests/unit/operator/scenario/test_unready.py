@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_operator.common.pod_problems import Crash, Unready, unready_since
+from faultlab_operator.common.pod_problems import Crash, UnreadyContainer, find_newly_unready
 from faultlab_operator.common.times import format_time
 from faultlab_operator.scenario.run_record import corrupted_pods
 
@@ -17,7 +17,7 @@ from tests.unit.operator.scenario.simulated_world import EPOCH, SimulatedWorld, 
 
 RECOVERS = "{check: recovered, atMost: 5s}"
 FEW_ERRORS = '{check: errorRate, during: fault, atMost: "0.05"}'
-STUCK, CRASHED = Unready("web-0", "app", "stuck"), Unready("web-0", "app", "crashed", 3)
+STUCK, CRASHED = UnreadyContainer("web-0", "app", "stuck"), UnreadyContainer("web-0", "app", "crashed", 3)
 
 
 def at(seconds: int) -> datetime:
@@ -48,7 +48,7 @@ def pod(status: dict[str, Any], lost_s: int = 101, created_s: int = 0, **probes:
 
 def states(*pods: dict[str, Any], standbys: frozenset[str] = frozenset()) -> list[str]:
     """65 s after a fault that lasted from 100 s to 110 s."""
-    return [each.state for each in unready_since(pods, at(100), at(110), at(175), standbys)]
+    return [each.state for each in find_newly_unready(pods, at(100), at(110), at(175), standbys)]
 
 
 @pytest.mark.parametrize(
@@ -101,9 +101,9 @@ def test_a_run_that_expects_recovery_settles_until_ready_or_its_timeout(
         (STUCK, RECOVERS, "Inconclusive"),
         (STUCK, FEW_ERRORS, "Pass"),
         (CRASHED, RECOVERS, "Inconclusive"),
-        (Unready("web-0", "app", "starting"), RECOVERS, "Pass"),
-        (Unready("web-0", "app", "restarting"), RECOVERS, "Pass"),
-        (Unready("web-0", "app", "standby"), RECOVERS, "Pass"),
+        (UnreadyContainer("web-0", "app", "starting"), RECOVERS, "Pass"),
+        (UnreadyContainer("web-0", "app", "restarting"), RECOVERS, "Pass"),
+        (UnreadyContainer("web-0", "app", "standby"), RECOVERS, "Pass"),
     ],
 )
 def test_a_service_s_container_is_named_once(container, expect, expected, tmp_path: Path) -> None:

@@ -10,8 +10,8 @@ import pytest
 from faultlab.contract.observatory import REPLICA_STATE, LogEnds, Tick
 from faultlab.history import Event
 from faultlab_operator.judge import expectations
-from faultlab_operator.replay.members import Members
-from faultlab_operator.replay.proofs import proofs_of
+from faultlab_operator.replay.members import MemberTracker
+from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.load_calibration import reduced_rate
 from faultlab_operator.scenario.world import CreateFault
@@ -62,7 +62,7 @@ def test_a_systems_own_check_convicts_with_operations(
     monkeypatch.setitem(expectations.CHECKS, "answered", expectations.own_checks()["answered"])
     verdict = judged(sparse_run({"check": "answered"}), tmp_path)
     assert (verdict.verdict, verdict.reasons[0]) == ("Fail", "answered: no answer")
-    assert len(next(proofs_of(verdict.checks, 0)).operations) == 2
+    assert len(next(extract_proofs(verdict.checks, 0)).operations) == 2
     assert expectations.expectation_errors([ExpectEntry(check="answered")], ["RaftCluster"]) == []
     assert "no system" in expectations.expectation_errors([ExpectEntry(check="answered")], ["PaxosGroup"])[0]
 
@@ -103,6 +103,6 @@ def test_a_replay_has_the_state_of_replicas() -> None:
     made = sparse_run()
     facts = {"keys": 7, "hints": 2, "x": 1, "picture": {"locked": ["mug"]}}
     made.say(REPLICA_STATE, S, subject="demo-1", weight="checkpoint", facts=facts)
-    *_, tick = Members(made.record, lambda name: f"Store/lab/{name}").changes(made.events[-1:])
+    *_, tick = MemberTracker(made.record, lambda name: f"Store/lab/{name}").iter_changes(made.events[-1:])
     assert isinstance(tick, Tick)
     assert tick.logs == {"Store/lab/demo": {"demo-1": LogEnds(keys=7, hints=2, picture={"locked": ["mug"]})}}

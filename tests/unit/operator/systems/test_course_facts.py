@@ -15,7 +15,7 @@ from faultlab.course.run import Value
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.course import FinishedRun, teaching_of
+from faultlab_operator.systems.course import FinishedRun, load_teaching
 
 
 def event(at_ns: int, member: str, kind: str, term: int = 0, facts: Facts | None = None) -> RunEvent:
@@ -34,7 +34,7 @@ def event(at_ns: int, member: str, kind: str, term: int = 0, facts: Facts | None
 
 def facts_of(kind: str, events: list[RunEvent], history: list[Event]) -> Mapping[str, Value]:
     run = FinishedRun({}, (), pair_events(history), events, (10, 20), cast("Any", None))
-    return teaching_of(SYSTEMS[kind]).facts(run)
+    return load_teaching(SYSTEMS[kind]).facts(run)
 
 
 def test_only_real_elections_since_the_fault_count() -> None:
@@ -67,7 +67,7 @@ def test_every_members_decision_is_a_step_and_from_then_on_its_caption() -> None
     values = {"a": "red", "b": "red", "c": "blue"}
     events = [event(n, name, "Decided", facts=Decision(values[name])) for n, name in enumerate(values, 1)]
     run = FinishedRun({}, (), [], events, None, cast("Any", None))
-    teaching = teaching_of(SYSTEMS["ByzantineGroup"])
+    teaching = load_teaching(SYSTEMS["ByzantineGroup"])
     assert [each.text for each in teaching.moments(run)][1:] == ["b decides red.", "c decides blue."]
     assert [teaching.caption(run, "c", at_ns) for at_ns in (2, 3)] == ["", "blue"]
 
@@ -92,7 +92,7 @@ def test_a_shops_steps_show_the_first_odd_reply_of_each_kind_since_the_fault() -
         read(15, 2_000_000_015, [], {}),
     ]
     run = FinishedRun({}, (), operations, [], (10, 20), cast("Any", SimpleNamespace(checks=())))
-    assert [(each.at_ns, each.text) for each in teaching_of(SYSTEMS["OrderProcessing"]).moments(run)] == [
+    assert [(each.at_ns, each.text) for each in load_teaching(SYSTEMS["OrderProcessing"]).moments(run)] == [
         (12, "A customer sees her order o1 reserved, and not paid."),
         (14, "A customer has placed o2, and her list of orders lacks it."),
         (2_000_000_015, "A customer gets her list of orders after 2 s."),
@@ -106,7 +106,7 @@ def test_a_nodes_caption_is_its_share_of_the_load_before_the_final_read() -> Non
     ]
     write = Operation(0, 0, "write", "k", "v", None, "ok", 7, 8)
     run = FinishedRun({}, (), [write], events, None, cast("Any", None))
-    caption = teaching_of(SYSTEMS["ShardedStore"]).caption
+    caption = load_teaching(SYSTEMS["ShardedStore"]).caption
     assert [caption(run, "a", at_ns) for at_ns in (0, 2, 10)] == ["", "50 % of load", "75 % of load"]
 
 
@@ -114,7 +114,7 @@ def test_the_steps_of_paxos_show_a_value_that_stays_and_one_that_replaces_it() -
     answers = [("red", "red"), ("blue", "red"), ("pink", "red"), ("grey", "grey"), ("teal", "grey")]
     operations = [Operation(n, n, "propose", "k", *each, "ok", n, n + 1) for n, each in enumerate(answers)]
     run = FinishedRun({}, (), operations, [], None, cast("Any", None))
-    assert [each.text for each in teaching_of(SYSTEMS["PaxosGroup"]).moments(run)] == [
+    assert [each.text for each in load_teaching(SYSTEMS["PaxosGroup"]).moments(run)] == [
         "A client proposes blue, and is told that red is chosen.",
         "A client proposes grey, and is told that grey is chosen.",
     ]
@@ -131,7 +131,7 @@ def test_only_the_longest_doubt_gets_steps() -> None:
     ]
     order = Operation(0, 0, "order", "ann", {"order": "long"}, "pending", "ok", 0, 1)
     run = FinishedRun({}, (), [order], events, (10, 20), cast("Any", SimpleNamespace(checks=())))
-    assert [each.at_ns for each in teaching_of(SYSTEMS["OrderProcessing"]).moments(run)] == [11, 19]
+    assert [each.at_ns for each in load_teaching(SYSTEMS["OrderProcessing"]).moments(run)] == [11, 19]
 
 
 def test_the_time_in_which_clients_connect_is_no_gap() -> None:
@@ -147,4 +147,4 @@ def test_only_the_events_that_the_projector_missed_count() -> None:
         event(12, "shop-projector-0", "MessagesMissed", facts=OffsetJump(37, 65)),
     ]
     run = FinishedRun({}, (), [], events, None, cast("Any", SimpleNamespace(checks=())))
-    assert teaching_of(SYSTEMS["OrderProcessing"]).facts(run)["events_missed"] == 28
+    assert load_teaching(SYSTEMS["OrderProcessing"]).facts(run)["events_missed"] == 28

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from faultlab.contract.clocks import Stamp
 from faultlab.contract.run import CheckRecord
 from faultlab.history import Event
-from faultlab_operator.systems.damage import MOST_ONSETS, onsets
+from faultlab_operator.systems.damage import MAX_ONSETS, sample_onsets
 
 from tests.unit.operator.judge.sample import MS, SPEC, S, Sample, at
 from tests.unit.operator.judge.short_run import recounted, short_run
@@ -201,6 +201,6 @@ def test_a_bound_is_reported_with_the_measured_value(bound: str, result: str, tm
 
 
 def test_a_sample_of_very_many_onsets_keeps_their_proportions() -> None:
-    sample = onsets([None, *[2 * S] * MOST_ONSETS, *[S] * 3 * MOST_ONSETS])
-    assert len(sample) == MOST_ONSETS
+    sample = sample_onsets([None, *[2 * S] * MAX_ONSETS, *[S] * 3 * MAX_ONSETS])
+    assert len(sample) == MAX_ONSETS
     assert sample.count(S) == 3 * sample.count(2 * S)

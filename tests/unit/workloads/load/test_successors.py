@@ -11,7 +11,7 @@ from faultlab.contract.run import MemberView
 from faultlab.history.reading import read_events
 from faultlab.load.dialects import addresses
 from faultlab.load.worker import StoreWorker, history_path
-from faultlab_operator.loads.reconciler import relocated
+from faultlab_operator.loads.reconciler import update_addresses
 
 from tests.support.platforms import needs_linux
 from tests.unit.workloads.load.fake_member import serving, store
@@ -40,7 +40,7 @@ def test_only_a_pod_that_answers_takes_a_place_and_only_that_of_one_that_has_lef
     before = {"cache-a": "10.0.0.1", "db-0": "10.0.0.2", "cache-b": "10.0.0.3", "cache-c": "10.0.0.4"}
     hosts = {"cache-c": "10.0.0.4", "cache-stuck": "10.0.0.5", "cache-new": "10.0.0.6"}
     answers = {"db-0": False, "cache-c": True, "cache-stuck": False, "cache-new": True}
-    reported = relocated(before, hosts, {name: MemberView(name, up) for name, up in answers.items()})
+    reported = update_addresses(before, hosts, {name: MemberView(name, up) for name, up in answers.items()})
     after = [("cache-new", "10.0.0.6"), ("db-0", None), ("cache-b", None), ("cache-c", "10.0.0.4")]
     assert list(reported.items()) == after
     assert (

@@ -15,7 +15,7 @@ from faultlab.runtime.logical_clocks import (
     encode_clocks,
     start_clocks,
 )
-from faultlab_operator.systems.raft.children import founding, raft_config
+from faultlab_operator.systems.raft.children import build_initial_membership, build_raft_config
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 from tests.support.executions import execute
@@ -64,5 +64,5 @@ def test_what_is_no_clock_is_refused(bad: object) -> None:
 def test_the_configuration_names_clocks_only_if_they_are_asked_for(spec: dict[str, bool]) -> None:
     """Released images refuse fields that they do not know, and a changed file restarts members."""
     cluster = RaftCluster.parse({"metadata": {"name": "demo", "namespace": "lab"}, "spec": spec})
-    config = msgspec.to_builtins(raft_config(cluster, founding(cluster, 3)))
+    config = msgspec.to_builtins(build_raft_config(cluster, build_initial_membership(cluster, 3)))
     assert config.get("logicalClocks") == (spec.get("logicalClocks") or None)

@@ -5,12 +5,18 @@ creates or deletes pods and volumes to match the leader's configuration. Each st
 server and the members' statuses, so a restarted operator resumes it.
 """
 
-from faultlab_operator.systems.raft.membership.keeper import MembershipKeeper
+from faultlab_operator.systems.raft.membership.keeper import MembershipReconciler
 from faultlab_operator.systems.raft.membership.words import (
     SETTLED,
     MembershipResult,
-    membership_condition,
-    membership_events,
+    compute_membership_condition,
+    derive_membership_events,
 )
 
-__all__ = ["SETTLED", "MembershipKeeper", "MembershipResult", "membership_condition", "membership_events"]
+__all__ = [
+    "SETTLED",
+    "MembershipReconciler",
+    "MembershipResult",
+    "compute_membership_condition",
+    "derive_membership_events",
+]

@@ -10,19 +10,24 @@ from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
-from faultlab_operator.systems.raft.admin_commands import change_membership, command_timeout_s
-from faultlab_operator.systems.raft.children import raft_selector
+from faultlab_operator.systems.raft.admin_commands import change_membership, compute_command_timeout_s
+from faultlab_operator.systems.raft.children import build_raft_selector
 from faultlab_operator.systems.raft.membership.configuration import (
-    believed_leader,
+    choose_configuration,
+    find_current_leader,
     is_confirmed,
-    known_configuration,
 )
-from faultlab_operator.systems.raft.membership.plan import number_of, rendered, request, wanted_names
+from faultlab_operator.systems.raft.membership.plan import (
+    get_ordinal,
+    list_desired_members,
+    plan_membership,
+    plan_request,
+)
 from faultlab_operator.systems.raft.membership.refusals import (
     REFUSED_AS,
-    Refusal,
+    RefusingMember,
     find_replaced_pods,
-    next_refusal,
+    pick_member_to_replace,
 )
 from faultlab_operator.systems.raft.membership.words import MembershipResult
 from faultlab_operator.systems.raft.resource import RaftCluster
@@ -36,7 +41,7 @@ _FORBIDDEN = 403
 """The HTTP status for a request that was authenticated with the wrong key."""
 
 
-class MembershipKeeper:
+class MembershipReconciler:
     """Changes a Raft cluster's membership to match its spec, and removes the pods and volumes left over."""
 
     def __init__(self, services: Services, keys: PeerKeys) -> None:
@@ -48,7 +53,7 @@ class MembershipKeeper:
     def forget(self, key: Key) -> None:
         self._cleared.pop(key, None)
 
-    async def settle(
+    async def reconcile(
         self, key: Key, cluster: RaftCluster, pods: Pods, pods_now: int | None
     ) -> MembershipResult:
         """Sends the leader any desired change, and returns the membership to render into the children.
@@ -57,31 +62,31 @@ class MembershipKeeper:
         removed only once their members have left the configuration. `pods_now` is the StatefulSet's number of
         replicas, or None if it does not exist yet. Raises KubeError.
         """
-        views = self._services.members.statuses(key)
-        if self._is_quiet(cluster, views, pods, pods_now):
-            leader = believed_leader(views)
-            configuration = known_configuration(cluster, leader)
+        views = self._services.members.get_views(key)
+        if self._is_up_to_date(cluster, views, pods, pods_now):
+            leader = find_current_leader(views)
+            configuration = choose_configuration(cluster, leader)
             return MembershipResult(
-                configuration, leader, rendered(cluster, configuration, pods_now, shrink=False)
+                configuration, leader, plan_membership(cluster, configuration, pods_now, shrink=False)
             )
         # Polled statuses may be seconds old, and this decision needs current ones.
         views = await self._services.members.refresh(key)
-        leader = believed_leader(views)
-        configuration = known_configuration(cluster, leader)
-        refusal = next_refusal(configuration, pods, views)
-        if leader is not None and refusal is not None and not (refusal.blocked or refusal.noted):
-            await self._note(key, refusal)
+        leader = find_current_leader(views)
+        configuration = choose_configuration(cluster, leader)
+        refusal = pick_member_to_replace(configuration, pods, views)
+        if leader is not None and refusal is not None and not (refusal.blocked or refusal.recorded):
+            await self._record_refused_id(key, refusal)
         waiting_for = ""
-        change = request(cluster, configuration, refusal)
+        change = plan_request(cluster, configuration, refusal)
         if leader is not None and change is not None:
             reply, waiting_for = await self._send(key, cluster, leader, change)
             if reply is not None and reply.committed:
                 configuration = reply.configuration
-        shrink = is_confirmed(views, wanted_names(cluster))
-        membership = rendered(cluster, configuration, pods_now, shrink=shrink)
+        shrink = is_confirmed(views, list_desired_members(cluster))
+        membership = plan_membership(cluster, configuration, pods_now, shrink=shrink)
         return MembershipResult(configuration, leader, membership, refusal, waiting_for)
 
-    async def tidy(self, key: Key, cluster: RaftCluster, pods: Pods, outcome: MembershipResult) -> None:
+    async def clean_up(self, key: Key, cluster: RaftCluster, pods: Pods, outcome: MembershipResult) -> None:
         """Deletes the pods of replaced members, and the volumes of removed members.
 
         Call it after the children were applied. Raises KubeError.
@@ -92,16 +97,16 @@ class MembershipKeeper:
                 log.info("%s: %s restarts under its new id", key, name)
         await self._clear_volumes(key, cluster, pods, outcome)
 
-    def _is_quiet(self, cluster: RaftCluster, views: Views, pods: Pods, pods_now: int | None) -> bool:
+    def _is_up_to_date(self, cluster: RaftCluster, views: Views, pods: Pods, pods_now: int | None) -> bool:
         """Returns whether, as last polled, there is nothing to send the leader and no pod to remove."""
-        configuration = known_configuration(cluster, believed_leader(views))
-        refusal = next_refusal(configuration, pods, views)
-        if refusal is not None or request(cluster, configuration, None) is not None:
+        configuration = choose_configuration(cluster, find_current_leader(views))
+        refusal = pick_member_to_replace(configuration, pods, views)
+        if refusal is not None or plan_request(cluster, configuration, None) is not None:
             return False
-        membership = rendered(cluster, configuration, pods_now, shrink=True)
+        membership = plan_membership(cluster, configuration, pods_now, shrink=True)
         return pods_now is None or membership.pods >= pods_now
 
-    async def _note(self, key: Key, refusal: Refusal) -> None:
+    async def _record_refused_id(self, key: Key, refusal: RefusingMember) -> None:
         """Records the refused id on the pod before the leader is contacted, so that a restarted operator
         knows it.
         """
@@ -110,21 +115,21 @@ class MembershipKeeper:
         log.info("%s: %s can no longer run as %s and is replaced", key, refusal.name, refusal.id)
 
     async def _send(
-        self, key: Key, cluster: RaftCluster, leader: RaftStatus, order: MembershipRequest
+        self, key: Key, cluster: RaftCluster, leader: RaftStatus, change: MembershipRequest
     ) -> tuple[MembershipReply | None, str]:
         """Sends the request to the leader; returns its reply, if any, and what is still awaited."""
-        admin_url = self._services.members.admin_url(key, leader.member)
+        admin_url = self._services.members.get_admin_url(key, leader.member)
         if admin_url is None:
             return None, ""
         try:
-            timeout_s = command_timeout_s(cluster.spec.election_timeout.ms / 1000)
+            timeout_s = compute_command_timeout_s(cluster.spec.election_timeout.ms / 1000)
             reply = await change_membership(
-                self._services.http, admin_url, self._keys.proof(key), order, timeout_s
+                self._services.http, admin_url, self._keys.compute_admin_token(key), change, timeout_s
             )
         except MemberRefused as error:
             if error.status == _FORBIDDEN:
                 self._keys.expire(key)
-            return None, _refused(leader.member, error)
+            return None, _describe_refusal(leader.member, error)
         except MemberUnreachable as error:
             return None, str(error)
         waiting_for = (
@@ -138,26 +143,26 @@ class MembershipKeeper:
         """Deletes unused volumes, so that members added later start empty and no storage is wasted."""
         count = outcome.membership.pods
         marker = (cluster.metadata.uid, count)
-        if any(number_of(cluster, pod["metadata"]["name"]) >= count for pod in pods):
+        if any(get_ordinal(cluster, pod["metadata"]["name"]) >= count for pod in pods):
             self._cleared.pop(key, None)
             return
         if self._cleared.get(key) == marker or count != cluster.spec.replicas:
             return
         views = await self._services.members.refresh(key)
-        if not is_confirmed(views, wanted_names(cluster)):
+        if not is_confirmed(views, list_desired_members(cluster)):
             return
         for claim in await self._services.kube.list(
-            "PersistentVolumeClaim", key.namespace, raft_selector(cluster)
+            "PersistentVolumeClaim", key.namespace, build_raft_selector(cluster)
         ):
             name = claim["metadata"]["name"]
-            if number_of(cluster, name.removeprefix("data-")) >= count:
+            if get_ordinal(cluster, name.removeprefix("data-")) >= count:
                 uid = claim["metadata"].get("uid")
                 if await self._services.kube.delete("PersistentVolumeClaim", key.namespace, name, uid=uid):
                     log.info("%s: the volume %s of a removed member is deleted", key, name)
         self._cleared[key] = marker
 
 
-def _refused(command: str, error: MemberRefused) -> str:
-    if error.leader == command:
-        return f"{command} must hand over first and has no successor yet"
-    return f"{error.leader} has taken over from {command}" if error.leader else str(error)
+def _describe_refusal(member: str, error: MemberRefused) -> str:
+    if error.leader == member:
+        return f"{member} must hand over first and has no successor yet"
+    return f"{error.leader} has taken over from {member}" if error.leader else str(error)

@@ -13,7 +13,11 @@ from typing import Any, Final
 from faultlab.contract.member import EXIT_DATA, ConfigurationStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.ownership import is_terminating
-from faultlab_operator.systems.raft.membership.configuration import following, ids, names
+from faultlab_operator.systems.raft.membership.configuration import (
+    find_following_voters,
+    get_names,
+    map_names_to_ids,
+)
 
 REFUSED_AS: Final = "faultlab.dev/refused-as"
 """The pod annotation that holds the member's id at the time when its refusal was first seen."""
@@ -24,14 +28,14 @@ _LOG_HEAD: Final = re.compile(r"^\S+ [A-Z]+ [\w.]+: ")
 
 
 @dataclass(frozen=True, slots=True)
-class Refusal:
+class RefusingMember:
     """A member that refuses to start without its data, and must be replaced. One is replaced at a time."""
 
     name: str
     id: str
     """The member's id in the configuration, whose data is lost."""
     pod_uid: str
-    noted: bool
+    recorded: bool
     """Whether its id is recorded on its pod, which begins the replacement."""
     explanation: str
     """The member's own explanation; may be empty."""
@@ -39,52 +43,52 @@ class Refusal:
     """Why the member cannot be replaced now; empty if it can."""
     queued: bool = False
     """Whether the replacement is only waiting for an earlier step."""
-    runs: bool = False
+    running: bool = False
     """Whether the member was started once more, and has not ended yet."""
 
 
 def is_refused(pod: Object) -> bool:
     """Returns whether the member's process ended for lack of its data, and is not running again."""
-    return _ended(pod) is not None and not _is_running(pod) and not is_terminating(pod)
+    return _find_data_loss_exit(pod) is not None and not _is_running(pod) and not is_terminating(pod)
 
 
-def refused_as(pod: Object) -> str | None:
+def get_refused_id(pod: Object) -> str | None:
     member_id: str | None = (pod["metadata"].get("annotations") or {}).get(REFUSED_AS)
     return member_id
 
 
-def next_refusal(
+def pick_member_to_replace(
     configuration: ConfigurationStatus | None, pods: Sequence[Object], views: Mapping[str, MemberView]
-) -> Refusal | None:
+) -> RefusingMember | None:
     """Picks the member to replace: the one already in progress, otherwise the first by name."""
     if configuration is None:
         return None
-    id_by_name = ids(configuration)
+    id_by_name = map_names_to_ids(configuration)
     open_refusals = [
-        Refusal(
+        RefusingMember(
             str(pod["metadata"]["name"]),
             id_by_name[pod["metadata"]["name"]],
             str(pod["metadata"].get("uid") or ""),
-            refused_as(pod) is not None,
-            _why(pod),
-            runs=_is_running(pod),
+            get_refused_id(pod) is not None,
+            _extract_last_log_line(pod),
+            running=_is_running(pod),
         )
         for pod in pods
         if _is_without_data(pod, views)
         and pod["metadata"]["name"] in id_by_name
-        and refused_as(pod) in (None, id_by_name[pod["metadata"]["name"]])
+        and get_refused_id(pod) in (None, id_by_name[pod["metadata"]["name"]])
     ]
     if not open_refusals:
         return None
-    first = min(open_refusals, key=lambda refusal: (not refusal.noted, refusal.name))
-    if first.noted:
+    first = min(open_refusals, key=lambda refusal: (not refusal.recorded, refusal.name))
+    if first.recorded:
         return first
-    under_way = names((*configuration.learners, *configuration.outgoing)) - {first.name}
+    under_way = get_names((*configuration.learners, *configuration.outgoing)) - {first.name}
     if under_way:
         ahead = f"{', '.join(sorted(under_way))} first"
         return replace(first, blocked=f"it is waiting for its turn: {ahead}", queued=True)
-    blocked = _blocked(first, configuration, views)
-    if first.runs and not blocked:
+    blocked = _explain_missing_majority(first, configuration, views)
+    if first.running and not blocked:
         return replace(first, blocked="it has been restarted and may recover", queued=True)
     return replace(first, blocked=blocked)
 
@@ -93,20 +97,22 @@ def find_replaced_pods(configuration: ConfigurationStatus | None, pods: Sequence
     """Returns the pods whose refused id has been replaced, so that a restart picks up the new id."""
     if configuration is None:
         return []
-    id_by_name = ids(configuration)
+    id_by_name = map_names_to_ids(configuration)
     return [
         pod
         for pod in pods
         if is_refused(pod)
-        and refused_as(pod) is not None
-        and id_by_name.get(pod["metadata"]["name"]) not in (None, refused_as(pod))
+        and get_refused_id(pod) is not None
+        and id_by_name.get(pod["metadata"]["name"]) not in (None, get_refused_id(pod))
     ]
 
 
-def _blocked(first: Refusal, configuration: ConfigurationStatus, views: Mapping[str, MemberView]) -> str:
+def _explain_missing_majority(
+    refusal: RefusingMember, configuration: ConfigurationStatus, views: Mapping[str, MemberView]
+) -> str:
     """Returns a message if too few other voters are left to replace the member; empty otherwise."""
-    voters = names(configuration.voters)
-    remaining = following(configuration, views) - {first.name}
+    voters = get_names(configuration.voters)
+    remaining = find_following_voters(configuration, views) - {refusal.name}
     if len(remaining) * 2 > len(voters):
         return ""
     return (
@@ -117,13 +123,13 @@ def _blocked(first: Refusal, configuration: ConfigurationStatus, views: Mapping[
 
 def _is_without_data(pod: Object, views: Mapping[str, MemberView]) -> bool:
     """Returns whether the member refused to start and has not responded since, even across its restarts."""
-    if _ended(pod) is None or is_terminating(pod):
+    if _find_data_loss_exit(pod) is None or is_terminating(pod):
         return False
     view = views.get(pod["metadata"]["name"])
     return not _is_running(pod) or view is None or not view.reachable
 
 
-def _ended(pod: Object) -> Mapping[str, Any] | None:
+def _find_data_loss_exit(pod: Object) -> Mapping[str, Any] | None:
     """Returns the container's last termination if it was for lack of data, and otherwise None."""
     for container in (pod.get("status") or {}).get("containerStatuses") or ():
         now, before = container.get("state") or {}, container.get("lastState") or {}
@@ -138,7 +144,7 @@ def _is_running(pod: Object) -> bool:
     return any("running" in (container.get("state") or {}) for container in containers)
 
 
-def _why(pod: Object) -> str:
+def _extract_last_log_line(pod: Object) -> str:
     """Returns the last line that the member logged before it exited, without the time and level."""
-    lines = str((_ended(pod) or {}).get("message") or "").strip().splitlines()
+    lines = str((_find_data_loss_exit(pod) or {}).get("message") or "").strip().splitlines()
     return _LOG_HEAD.sub("", lines[-1])[:300] if lines else ""

@@ -139,19 +139,19 @@ def test_ticks_add_up_to_what_the_load_has_counted() -> None:
     for after_ms, ok in ((0, 10), (310, 41), (590, 70), (1020, 111)):
         pace.add_status(load_status(after_ms, ok), NOW_MS + after_ms)
         pace.add_status(load_status(after_ms, ok), NOW_MS + after_ms + 50)
-    found = [pace.slice(NOW_MS + end_ms).ok for end_ms in (250, 500, 750, 1000)]
+    found = [pace.take_slice(NOW_MS + end_ms).ok for end_ms in (250, 500, 750, 1000)]
     assert found == [25, 26, 24, 24]
-    assert not pace.knows(NOW_MS + 1250)
+    assert not pace.has_data_until(NOW_MS + 1250)
     pace.add_status(load_status(1300, 111), NOW_MS + 1300)
-    assert sum(found) + pace.slice(NOW_MS + 1250).ok == 111 - 10
+    assert sum(found) + pace.take_slice(NOW_MS + 1250).ok == 111 - 10
 
 
 def test_a_load_that_is_silent_has_done_nothing_yet() -> None:
     pace = Throughput()
     pace.add_status(load_status(0, 10), NOW_MS)
-    assert pace.slice(NOW_MS + 250).ok == 0
+    assert pace.take_slice(NOW_MS + 250).ok == 0
     pace.add_status(load_status(500, 30), NOW_MS + 500)
-    assert pace.slice(NOW_MS + 500).ok == 20
+    assert pace.take_slice(NOW_MS + 500).ok == 20
 
 
 def test_a_load_that_began_again_counts_from_there() -> None:
@@ -159,4 +159,4 @@ def test_a_load_that_began_again_counts_from_there() -> None:
     pace.add_status(load_status(0, 1000), NOW_MS)
     pace.add_status(load_status(100, 5), NOW_MS + 100)
     pace.add_status(load_status(300, 9), NOW_MS + 300)
-    assert pace.slice(NOW_MS + 300).ok == 4
+    assert pace.take_slice(NOW_MS + 300).ok == 4

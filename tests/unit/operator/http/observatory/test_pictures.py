@@ -26,7 +26,12 @@ from faultlab.contract.observatory import (
 )
 from faultlab.contract.run import MemberView
 from faultlab_operator.core import Key
-from faultlab_operator.replay.view_model import drawing_of, intended, places_of, system_document
+from faultlab_operator.replay.view_model import (
+    build_system_document,
+    describe_intended_anomalies,
+    get_drawing,
+    get_placements,
+)
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 
@@ -56,7 +61,9 @@ def under_faults(kind: str, spec: dict[str, Any], namespace: str, at_ms: int) ->
         role = "leader" if name == names[0] else "preCandidate"
         views[name] = MemberView(name, True, MemberStatus(system="", member=name, role=role, term=12))
     key = Key(kind, namespace, "demo")
-    system = system_document(key, at_ms, views, places_of(manifest), ready=True, drawing=drawing_of(manifest))
+    system = build_system_document(
+        key, at_ms, views, get_placements(manifest), ready=True, drawing=get_drawing(manifest)
+    )
     yield system
     yield Load(at_ms, f"LoadTest/{namespace}/demo", system.id, phase="running", users=120)
     yield Tick(at_ms, logs={system.id: dict.fromkeys(names, LogEnds(last=125_000, committed=124_998))})
@@ -108,7 +115,10 @@ async def test_a_run_says_what_it_is_to_show_and_ends_with_its_lesson_and_pictur
     async with serving_example() as lab:
         runs = [change for change in lab.changes if change["type"] == "run"]
         for run in runs:
-            run.update(expects=["anomaly splitBrain"], intended=intended([ExpectEntry(anomaly="splitBrain")]))
+            run.update(
+                expects=["anomaly splitBrain"],
+                intended=describe_intended_anomalies([ExpectEntry(anomaly="splitBrain")]),
+            )
         runs[-1].update(lesson=on_the_wire(lesson), tiles=on_the_wire([Tile("Writes lost", "68", True)]))
         end_ms = lab.changes[-1]["atMs"]
         lab.changes.append(on_the_wire(Gone(end_ms, lab.fault["system"])))
@@ -139,7 +149,7 @@ async def test_a_large_system_is_drawn_by_workload_with_the_pods_that_are_cut_of
     near, far = tuple(workloads)[:60], tuple(workloads)[60:]
     async with serving_example() as lab:
         key, at_ms = Key("ExistingSystem", "shop", "shop"), lab.until_ms
-        system = system_document(key, at_ms, views, {}, ready=True, workloads=workloads)
+        system = build_system_document(key, at_ms, views, {}, ready=True, workloads=workloads)
         bundles = (Bundle(near, far), Bundle(far, near))
         cut = Fault(at_ms, "Cut/shop/cut", "Cut", "standing", "", system.id, near, bundles=bundles)
         lab.changes = [on_the_wire(system), on_the_wire(cut)]
@@ -158,11 +168,13 @@ def compared_locks(at_ms: int) -> tuple[str, list[Change]]:
     """Returns a comparison's id and changes: a Redis lock and a Raft lock with one late write each."""
     spec = {"backends": [{"type": "redis"}, {"type": "raft"}], "lease": "2s"}
     manifest = {"kind": "LockComparison", "metadata": {"name": "locks"}, "spec": spec}
-    views = {name: MemberView(name, True) for name in places_of(manifest)}
+    views = {name: MemberView(name, True) for name in get_placements(manifest)}
     key = Key("LockComparison", "lab", "locks")
-    locks = system_document(key, at_ms, views, places_of(manifest), ready=True, drawing=drawing_of(manifest))
+    locks = build_system_document(
+        key, at_ms, views, get_placements(manifest), ready=True, drawing=get_drawing(manifest)
+    )
     servers = {name: views[name] for name in ("locks-raft-0", "locks-raft-1", "locks-raft-2")}
-    raft = system_document(Key("RaftCluster", "lab", "locks-raft"), at_ms, servers, {}, ready=True)
+    raft = build_system_document(Key("RaftCluster", "lab", "locks-raft"), at_ms, servers, {}, ready=True)
     writes = LateWrite("redis", "a", "b", True), LateWrite("raft", "a", "b", False, token=4, highest_token=9)
     marks = [Mark(at_ms, "StaleWrite", "", of=locks.id, facts=on_the_wire(write)) for write in writes]
     holds = Holds(at_ms, locks.id, (Hold("raft", "locks-raft-clients", 2, 9, lease_left_ms=1500),))

@@ -13,7 +13,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event
 from faultlab_operator.judge.linearizability import HistoryChecks, faultlab_checker
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.replay.proofs import proofs_of
+from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.record import VERDICT_FILE
 
 from tests.unit.operator.http.pages_lab import make_lab, serving
@@ -43,7 +43,7 @@ def only(found: list[Proof]) -> Proof:
 
 def test_a_stale_read_is_drawn_with_what_the_key_could_hold() -> None:
     record = linearizable((0, "write", "1", 0, 1), (0, "write", "2", 2, 3), (1, "read", "1", 4, 5))
-    proof = only(list(proofs_of([record], SINCE_MS)))
+    proof = only(list(extract_proofs([record], SINCE_MS)))
     assert [(one.did, one.from_ms - SINCE_MS, one.to_ms) for one in proof.operations] == [
         ("wrote 1", 0, SINCE_MS + 1), ("wrote 2", 2, SINCE_MS + 3), ("read 1", 4, SINCE_MS + 5),
     ]  # fmt: skip
@@ -54,7 +54,7 @@ def test_a_stale_read_is_drawn_with_what_the_key_could_hold() -> None:
 
 
 def test_what_nobody_wrote_is_called_so() -> None:
-    proof = only(list(proofs_of([linearizable((1, "read", "9", 4, 5))], SINCE_MS)))
+    proof = only(list(extract_proofs([linearizable((1, "read", "9", 4, 5))], SINCE_MS)))
     assert "only be nothing" in proof.why
 
 
@@ -71,17 +71,17 @@ def test_stale_reads_are_reported_with_the_write_that_they_missed() -> None:
     }
     write = {**read, "index": 2, "process": 0, "f": "write", "value": "2", "startNs": 1, "endNs": 2}
     evidence = {"stale": [{**read, "newer": write}], "count": 7}
-    proof = only(list(proofs_of([CheckRecord("freshReads", "fail", 9, 1.0, "", evidence)], SINCE_MS)))
+    proof = only(list(extract_proofs([CheckRecord("freshReads", "fail", 9, 1.0, "", evidence)], SINCE_MS)))
     assert [one.did for one in proof.operations] == ["wrote 2", "read 1"]
     assert (proof.misfit, proof.others) == (5, 6)
 
     evidence["stalest"] = {**read, "index": 8, "newer": write}
-    proof = only(list(proofs_of([CheckRecord("freshReads", "fail", 9, 1.0, "", evidence)], SINCE_MS)))
+    proof = only(list(extract_proofs([CheckRecord("freshReads", "fail", 9, 1.0, "", evidence)], SINCE_MS)))
     assert proof.misfit == 8
 
 
 def test_checks_without_evidence_prove_nothing() -> None:
-    assert not list(proofs_of([CheckRecord("failover", "fail", 1, 1.0, "too slow")], SINCE_MS))
+    assert not list(extract_proofs([CheckRecord("failover", "fail", 1, 1.0, "too slow")], SINCE_MS))
 
 
 @pytest.mark.slow
@@ -118,7 +118,7 @@ def test_a_long_proof_says_how_much_is_left_out(count: int) -> None:
     write = {"process": 0, "f": "write", "key": "k", "value": "2", "outcome": "ok", "startNs": 1, "endNs": 2}
     gone = [{**write, "index": number} for number in range(count)]
     record = CheckRecord("acknowledgedWritesKept", "fail", 99, 1.0, "", {"gone": gone, "count": 100})
-    proof = only(list(proofs_of([record], SINCE_MS)))
+    proof = only(list(extract_proofs([record], SINCE_MS)))
     assert len(proof.operations) + proof.others == 100
 
 
@@ -129,4 +129,4 @@ def test_a_proof_of_only_a_part_of_the_losses_says_so(size: int, ending: str) ->
     write = {"index": 0, "process": 0, "f": "write", "key": "k", "outcome": "ok", "startNs": 1, "endNs": 2}
     evidence, damage = {"gone": [write], "count": 562}, Damage(size, "count", "writes were lost")
     record = CheckRecord("acknowledgedWritesKept", "fail", 99, 1.0, "", evidence, damage=damage)
-    assert only(list(proofs_of([record], SINCE_MS))).why.endswith(ending)
+    assert only(list(extract_proofs([record], SINCE_MS))).why.endswith(ending)

@@ -23,8 +23,8 @@ from faultlab.contract.observatory import (
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord, RunEvent
 from faultlab.contract.sharding import LoadSample
 from faultlab.history.events import Event, write_events
-from faultlab_operator.replay.operations import ticks
-from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.operations import compute_ticks
+from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, read_record, write_record
 from faultlab_operator.systems import SYSTEMS
@@ -90,20 +90,20 @@ def of_type(changes: tuple[Change, ...], kind: type) -> list[Any]:
 
 
 def test_it_begins_with_the_lab_and_goes_on_in_order(directory: Path) -> None:
-    changes = replay(directory).changes
+    changes = build_replay(directory).changes
     assert changes[0] == Lab(BEGAN_MS, "embedded")
     assert [change.at_ms for change in changes] == sorted(change.at_ms for change in changes)
 
 
 def test_who_leads_is_reported_when_it_changes(directory: Path) -> None:
     led = {}
-    for system in of_type(replay(directory).changes, System):
+    for system in of_type(build_replay(directory).changes, System):
         led.setdefault(system.leader, (system.at_ms - BEGAN_MS, system.term, system.ready))
     assert led == {None: (0, None, False), "demo-0": (1500, 1, True), "demo-1": (5000, 2, True)}
 
 
 def test_a_fault_says_what_it_makes_of_whom_and_until_when(directory: Path) -> None:
-    faults: list[Fault] = of_type(replay(directory).changes, Fault)
+    faults: list[Fault] = of_type(build_replay(directory).changes, Fault)
     assert [(fault.at_ms - BEGAN_MS, fault.phase) for fault in faults] == [
         (4000, "standing"), (4100, "standing"), (7000, "healing"), (7200, "over"),
     ]  # fmt: skip
@@ -115,7 +115,7 @@ def test_a_fault_says_what_it_makes_of_whom_and_until_when(directory: Path) -> N
 def silent_members(directory: Path) -> list[tuple[int, list[str], bool]]:
     """From the fault on: when the silent members change, who they are, and whether the system is ready."""
     found: list[tuple[int, list[str], bool]] = []
-    for system in of_type(replay(directory).changes, System):
+    for system in of_type(build_replay(directory).changes, System):
         silent = [member.name for member in system.members if not member.reachable]
         if system.at_ms >= BEGAN_MS + 4000 and (not found or found[-1][1] != silent):
             found.append((system.at_ms - BEGAN_MS, silent, system.ready))
@@ -145,13 +145,13 @@ def test_edges_keep_their_direction(directory: Path) -> None:
         "run-fault-9", "NetworkPartition", at(4), None, None, None, cut_edges=(CutEdge("demo-0", "demo-2"),)
     )
     write_record(directory, msgspec.structs.replace(record, faults=(cut,)))
-    (fault,) = of_type(replay(directory).changes, Fault)
+    (fault,) = of_type(build_replay(directory).changes, Fault)
     assert fault.edges == (Edge("demo-0", "demo-2", "cut"),)
     assert fault.makes is None
 
 
 def test_a_violation_is_an_alarm_and_checkpoints_are_log_positions(directory: Path) -> None:
-    changes = replay(directory).changes
+    changes = build_replay(directory).changes
     marks: list[Mark] = of_type(changes, Mark)
     assert [mark.member for mark in marks if mark.weight == "alarm"] == ["demo-2"]
     assert "Applied" not in {mark.event for mark in marks}
@@ -160,7 +160,7 @@ def test_a_violation_is_an_alarm_and_checkpoints_are_log_positions(directory: Pa
 
 
 def test_phases_follow_each_other_and_only_the_last_is_open(directory: Path) -> None:
-    runs: list[Run] = of_type(replay(directory).changes, Run)
+    runs: list[Run] = of_type(build_replay(directory).changes, Run)
     assert [run.phase for run in runs] == ["Deploy", "Fault"]
     assert [[span.ended_ms is None for span in run.phases] for run in runs] == [[True], [False, True]]
     assert runs[0].expects == ("failover at most 1500ms",)
@@ -179,7 +179,7 @@ def test_operations_count_in_the_tick_in_which_they_were_answered(tmp_path: Path
             event(2, "info", 240), event(1, "fail", 510),
         ],
     )  # fmt: skip
-    found = [tick.loads["load"] for tick in ticks(path, 1000, "load", None) if isinstance(tick, Tick)]
+    found = [tick.loads["load"] for tick in compute_ticks(path, 1000, "load", None) if isinstance(tick, Tick)]
     assert [(each.ok, each.fail, each.info) for each in found] == [(1, 0, 1), (0, 0, 0), (0, 1, 0)]
     assert (found[0].p50_ms, found[1].p50_ms) == (10, None)
 
@@ -194,7 +194,7 @@ def test_whoever_acquired_a_lock_holds_it_until_it_is_released(tmp_path: Path) -
             event(1, "invoke", 700, "acquire"),
         ],
     )  # fmt: skip
-    found = [each for each in ticks(path, 1000, "load", "locks") if isinstance(each, Holds)]
+    found = [each for each in compute_ticks(path, 1000, "load", "locks") if isinstance(each, Holds)]
     assert found == [Holds(1010, "locks", (Hold("k", "pod", 1, 33, acquired_ms=1010),)), Holds(1300, "locks")]
 
 
@@ -205,7 +205,7 @@ def test_members_that_tell_nothing_were_there_when_the_load_began(directory: Pat
     (directory / EVENTS_FILE).write_bytes(b"\n".join([*silent, msgspec.json.encode(warm)]) + b"\n")
     since = [
         system.at_ms - BEGAN_MS
-        for system in of_type(replay(directory).changes, System)
+        for system in of_type(build_replay(directory).changes, System)
         if system.members[2].reachable
     ]
     assert since[0] == 2000
@@ -224,7 +224,7 @@ def test_the_load_of_a_store_in_shards_is_as_it_reported_it() -> None:
 
 def test_a_directory_without_a_run_is_refused(tmp_path: Path) -> None:
     with pytest.raises(RecordError, match="expected the directory of a run"):
-        replay(tmp_path)
+        build_replay(tmp_path)
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: path.stem)
@@ -236,10 +236,10 @@ def test_the_examples_are_what_the_documents_say(example: Path) -> None:
 
 def test_the_term_of_a_shard_is_not_that_of_its_node(directory: Path) -> None:
     write_record(directory, msgspec.structs.replace(read_record(directory), kinds={"demo": "ShardedStore"}))
-    before = of_type(replay(directory).changes, System)
+    before = of_type(build_replay(directory).changes, System)
     with (directory / EVENTS_FILE).open("ab") as file:
         file.write(msgspec.json.encode(member(99, 3, "demo-2", "ShardLed", term=77, detail="1")) + b"\n")
-    assert of_type(replay(directory).changes, System) == before
+    assert of_type(build_replay(directory).changes, System) == before
 
 
 def test_a_pause_before_a_write_begins_when_it_reaches_its_member(directory: Path) -> None:
@@ -248,7 +248,7 @@ def test_a_pause_before_a_write_begins_when_it_reaches_its_member(directory: Pat
         record.faults[0], when="beforeWrite", began_at=at(3), onsets={"demo-0": at(3)}
     )
     write_record(directory, msgspec.structs.replace(record, faults=(fault,)))
-    shown = of_type(replay(directory).changes, Fault)[0]
+    shown = of_type(build_replay(directory).changes, Fault)[0]
     assert shown.began_ms == BEGAN_MS + 3000
     assert [(each.member, each.began_ms) for each in shown.onsets or ()] == [("demo-0", shown.began_ms)]
     assert shown.timing == "just before a write"
@@ -261,7 +261,7 @@ def test_a_fault_is_drawn_on_its_pods_or_else_on_those_that_an_earlier_release_w
     record = read_record(directory)
     fault = msgspec.structs.replace(record.faults[0], cut_off=(), does="pauses demo-0", pods=pods)
     write_record(directory, msgspec.structs.replace(record, faults=(fault,)))
-    assert of_type(replay(directory).changes, Fault)[0].members == members
+    assert of_type(build_replay(directory).changes, Fault)[0].members == members
 
 
 @pytest.mark.parametrize(("length_s", "is_reported"), [(20, False), (90, True)])
@@ -275,5 +275,5 @@ def test_only_a_long_replay_reports_progress(
         events.append(Event(0, "invoke", "read", "k", None, second * 10**9))
         events.append(Event(0, "ok", "read", "k", None, second * 10**9 + 1000))
     write_events(tmp_path / HISTORY_FILE, events)
-    assert list(ticks(tmp_path / HISTORY_FILE, BEGAN_MS, "load", None))
+    assert list(compute_ticks(tmp_path / HISTORY_FILE, BEGAN_MS, "load", None))
     assert bool(messages) == is_reported

@@ -252,10 +252,10 @@ async def test_members_are_asked_often_only_while_somebody_watches(
         stream, "KEEP_ALIVE_S", 0.05
     )  # a browser that has gone is noticed when it is written to
     lab.cache.put(cluster())
-    assert not lab.hub.in_a_hurry
+    assert not lab.hub.fast_poll_requests
     async with page.get("/v1/lab/stream"):
-        await until(lambda: asyncio.sleep(0, lab.hub.in_a_hurry))
-    await until(lambda: asyncio.sleep(0, not lab.hub.in_a_hurry))
+        await until(lambda: asyncio.sleep(0, lab.hub.fast_poll_requests))
+    await until(lambda: asyncio.sleep(0, not lab.hub.fast_poll_requests))
 
 
 async def test_one_viewer_too_many_is_asked_to_come_again(

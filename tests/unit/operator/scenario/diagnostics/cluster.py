@@ -6,13 +6,13 @@ from typing import Any
 
 from aiohttp import web
 
-from faultlab_operator.common.times import NS_PER_S, from_wall_ns, wall_ns
+from faultlab_operator.common.times import NS_PER_S, format_wall_ns, parse_wall_ns
 
-START_NS = wall_ns("2026-01-01T00:00:00Z")
+START_NS = parse_wall_ns("2026-01-01T00:00:00Z")
 
 
 def format_second(second: float) -> str:
-    return from_wall_ns(START_NS + round(second * NS_PER_S))
+    return format_wall_ns(START_NS + round(second * NS_PER_S))
 
 
 def format_line(second: float, text: str) -> bytes:

@@ -15,10 +15,10 @@ from aiohttp.test_utils import TestServer
 from faultlab.contract.labels import DIAGNOSTICS, SCENARIO
 from faultlab.contract.responses import ResponseSample
 from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import Secrets
+from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.core import Key
 from faultlab_operator.kube.sending import MAX_CONNECTIONS
-from faultlab_operator.loads.pod import load_config
+from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.diagnostics import WithheldLogs, read_containers, read_logs, read_responses
 from faultlab_operator.scenario.diagnostics import collector, log_reader
@@ -92,7 +92,7 @@ class Run:
         await until(lambda: len(self.api.log_requests) >= count + 2)
 
     async def finish(self) -> dict[tuple[str, int], list[str]]:
-        await asyncio.wait_for(self.collector.finish(Secrets({})), MAX_WAIT_S)
+        await asyncio.wait_for(self.collector.finish(ManifestSecrets({})), MAX_WAIT_S)
         logs = read_logs(self.directory).containers
         return {(log.pod, log.instance): [line.text for line in log.lines] for log in logs}
 
@@ -146,7 +146,7 @@ async def test_removed_pod_survives_an_operator_restart(run: Run) -> None:
     run.start()
     await run.wait_for_read()
     run.remove("web-0")
-    await run.collector.finish(Secrets({}), read_rest=False)
+    await run.collector.finish(ManifestSecrets({}), read_rest=False)
     run.put(build_pod("web-1"), "hello")
     run.start()
     assert await run.finish() == {("web-0", 0): ["bye"], ("web-1", 0): ["hello"]}
@@ -236,7 +236,7 @@ def test_load_is_told_to_keep_no_bodies(enabled: bool, setting: object) -> None:
     load = {"system": {"kind": "ExistingSystem", "name": "site"}}
     spec = {"systems": [SYSTEM], "load": load, "diagnostics": {"responseBodies": enabled}}
     scenario = Scenario.parse({"metadata": {"name": "run", "namespace": "lab", "uid": "1"}, "spec": spec})
-    assert load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1).response_bodies is setting
+    assert build_load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1).response_bodies is setting
 
 
 async def test_withdrawn_consent_discards_the_log(run: Run) -> None:

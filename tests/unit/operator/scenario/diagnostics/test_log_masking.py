@@ -3,13 +3,13 @@
 import pytest
 
 from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import Secrets
+from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.scenario.diagnostics.log_masking import build_mask
 
 
 @pytest.fixture
 def mask():
-    return build_mask(Secrets({}), (), ())
+    return build_mask(ManifestSecrets({}), (), ())
 
 
 @pytest.mark.parametrize(

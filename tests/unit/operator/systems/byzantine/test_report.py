@@ -1,11 +1,11 @@
 """What a report and its replay say about a ByzantineGroup."""
 
 from faultlab.contract.run import RunEvent
-from faultlab_operator.replay.members import Members
+from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.report.glossary import explained
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.byzantine.account import account, honest_members_agree
+from faultlab_operator.systems.byzantine.account import build_report_section, check_honest_members_agree
 from faultlab_operator.systems.contract import SystemRun
 
 AT = "2026-01-01T00:00:00.000000Z"
@@ -18,7 +18,7 @@ def _event(member: str, kind: str, **fields: object) -> RunEvent:
 def test_a_replay_knows_the_primary() -> None:
     record = RunRecord("s", "lab", "embedded", 1, AT, {}, members={"demo": ("a", "b")})
     follows = [_event(member, "Follows", leader="a", term=0) for member in "ab"]
-    *_, last = Members(record, lambda name: f"ByzantineGroup/lab/{name}").changes(follows)
+    *_, last = MemberTracker(record, lambda name: f"ByzantineGroup/lab/{name}").iter_changes(follows)
     assert last.leader == "a"
 
 
@@ -28,7 +28,7 @@ def test_the_story_says_why_a_misled_member_still_agreed() -> None:
         _event("b", "Accepted", facts={"value": "forged"}, term=0),
         *(_event(member, "Decided", facts={"value": "x"}) for member in "ab"),
     ]
-    story = account(SystemRun({}, (), (), (), events, ())).story
+    story = build_report_section(SystemRun({}, (), (), (), events, ())).story
     assert "b had accepted another value, but no quorum committed that one." in story
 
 
@@ -46,13 +46,13 @@ def test_a_fork_is_dated_by_the_first_honest_decision_of_a_second_value() -> Non
     events += [
         _event(member, "Decided", facts={"value": value}, time_ns=at) for member, value, at in decisions
     ]
-    damage = honest_members_agree(events).violation.damage
+    damage = check_honest_members_agree(events).violation.damage
     assert (damage.clause, damage.onsets_ns) == ("3 honest members decided 2 different values", (3,))
 
 
 def test_a_small_quorum_tolerates_fewer_liars_than_the_size_of_the_group() -> None:
     def tolerated(**settings: int) -> float:
-        figures = account(SystemRun(settings, (), (), (), [_event("a", "Lies")], ())).figures
+        figures = build_report_section(SystemRun(settings, (), (), (), [_event("a", "Lies")], ())).figures
         return next(figure.value for figure in figures if figure.name == "liarsTolerated")
 
     assert [tolerated(members=5), tolerated(members=5, quorum=3)] == [1, 0]

@@ -7,9 +7,9 @@ import pytest
 from faultlab.history.events import Event
 from faultlab.history.operations import pair_events
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.course import FinishedRun, teaching_of
+from faultlab_operator.systems.course import FinishedRun, load_teaching
 
-TEACHING = teaching_of(SYSTEMS["ExistingSystem"])
+TEACHING = load_teaching(SYSTEMS["ExistingSystem"])
 Call = tuple[int, str, int | None]
 """The client, its method, and the value that it sent or got."""
 ORDERS: list[Call] = [(0, "enqueue", 1), (1, "enqueue", 2)]

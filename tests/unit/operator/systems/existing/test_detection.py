@@ -14,9 +14,9 @@ from faultlab_embedded.world.credentials import make_certificates
 from faultlab_operator.systems.existing import etcd, redis
 from faultlab_operator.systems.existing.poller import StatusPoller
 from faultlab_operator.systems.existing.problem import Unsuitable
-from faultlab_operator.systems.existing.protocol_detection import recognise
+from faultlab_operator.systems.existing.protocol_detection import detect_protocol
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
-from faultlab_operator.systems.existing.resp import ask
+from faultlab_operator.systems.existing.resp import send_commands
 from faultlab_operator.systems.existing.selection import ExternalPod
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
@@ -57,12 +57,16 @@ async def stores(tmp_path: Path) -> AsyncIterator[Stores]:
 
 
 def test_an_etcd_member_without_a_majority_follows_nobody() -> None:
-    assert etcd.read("etcd-0", CUT_OFF) == ServerStatus("etcd", "3.6.8", "follower", False, "", False, 40, 3)
+    assert etcd.parse_status("etcd-0", CUT_OFF) == ServerStatus(
+        "etcd", "3.6.8", "follower", False, "", False, 40, 3
+    )
 
 
 def test_an_etcd_learner_says_so_and_whom_it_follows() -> None:
     learner = CUT_OFF | {"leader": "7", "isLearner": True, "errors": []}
-    assert etcd.read("etcd-0", learner) == ServerStatus("etcd", "3.6.8", "learner", False, "7", True, 40, 3)
+    assert etcd.parse_status("etcd-0", learner) == ServerStatus(
+        "etcd", "3.6.8", "learner", False, "7", True, 40, 3
+    )
 
 
 @pytest.mark.parametrize(
@@ -71,7 +75,7 @@ def test_an_etcd_learner_says_so_and_whom_it_follows() -> None:
 def test_a_redis_replica_is_ready_once_it_has_its_data_and_its_link(
     link: str, ping: str, ready: bool
 ) -> None:
-    seen = redis.read("redis-1", ping, REPLICA.format(link=link))
+    seen = redis.parse_status("redis-1", ping, REPLICA.format(link=link))
     assert seen == ServerStatus(
         "redis", "7.0.15", "slave", False, "8a6f387c3d4f498accc7a9cc8e22d44013987fbb", ready, 1400
     )
@@ -79,15 +83,15 @@ def test_a_redis_replica_is_ready_once_it_has_its_data_and_its_link(
 
 def test_a_sentinel_is_no_store() -> None:
     with pytest.raises(Unsuitable, match="is a Sentinel, which holds no data: write the Redis servers' port"):
-        redis.read("redis-0", "PONG", "redis_mode:sentinel\r\n")
+        redis.parse_status("redis-0", "PONG", "redis_mode:sentinel\r\n")
 
 
 def test_valkey_is_read_by_its_own_field_names() -> None:
     info = "redis_version:7.2.4\r\nvalkey_version:8.1.1\r\nserver_mode:{}\r\nrole:master\r\n"
-    assert redis.read("valkey-0", "PONG", info.format("standalone")).version == "8.1.1"
-    assert redis.read("valkey-0", "PONG", info.format("cluster")).shard is not None
+    assert redis.parse_status("valkey-0", "PONG", info.format("standalone")).version == "8.1.1"
+    assert redis.parse_status("valkey-0", "PONG", info.format("cluster")).shard is not None
     with pytest.raises(Unsuitable, match="is a Sentinel"):
-        redis.read("valkey-0", "PONG", info.format("sentinel"))
+        redis.parse_status("valkey-0", "PONG", info.format("sentinel"))
 
 
 async def test_an_etcd_without_its_gateway_is_refused_with_the_flag_to_set(
@@ -95,7 +99,7 @@ async def test_an_etcd_without_its_gateway_is_refused_with_the_flag_to_set(
 ) -> None:
     async with test_utils.TestServer(web.Application()) as server:
         with pytest.raises(Unsuitable, match="--enable-grpc-gateway=true"):
-            await etcd.Etcd(http, server.port, None).fetch_status("etcd-0", server.host)
+            await etcd.EtcdClient(http, server.port, None).fetch_status("etcd-0", server.host)
 
 
 def make_poller(
@@ -131,8 +135,8 @@ async def test_a_primary_leads_those_that_replicate_it_until_another_is_promoted
     assert [status.role for status in found.values()] == ["master", "slave", "slave"]
     assert {status.leader for status in found.values()} == {"redis-0"}
     # The old primary is told nothing, like one that is cut off.
-    await ask(addresses["redis-2"], port, ("REPLICAOF", "NO", "ONE"))
-    await ask(addresses["redis-1"], port, ("REPLICAOF", addresses["redis-2"], str(port)))
+    await send_commands(addresses["redis-2"], port, ("REPLICAOF", "NO", "ONE"))
+    await send_commands(addresses["redis-1"], port, ("REPLICAOF", addresses["redis-2"], str(port)))
     old = (await agreed(asked, addresses, "redis-2"))["redis-0"]
     assert (old.role, old.leads) == ("master", True)
     by_hand = ExistingSystemSpec.model_validate(asked.spec.wire() | {"leader": "redis-1"})
@@ -162,7 +166,7 @@ async def test_an_etcd_that_wants_a_user_is_asked_as_that_user(
     port = free_port()
     await stores.etcd([HERE], port)
     external = ExternalPod("etcd-0", HERE, ready=True)
-    await make_poller(http, "etcd", port).knock(external)
+    await make_poller(http, "etcd", port).verify(external)
     for what, body in (
         ("user/add", {"name": "root", "password": "right"}),
         ("role/add", {"name": "root"}),
@@ -172,11 +176,11 @@ async def test_an_etcd_that_wants_a_user_is_asked_as_that_user(
         async with http.post(f"http://{HERE}:{port}/v3/auth/{what}", json=body) as response:
             assert response.status == 200, await response.text()
     with pytest.raises(Unsuitable, match="asks for a user: write spec"):
-        await make_poller(http, "etcd", port).knock(external)
+        await make_poller(http, "etcd", port).verify(external)
     with pytest.raises(Unsuitable, match="rejects the username and password"):
-        await make_poller(http, "etcd", port, Login("root", "wrong")).knock(external)
+        await make_poller(http, "etcd", port, Login("root", "wrong")).verify(external)
     asked = make_poller(http, "etcd", port, Login("root", "right"))
-    await asked.knock(external)
+    await asked.verify(external)
     assert (await asked.fetch_status("etcd-0", HERE)).leads
 
 
@@ -187,10 +191,10 @@ async def test_a_redis_that_wants_a_password_says_which_is_missing_or_wrong(
     await stores.redis(HERE, port, "--requirepass", "right")
     external = ExternalPod("redis-0", HERE, ready=True)
     with pytest.raises(Unsuitable, match="asks for a password: write spec"):
-        await make_poller(http, "redis", port).knock(external)
+        await make_poller(http, "redis", port).verify(external)
     with pytest.raises(Unsuitable, match="rejects the username and password"):
-        await make_poller(http, "redis", port, Login("default", "wrong")).knock(external)
-    await make_poller(http, "redis", port, Login("default", "right")).knock(external)
+        await make_poller(http, "redis", port, Login("default", "wrong")).verify(external)
+    await make_poller(http, "redis", port, Login("default", "right")).verify(external)
 
 
 @pytest.mark.slow
@@ -201,13 +205,13 @@ async def test_what_speaks_something_else_is_named_with_what_to_write(
     await stores.redis(HERE, port)
     external = ExternalPod("x-0", HERE, ready=True, ports=("6379 (redis)",))
     with pytest.raises(Unsuitable, match="belongs to a Redis server: write speaks: redis"):
-        await make_poller(http, "etcd", port).knock(external)
+        await make_poller(http, "etcd", port).verify(external)
     await stores.stop(HERE)
     with pytest.raises(Unsuitable, match=r"connection refused.*its containers name 6379 \(redis\)"):
-        await make_poller(http, "redis", port).knock(external)
+        await make_poller(http, "redis", port).verify(external)
     await stores.etcd([HERE], port)
     with pytest.raises(Unsuitable, match="belongs to an etcd server: write speaks: etcd"):
-        await make_poller(http, "redis", port).knock(external)
+        await make_poller(http, "redis", port).verify(external)
 
 
 @needs_linux
@@ -224,4 +228,4 @@ async def test_http_and_tls_are_recognised(http: aiohttp.ClientSession, tmp_path
     tls = certificates.make_server_context(tmp_path)
     for serve, context, found in ((answer, None, "http"), (answer, tls, "tls"), (hang_up, None, "unknown")):
         async with await asyncio.start_server(serve, HERE, 0, ssl=context) as server:
-            assert await recognise(http, HERE, server.sockets[0].getsockname()[1]) == found
+            assert await detect_protocol(http, HERE, server.sockets[0].getsockname()[1]) == found

@@ -15,7 +15,7 @@ import pytest
 
 from faultlab_embedded.world.credentials import make_certificates
 from faultlab_operator.systems.existing.poller import StatusPoller
-from faultlab_operator.systems.existing.postgres import Answer, Postgres
+from faultlab_operator.systems.existing.postgres import PostgresClient, StatusRow
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 from faultlab_operator.systems.existing.selection import ExternalPod, check_selector
@@ -90,7 +90,7 @@ async def test_a_primary_and_its_replica(stores: Stores, http: aiohttp.ClientSes
     async def refusal(login: Login, trusted: str | None = None, at: str = PRIMARY, **spec: Any) -> str | None:
         try:
             poller = StatusPoller(http, spec_of(port=port, **spec), login, trusted)
-            await poller.knock(ExternalPod("db-1", at, ready=True))
+            await poller.verify(ExternalPod("db-1", at, ready=True))
         except Unsuitable as problem:
             return problem.reason
         return None
@@ -131,13 +131,13 @@ async def test_a_primary_and_its_replica(stores: Stores, http: aiohttp.ClientSes
 
 
 def test_a_replica_follows_the_primary_of_its_timeline_or_the_latest_that_has_a_replica() -> None:
-    servers = Postgres(5432, "app", None, None)
+    servers = PostgresClient(5432, "app", None, None)
 
     def primary(timeline: int, *, sends: bool) -> str:
-        return servers.read(Answer(False, "18.1", "7", timeline, False, sends, 0)).group
+        return servers.to_status(StatusRow(False, "18.1", "7", timeline, False, sends, 0)).group
 
     def replica(timeline: int | None, *, receives: bool = True) -> str:
-        return servers.read(Answer(True, "18.1", "7", timeline, receives, False, 0)).group
+        return servers.to_status(StatusRow(True, "18.1", "7", timeline, receives, False, 0)).group
 
     old, new = primary(1, sends=True), primary(2, sends=False)
     assert replica(None) == old != new

@@ -12,7 +12,7 @@ import pytest
 from faultlab.contract.load import LoadConfig
 from faultlab_operator.core import Key
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.existing.resp import ask
+from faultlab_operator.systems.existing.resp import send_commands
 
 from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
@@ -98,8 +98,8 @@ async def test_pods_of_others_are_taken_in_as_they_are_and_released(
     assert cache.get("Pod", NAMESPACE, "redis-2") is not None, "faults find it there"
     assert cache.get("Pod", NAMESPACE, "another") is None
 
-    with lab.services.members.hurried(KEY):
-        await ask(ADDRESSES[2], port, ("CONFIG", "SET", "requirepass", "new"))
+    with lab.services.members.fast_polling(KEY):
+        await send_commands(ADDRESSES[2], port, ("CONFIG", "SET", "requirepass", "new"))
         await until(lambda: read_condition(lab, "Accepted") == ("False", "PasswordMissing"))
         await stores.stop(ADDRESSES[2])
         await until(lambda: read_condition(lab) == ("False", "MembersNotReady"))
@@ -109,7 +109,7 @@ async def test_pods_of_others_are_taken_in_as_they_are_and_released(
 
     lab.registry.delete("existingsystems.faultlab.dev", NAMESPACE, "guest")
     await until(lambda: cache.get("Pod", NAMESPACE, "redis-2") is None)
-    assert lab.services.members.statuses(KEY) == {}
+    assert lab.services.members.get_views(KEY) == {}
     after = {pod["metadata"]["name"]: pod for pod in lab.registry.list("pods", NAMESPACE)}
     assert [after[pod["metadata"]["name"]] for pod in before] == before, "nothing of them was written"
 

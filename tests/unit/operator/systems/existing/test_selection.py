@@ -9,8 +9,12 @@ import pytest
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem, PodSelector
-from faultlab_operator.systems.existing.selection import find_external_pods, format_selector, selects
-from faultlab_operator.systems.existing.status import behind_service, observed, refused
+from faultlab_operator.systems.existing.selection import find_external_pods, format_selector, matches_selector
+from faultlab_operator.systems.existing.status import (
+    build_refused_status,
+    build_service_status,
+    build_store_status,
+)
 
 LABELS = {"app": "etcd", "tier": "data"}
 MANIFEST = {
@@ -43,7 +47,7 @@ def test_expressions_mean_what_they_mean_to_kubectl(
     expression: dict[str, Any], selected: bool, words: str
 ) -> None:
     selector = PodSelector.model_validate({"matchExpressions": [expression]})
-    assert selects(selector, LABELS) is selected
+    assert matches_selector(selector, LABELS) is selected
     assert format_selector(selector) == words
 
 
@@ -108,14 +112,14 @@ def test_the_status_names_each_members_workload(
 ) -> None:
     system = ExistingSystem.parse(MANIFEST)
     pods = find_external_pods(system, [pod_of("one", owner, labels)], [])
-    status = behind_service(system, pods, None, datetime.now(UTC))
+    status = build_service_status(system, pods, None, datetime.now(UTC))
     assert SYSTEMS["ExistingSystem"].topology.workloads({"status": status.wire()}) == {"one": workload}
 
 
 def test_a_system_has_250_pods_and_no_more() -> None:
     system = ExistingSystem.parse(MANIFEST)
     pods = [pod_of(f"{'w' * 59}-{index}", ("DaemonSet", "w" * 59), {}) for index in range(251)]
-    status = behind_service(system, find_external_pods(system, pods[:250], []), None, datetime.now(UTC))
+    status = build_service_status(system, find_external_pods(system, pods[:250], []), None, datetime.now(UTC))
     assert status.ready_members == "0/250"
     assert status.conditions[1].message.endswith("-7 and 242 more")
     assert len(json.dumps(status.wire())) < 150_000
@@ -129,7 +133,7 @@ def test_a_rollouts_surge_does_not_cost_a_full_system_its_members() -> None:
         return [pod_of(f"web-{template_hash}-{index}", owner, labels) for index in range(count)]
 
     system, old, new = ExistingSystem.parse(MANIFEST), pods("old", 250), pods("new", 63)
-    system.status = behind_service(system, find_external_pods(system, old, []), None, datetime.now(UTC))
+    system.status = build_service_status(system, find_external_pods(system, old, []), None, datetime.now(UTC))
     names = [pod.name for pod in find_external_pods(system, [*new, *old[10:]], [])]
     assert (len(names), sum("-old-" in name for name in names)) == (250, 240)
 
@@ -141,7 +145,7 @@ def test_a_system_between_its_old_pod_and_the_new_one_is_not_refused() -> None:
     for pods, after_s in (([pod], 0), ([], 30), ([], 31), ([], 34)):
         with pytest.raises(Unsuitable) as caught:
             find_external_pods(system, pods, [])
-        system.status = refused(system, caught.value, now + timedelta(seconds=after_s))
+        system.status = build_refused_status(system, caught.value, now + timedelta(seconds=after_s))
         accepted.append(system.status.conditions[0].status)
     assert accepted == ["True", "Unknown", "Unknown", "False"]
 
@@ -151,7 +155,10 @@ def test_the_status_says_why_a_pod_does_not_start() -> None:
     state = {"waiting": {"reason": "ImagePullBackOff", "message": "no such image"}}
     pod = pod_of("one", None, {}) | {"status": {"containerStatuses": [{"name": "etcd", "state": state}]}}
     pods = find_external_pods(system, [pod], [])
-    for status in (behind_service(system, pods, None, now), observed(system, pods, {}, {}, now)):
+    for status in (
+        build_service_status(system, pods, None, now),
+        build_store_status(system, pods, {}, {}, now),
+    ):
         assert status.conditions[1].message == "not ready: one; one: ImagePullBackOff: no such image"
 
 
@@ -159,6 +166,8 @@ def test_a_new_problem_does_not_inherit_the_age_of_an_earlier_one() -> None:
     system, start = ExistingSystem.parse(MANIFEST), datetime(2026, 1, 2, tzinfo=UTC)
     since = []
     for minutes, reason in enumerate(("NoAnswer", "NoAnswer", "NoDatabase", "NoDatabase")):
-        system.status = refused(system, Unsuitable(reason, "why"), start + timedelta(minutes=minutes))
+        system.status = build_refused_status(
+            system, Unsuitable(reason, "why"), start + timedelta(minutes=minutes)
+        )
         since.append(datetime.fromisoformat(system.status.conditions[0].last_transition_time).minute)
     assert since == [0, 0, 2, 2]

@@ -72,7 +72,7 @@ async def test_pods_of_several_deployments_are_members_and_are_followed_when_rep
     lab.registry.delete("pods", NAMESPACE, "database-5d9c-bbbbb", grace_seconds=0)
     make_pod(lab, "database", "ccccc", ready=False)
     await until(lambda: ready(lab)["message"] == "not ready: database-5d9c-ccccc")
-    assert list(lab.services.members.statuses(KEY)) == ["database-5d9c-ccccc", "web-5d9c-aaaaa"]
+    assert list(lab.services.members.get_views(KEY)) == ["database-5d9c-ccccc", "web-5d9c-aaaaa"]
     assert not lab.services.members.is_settled(KEY)
 
 

@@ -13,15 +13,15 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import Members, members_of
 from faultlab_operator.judge.leadership import is_election
-from faultlab_operator.members.changes import Changes
+from faultlab_operator.members.changes import ChangeDetector
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.existing.poller import ExternalStatus
-from faultlab_operator.systems.existing.redis_cluster import in_cluster
+from faultlab_operator.systems.existing.redis_cluster import add_cluster_state
 from faultlab_operator.systems.existing.resource import ExistingSystem
 from faultlab_operator.systems.existing.selection import ExternalPod
 from faultlab_operator.systems.existing.server_status import ServerStatus, Shard
-from faultlab_operator.systems.existing.status import observed
+from faultlab_operator.systems.existing.status import build_store_status
 
 SYSTEM = SYSTEMS["ExistingSystem"]
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -57,7 +57,7 @@ WHOLE = {"a": ("a", 0), "b": ("b", 1), "c": ("a", 0), "d": ("b", 1)}
 def test_shards_are_numbered_by_their_lowest_slot(myself: str, info: str, found: tuple[Any, ...]) -> None:
     lines = [line.split(" ", 2) for line in NODES.splitlines()]
     nodes = "\n".join(f"{own} {at} {'myself,' * (own == myself)}{rest}" for own, at, rest in lines)
-    seen = in_cluster(ServerStatus("redis", "7", "any", myself != "cc", "", True), info, nodes)
+    seen = add_cluster_state(ServerStatus("redis", "7", "any", myself != "cc", "", True), info, nodes)
     assert (seen.leads, seen.group, seen.ready, seen.shard) == (*found[:3], Shard(found[3], 2))
 
 
@@ -72,7 +72,9 @@ def status_of(name: str, leader: str, shard: int) -> ExternalStatus:
 def manifest_of(layout: dict[str, tuple[str, int]]) -> dict[str, Any]:
     views = {name: MemberView(name, True, status_of(name, *place)) for name, place in layout.items()}
     pods = [ExternalPod(name, "127.0.0.1") for name in layout]
-    return MANIFEST | {"status": observed(ExistingSystem.parse(MANIFEST), pods, views, {}, NOW).wire()}
+    return MANIFEST | {
+        "status": build_store_status(ExistingSystem.parse(MANIFEST), pods, views, {}, NOW).wire()
+    }
 
 
 @pytest.mark.parametrize(
@@ -108,7 +110,7 @@ def test_faults_find_the_primary_and_the_replicas_of_a_shard() -> None:
 
 
 def elected(name: str, shard: int, at_s: int) -> RunEvent:
-    (*_, event) = Changes().since(status_of(name, name, shard), NOW, 0)
+    (*_, event) = ChangeDetector().derive_events(status_of(name, name, shard), NOW, 0)
     return RunEvent(
         1, event.wall_time, "member", event.type, "", at_s * S, name, facts=event.facts, weight=event.weight
     )

@@ -66,7 +66,7 @@ async def refusal(
     try:
         await StatusPoller(
             http, ExistingSystemSpec.model_validate(spec), None, ca.decode() if ca else None
-        ).knock(POD)
+        ).verify(POD)
     except Unsuitable as problem:
         return problem.reason
     return None

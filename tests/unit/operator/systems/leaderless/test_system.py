@@ -10,9 +10,9 @@ from faultlab.systems.leaderless.messages import Settings
 from faultlab.systems.leaderless.system import SYSTEM
 from faultlab_operator.judge.lost_writes import stale_reads
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.leaderless import plan
-from faultlab_operator.systems.leaderless.account import account
-from faultlab_operator.systems.leaderless.checks import deletes_kept, reads_never_go_back
+from faultlab_operator.systems.leaderless import build_plan
+from faultlab_operator.systems.leaderless.account import build_report_section
+from faultlab_operator.systems.leaderless.checks import check_deletes_kept, check_reads_never_go_back
 from faultlab_operator.systems.leaderless.resource import QuorumStoreSpec
 
 MS = 1_000_000
@@ -56,16 +56,16 @@ def values(outcome):
 
 
 def test_the_resource_passes_every_setting_and_has_the_protocols_defaults():
-    settings = plan(QuorumStoreSpec()).settings
+    settings = build_plan(QuorumStoreSpec()).settings
     assert set(settings) == set(Settings.__struct_encode_fields__)
     assert SYSTEM.parse_settings(settings, {"node": ("a", "b", "c")}) == Settings()
 
 
 def test_a_read_goes_back_only_if_it_began_after_the_newer_read_ended():
     newer, overlapping, later = op("read", "y", 1, 5, 2), op("read", "x", 5, 6, 1), op("read", "x", 6, 7, 1)
-    held = reads_never_go_back(run(newer, overlapping))
+    held = check_reads_never_go_back(run(newer, overlapping))
     assert (held.checked, held.violation, values(held)) == (2, None, {"readsWentBack": 0})
-    _, proof, damage = reads_never_go_back(run(newer, overlapping, later)).violation
+    _, proof, damage = check_reads_never_go_back(run(newer, overlapping, later)).violation
     assert proof == (newer, later)
     assert (damage.clause, damage.onsets_ns) == ("1 read went back to an older value", (later.start,))
 
@@ -73,19 +73,19 @@ def test_a_read_goes_back_only_if_it_began_after_the_newer_read_ended():
 @pytest.mark.parametrize(("write_end", "explained"), [(None, True), (9, False)])
 def test_a_read_that_went_back_is_put_down_to_a_failed_write_only_if_the_write_failed(write_end, explained):
     went_back = run(op("write", "y", 1, write_end, 2), op("read", "y", 2, 3, 2), op("read", "x", 4, 5, 1))
-    told = account(went_back._replace(expect=[{"anomaly": "readWentBack"}]))
+    told = build_report_section(went_back._replace(expect=[{"anomaly": "readWentBack"}]))
     assert any("reads returned the values of 1 such write," in each for each in told.headline) == explained
 
 
 def test_an_empty_read_goes_back_unless_the_key_may_have_been_deleted():
     reads = op("read", "x", 1, 2, 1), op("read", None, 5, 6)
-    assert reads_never_go_back(run(*reads))[1] is not None
-    assert reads_never_go_back(run(*reads, op("delete", None, 3, None)))[1] is None
+    assert check_reads_never_go_back(run(*reads))[1] is not None
+    assert check_reads_never_go_back(run(*reads, op("delete", None, 3, None)))[1] is None
 
 
 @pytest.mark.parametrize(("write_end", "returned"), [(2, True), (3, False), (None, False)])
 def test_a_value_has_returned_only_if_its_write_certainly_preceded_the_delete(write_end, returned):
-    checked, found, *_ = deletes_kept(
+    checked, found, *_ = check_deletes_kept(
         run(op("write", "x", 1, write_end), op("delete", None, 3, 4), op("read", "x", 5, 6))
     )
     assert (checked, found is not None) == (1, returned)
@@ -98,7 +98,9 @@ def test_the_report_splits_reads_by_faults_and_by_the_time_since_the_write():
         op("read", "y", 75, 77),
         op("read", None, 80, None),
     )
-    by_faults, by_age = account(run(op("write", "x", 1, 2), op("write", "y", 20, 30), *reads)).tables
+    by_faults, by_age = build_report_section(
+        run(op("write", "x", 1, 2), op("write", "y", 20, 30), *reads)
+    ).tables
     assert by_faults.rows == (
         ("baseline", "1.0 ms", "-", "-", "none", "-"),
         ("process fault", "10 ms", "2.0 ms", "33.3%", "none", "25%"),
@@ -109,7 +111,7 @@ def test_the_report_splits_reads_by_faults_and_by_the_time_since_the_write():
 def test_a_recovery_is_not_counted_against_the_fault_that_goes_on():
     writes = op("write", "x", 20, 21), op("write", "y", 40, None)
     recovery = op("write", "z", 60, None), op("write", "w", 70, 71)
-    (table,) = account(run(*writes, *recovery, faults=[(DELAY, 10, 90), (KILL, 30, 50)])).tables
+    (table,) = build_report_section(run(*writes, *recovery, faults=[(DELAY, 10, 90), (KILL, 30, 50)])).tables
     assert [(row[0], row[4]) for row in table.rows] == [
         ("network fault", "none"),
         ("network fault and process fault", "100%"),
@@ -120,14 +122,19 @@ def test_a_recovery_is_not_counted_against_the_fault_that_goes_on():
 def test_a_key_that_came_back_counts_once_and_tombstones_are_blamed_only_once_expired(read_at, expired):
     reads = op("read", "x", read_at, read_at + 1), op("read", "x", read_at + 2, read_at + 3)
     returned = run(op("write", "x", 1, 2), op("delete", None, 3, 4), *reads, tombstones="3s")
-    damage = deletes_kept(returned).violation.damage
+    damage = check_deletes_kept(returned).violation.damage
     assert (damage.clause, damage.onsets_ns) == ("1 deleted key came back", (3 * MS,))
-    assert any("forget a delete after 3.0 s" in each for each in account(returned).headline) == expired
+    assert (
+        any("forget a delete after 3.0 s" in each for each in build_report_section(returned).headline)
+        == expired
+    )
 
 
 def test_writes_behind_a_later_timestamp_are_dropped_on_arrival_unless_they_overlap_it():
     ahead, overlapping = op("write", "a", 100, 200, 900), op("write", "b", 150, 250, 1)
-    told = account(run(ahead, overlapping, op("write", "c", 300, 310, 2), op("write", "d", 2300, 2310, 3)))
+    told = build_report_section(
+        run(ahead, overlapping, op("write", "c", 300, 310, 2), op("write", "d", 2300, 2310, 3))
+    )
     assert told.headline[0].startswith(
         "From 0.3 s on, the store acknowledged 2 writes that it dropped at once"
     )
@@ -159,14 +166,16 @@ def test_writes_behind_a_later_timestamp_are_dropped_on_arrival_unless_they_over
 def test_the_report_says_which_sides_of_a_partition_took_writes(cut, end_at_a, remarks):
     writes = at("a", op("write", "x", 20, end_at_a)), at("b", op("write", "y", 30, 31))
     later = at("c", op("write", "z", 40, 41)), at("a", op("write", "healed", 60, 61))
-    assert account(run(*writes, *later, faults=[(partition(*cut), 10, 50)])).headline == remarks
+    assert build_report_section(run(*writes, *later, faults=[(partition(*cut), 10, 50)])).headline == remarks
 
 
 def test_a_write_that_got_through_while_the_cut_was_being_made_does_not_count_for_its_side():
     moments = {"began_at": "2026-01-01T00:00:00.010000Z", "injected_at": "2026-01-01T00:00:00.025000Z"}
     fault = replace(partition("ab"), **moments)
     writes = at("a", op("write", "x", 20, 21)), at("b", op("write", "y", 30, 31))
-    assert account(run(*writes, faults=[(fault, 10, 50)])).headline[0].startswith("Only one side")
+    assert (
+        build_report_section(run(*writes, faults=[(fault, 10, 50)])).headline[0].startswith("Only one side")
+    )
 
 
 @pytest.mark.parametrize(
@@ -179,12 +188,12 @@ def test_a_write_that_got_through_while_the_cut_was_being_made_does_not_count_fo
 )
 def test_the_report_explains_what_the_quorums_trade(read, settings, remark):
     operations = op("write", "x", 1, 2), op("write", "y", 20, 30), op("read", read, 31, 33)
-    (found,) = account(run(*operations, faults=[(DELAY, 10, 90)], **settings)).headline
+    (found,) = build_report_section(run(*operations, faults=[(DELAY, 10, 90)], **settings)).headline
     assert found.startswith(remark)
 
 
 def test_reads_with_siblings_are_counted():
-    told = account(run(op("read", ["x"], 1, 2), op("read", ["x", "y", "z"], 3, 4)))
+    told = build_report_section(run(op("read", ["x"], 1, 2), op("read", ["x", "y", "z"], 3, 4)))
     assert "1 read returned several values, up to 3," in told.headline[0]
 
 
@@ -192,5 +201,5 @@ def test_repairs_are_summed_from_facts_until_the_last_operation():
     facts = Repairs({"hints": 3, "keys": 2}).as_json()
     events = [RunEvent(0, "", "member", "Repairs", "x", time_ns=at * MS, facts=facts) for at in (1, 2, 9)]
     write = op("write", "x", 5, 6)
-    assert values(account(run(write, events=events, sloppy=True))) == {"hintsDelivered": 6}
-    assert values(account(run(write, events=events, hints=False))) == {"copiesRepaired": 4}
+    assert values(build_report_section(run(write, events=events, sloppy=True))) == {"hintsDelivered": 6}
+    assert values(build_report_section(run(write, events=events, hints=False))) == {"copiesRepaired": 4}

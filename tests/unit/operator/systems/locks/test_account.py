@@ -14,10 +14,10 @@ from faultlab.history.operations import pair_events
 from faultlab.runtime.hosted.protocol import Place, Request
 from faultlab.systems.locks.critical_section.protocol import Guard, NoState
 from faultlab_operator.systems.contract import ReportSection, SystemRun
-from faultlab_operator.systems.locks.account import account
-from faultlab_operator.systems.locks.checks import mutual_exclusion, stale_writes_refused
+from faultlab_operator.systems.locks.account import build_report_section
+from faultlab_operator.systems.locks.checks import check_mutual_exclusion, check_stale_writes_refused
 from faultlab_operator.systems.locks.status import LocksStatus
-from faultlab_operator.systems.locks.view import holds
+from faultlab_operator.systems.locks.view import build_holder_views
 
 MS = 1_000_000
 
@@ -76,7 +76,9 @@ class Script:
     def account(self, *expect: dict[str, str], without: str = "") -> ReportSection:
         events = self.events(without)
         operations = pair_events(sorted(self.history, key=lambda event: event.time))
-        return account(SystemRun({}, ("redlock",), expect, [(0, 60_000 * MS)], events, operations))
+        return build_report_section(
+            SystemRun({}, ("redlock",), expect, [(0, 60_000 * MS)], events, operations)
+        )
 
 
 def given_away() -> Script:
@@ -103,7 +105,7 @@ def test_a_lock_given_away_under_a_valid_lease_is_reported_with_the_end_of_the_l
 def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
     script = given_away()
     script.hold("clients/0-3", 12_300, 12_700)
-    outcome = mutual_exclusion(script.events())
+    outcome = check_mutual_exclusion(script.events())
     assert outcome.violation.damage == Damage(
         3,
         "count",
@@ -114,7 +116,7 @@ def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
         "twoHolders.redlock": 3,
         "longestOverlap.redlock": 400,
     }
-    older = mutual_exclusion(script.events(without="OverlapEnded"))
+    older = check_mutual_exclusion(script.events(without="OverlapEnded"))
     assert older.violation.damage.clause == "redlock had two holders at once 3 times"
 
 
@@ -122,7 +124,7 @@ def test_a_late_write_is_dated_by_the_end_of_its_lease_and_not_by_its_arrival() 
     script = Script()
     script.hold("holder/0-1", 1000, 7000, lease=2000)
     script.hold("clients/0-1", 3100, 3200)
-    assert stale_writes_refused(script.events()).violation.damage == Damage(
+    assert check_stale_writes_refused(script.events()).violation.damage == Damage(
         1, "count", "redlock accepted 1 write from a holder that had lost the lock", (3000 * MS,)
     )
 
@@ -186,5 +188,7 @@ def test_the_page_shows_the_holders_that_the_guard_sees() -> None:
         LocksStatus(system="locks", member="paused", backend="etcd", holding=(Holding(0, "x", 3),)),
         LocksStatus(system="guard", member="guard", shows={"etcd": seen}),
     )
-    (shown,) = holds("id", 0, {each.member: MemberView(each.member, True, each) for each in statuses})
+    (shown,) = build_holder_views(
+        "id", 0, {each.member: MemberView(each.member, True, each) for each in statuses}
+    )
     assert shown.holds == (Hold("etcd", "clients", 2, 4, lease_left_ms=1200),)

@@ -9,10 +9,10 @@ from faultlab.contract.run import FaultRecord
 from faultlab.course.errors import CourseError
 from faultlab.history.events import Event, write_events
 from faultlab.history.operations import pair_events
-from faultlab_operator.course.stored import run_of
+from faultlab_operator.course.stored import read_lesson_run
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, write_record
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.course import FinishedRun, Injected
+from faultlab_operator.systems.course import FinishedRun, InjectedFault
 from faultlab_operator.systems.locks.course import TEACHING
 
 from tests.unit.operator.course.stored_example import at, write_run
@@ -37,7 +37,7 @@ def paused_run(*, lease_ends_s: float, other_at_s: float | None, accepted: bool)
     pause = FaultRecord("pause", "ProcessFault", "", "", "", "", action="pause", onsets={A: ""})
     verdict: Any = None
     return FinishedRun(
-        {}, (GUARD, B, A), pair_events(events), (), (S, 7 * S), verdict, [Injected(pause, S, 7 * S)]
+        {}, (GUARD, B, A), pair_events(events), (), (S, 7 * S), verdict, [InjectedFault(pause, S, 7 * S)]
     )
 
 
@@ -94,7 +94,7 @@ def stored_run(directory: Path, members: tuple[str, ...]) -> Path:
 
 @pytest.mark.slow
 def test_a_comparison_that_leaves_out_the_holder_has_the_default_one(tmp_path: Path) -> None:
-    steps = run_of(stored_run(tmp_path, MEMBERS)).steps
+    steps = read_lesson_run(stored_run(tmp_path, MEMBERS)).steps
     assert {"client-A", "client-B", "storage"} <= {member.name for member in steps[0].members}
 
 
@@ -104,4 +104,4 @@ def test_a_record_that_lacks_a_member_is_refused_with_the_reason(
 ) -> None:
     members = tuple(member for member in MEMBERS if member != missing)
     with pytest.raises(CourseError, match=f"no member whose name ends in -{role}"):
-        run_of(stored_run(tmp_path, members))
+        read_lesson_run(stored_run(tmp_path, members))

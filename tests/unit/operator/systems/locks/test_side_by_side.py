@@ -12,8 +12,8 @@ from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
 from faultlab_operator.judge.expectations import expectation_errors
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.replay.playback import replay
-from faultlab_operator.replay.proofs import proofs_of
+from faultlab_operator.replay.playback import build_replay
+from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.dry_run import faults_without_targets
@@ -113,13 +113,15 @@ def test_the_proof_of_two_holders_shows_only_the_two_that_clash(tmp_path: Path) 
         locks.hold("redis", f"clients/1-{turn}", None, 500 + 100 * turn, 551 + 100 * turn)
         locks.guard_says("Overlap", 503 + 100 * turn, f"redis clients/1-{turn} holder/0-1")
     verdict = locks.judged(tmp_path, {"anomaly": "mutualExclusionViolated", "of": "redis"})
-    (proof,) = proofs_of(verdict.checks, 0)
+    (proof,) = extract_proofs(verdict.checks, 0)
     bars = [(each.member, each.from_ms, each.to_ms) for each in proof.operations]
     assert bars == [("holder", 401, 6000), ("clients", 501, 551)]
     assert proof.why.endswith("Both relied on it for 50 ms.")
     assert len(verdict.checks[0].evidence["window"]) <= 4
     # This guard reports no ends, like those of earlier releases, so the replay takes them from the history.
-    began, ended, *_ = (each for each in replay(tmp_path).changes if isinstance(each, Mark) and each.clash)
+    began, ended, *_ = (
+        each for each in build_replay(tmp_path).changes if isinstance(each, Mark) and each.clash
+    )
     assert (began.event, ended.event, ended.at_ms - began.at_ms) == ("Overlap", "OverlapEnded", 48)
     assert began.clash is not None
     assert [each.member for each in began.clash.holders] == ["holder", "clients"]

@@ -16,14 +16,14 @@ from faultlab.history.operations import Operation
 from faultlab.locks import locker
 from faultlab_operator.core import Key
 from faultlab_operator.judge.declared import declaration
-from faultlab_operator.kube.conditions import condition_is
+from faultlab_operator.kube.conditions import has_condition
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.locks.children import client_children, server_children
+from faultlab_operator.systems.locks.children import build_client_children, build_server_children
 from faultlab_operator.systems.locks.events import LockEventPublisher
 from faultlab_operator.systems.locks.resource import LockComparison
-from faultlab_operator.systems.locks.status import LocksStatus, comparison_status
-from faultlab_operator.systems.locks.throughput import common_window, pace_of
+from faultlab_operator.systems.locks.status import LocksStatus, build_comparison_status
+from faultlab_operator.systems.locks.throughput import find_common_window, measure_throughput
 
 SYSTEM = SYSTEMS["LockComparison"]
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -40,7 +40,7 @@ def manifest(**spec: Any) -> dict[str, Any]:
 def test_every_pod_but_the_dashboard_is_a_member_so_that_faults_can_name_it() -> None:
     made = comparison()
     pods = set()
-    for child in (*server_children(made, "image"), *client_children(made, "image")):
+    for child in (*build_server_children(made, "image"), *build_client_children(made, "image")):
         name = child["metadata"]["name"]
         if child["kind"] == "Pod":
             pods.add(name)
@@ -61,7 +61,7 @@ def test_the_holder_is_distinguished_from_the_other_clients() -> None:
     )
     configs = {
         child["metadata"]["name"]: msgspec.json.decode(child["data"]["config.json"], type=LockersConfig)
-        for child in client_children(made, "image")
+        for child in build_client_children(made, "image")
         if child["kind"] == "ConfigMap"
     }
     clients, holder = configs["cmp-redlock-clients-config"], configs["cmp-redlock-holder-config"]
@@ -76,7 +76,7 @@ def test_the_holder_is_distinguished_from_the_other_clients() -> None:
 
 def test_a_redlock_with_delayed_restarts_configures_all_its_clients() -> None:
     backend = {"type": "redlock", "servers": 3, "restarts": "delayed"}
-    made = client_children(comparison(backends=[backend]), "image")
+    made = build_client_children(comparison(backends=[backend]), "image")
     configs = [
         msgspec.json.decode(each["data"]["config.json"]) for each in made if each["kind"] == "ConfigMap"
     ]
@@ -93,8 +93,8 @@ def test_the_status_says_of_each_lock_what_the_guard_counted() -> None:
     clients = LocksStatus(system="locks", member="cmp-redis-clients", backend="redis", acquire_p50_ms=1.5)
     views = {each.member: MemberView(each.member, True, each) for each in (guard, clients)}
     pods = dict.fromkeys(SYSTEM.members(manifest(backends=[{"type": "redis"}, {"type": "etcd"}])), True)
-    status = comparison_status(made, pods, views, None, NOW)
-    assert condition_is(status.conditions, "Ready")
+    status = build_comparison_status(made, pods, views, None, NOW)
+    assert has_condition(status.conditions, "Ready")
     redis, etcd = status.backends
     assert (redis.holds, redis.overlaps, redis.stale_writes, redis.acquire_p50_ms) == (1234567, 1, 2, 1.5)
     assert (etcd.holds, etcd.overlaps, etcd.available_percent) == (0, 0, None)
@@ -106,7 +106,7 @@ def test_the_status_says_of_each_lock_what_the_guard_counted() -> None:
         "redis 81.5",
     )
     pods["cmp-etcd-2"] = False
-    waits = comparison_status(made, pods, views, None, NOW)
+    waits = build_comparison_status(made, pods, views, None, NOW)
     assert waits.conditions[0].message == "not ready: cmp-etcd-2"
 
 
@@ -125,11 +125,11 @@ def test_a_wait_lasts_from_the_first_attempt_on_and_who_never_got_the_lock_count
         asked(2, 1900, 1910),
         asked(3, 1900, 3000),
     ]
-    during = common_window([*redis, asked(9, 1000, 3000, "etcd")], ["redis", "etcd"])
+    during = find_common_window([*redis, asked(9, 1000, 3000, "etcd")], ["redis", "etcd"])
     assert during == (1_000_000_000, 3_000_000_000)
-    assert pace_of(redis, 4, during) == (2.0, 10.0, 700.0, 0.5, 0.0)
-    assert pace_of(redis[:1], 4, during) is None
-    assert common_window(redis, ["redis", "etcd"]) == (0, 0)
+    assert measure_throughput(redis, 4, during) == (2.0, 10.0, 700.0, 0.5, 0.0)
+    assert measure_throughput(redis[:1], 4, during) is None
+    assert find_common_window(redis, ["redis", "etcd"]) == (0, 0)
 
 
 def make_event(type_: str, detail: str) -> RunEvent:
@@ -225,7 +225,7 @@ async def test_each_overlap_and_each_late_write_becomes_one_event() -> None:
         clock = SimpleNamespace(now=lambda: NOW)  # the first was seen before
         members = SimpleNamespace(subscribe=lambda _, hear: [hear(event) for event in remembered].clear)
 
-        async def announce(self, _key: Key, news: Any, uid: str) -> None:
+        async def post_event(self, _key: Key, news: Any, uid: str) -> None:
             make_event.append((uid, *news))
 
     news, key = LockEventPublisher(Services()), Key("LockComparison", "lab", "locks")

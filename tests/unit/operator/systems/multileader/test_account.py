@@ -7,7 +7,7 @@ from faultlab.contract.facts.stores import ConflictingWrite, Conflicts
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.multileader.account import account
+from faultlab_operator.systems.multileader.account import build_report_section
 
 
 def op(f, at, result=None, member="a", outcome="ok"):
@@ -20,7 +20,7 @@ def event(facts):
 
 
 def told(*operations, events=(), expect=(), **settings):
-    return account(SystemRun(settings, (), expect, (), events, operations))
+    return build_report_section(SystemRun(settings, (), expect, (), events, operations))
 
 
 def test_the_final_counter_stands_beside_the_increments():

@@ -19,18 +19,18 @@ from faultlab.history.operations import Operation
 from faultlab.systems.postgres.events import EventReporter
 from faultlab.systems.postgres.messages import DurableState
 from faultlab.systems.postgres.protocol import FailoverAgent
-from faultlab_operator.children.group import group_children
+from faultlab_operator.children.group import build_group_children
 from faultlab_operator.core import Key
-from faultlab_operator.replay.view_model import replica_counts
+from faultlab_operator.replay.view_model import pick_replica_fields
 from faultlab_operator.resources.group import GroupStatus, Member
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.postgres.account import account
+from faultlab_operator.systems.postgres.account import build_report_section
 from faultlab_operator.systems.postgres.checks import (
-    observed_writes_kept,
-    single_leader,
-    writes_never_stall,
+    check_observed_writes_kept,
+    check_single_leader,
+    check_writes_never_stall,
 )
-from faultlab_operator.systems.postgres.plan import plan, server_settings
+from faultlab_operator.systems.postgres.plan import build_plan, build_server_settings
 from faultlab_operator.systems.postgres.reconciler import ReplicatedStoreReconciler
 from faultlab_operator.systems.postgres.resource import ReplicatedStore
 
@@ -68,13 +68,13 @@ def run(*operations, promoted=(("a", -1), ("b", 10))):
 )
 def test_server_and_keeper_agree_on_what_a_commit_waits_for(replicas, replication, waits_for):
     spec = store(replicas=replicas, replication=replication).spec
-    method, _, members = server_settings(spec, "demo")["synchronous_standby_names"].partition(" (")
+    method, _, members = build_server_settings(spec, "demo")["synchronous_standby_names"].partition(" (")
     assert (method, members.count("demo-db-")) == (waits_for, replicas if waits_for else 0)
-    assert msgspec.convert(plan(spec).settings, FailoverAgentSettings).acks == int(waits_for[-1:] or 0)
+    assert msgspec.convert(build_plan(spec).settings, FailoverAgentSettings).acks == int(waits_for[-1:] or 0)
 
 
 def test_the_server_is_the_container_that_faults_hit_and_shares_its_user_with_the_keeper():
-    files, _, members, _ = group_children(store(), plan(store().spec, "demo"), "lab:1")
+    files, _, members, _ = build_group_children(store(), build_plan(store().spec, "demo"), "lab:1")
     pod = members["spec"]["template"]["spec"]
     server, keeper = pod["containers"]
     assert (server["image"], keeper["image"]) == ("postgres:18-bookworm", "lab:1")
@@ -92,7 +92,7 @@ async def test_fencing_is_confirmed_once_the_pod_is_gone_and_spares_its_successo
     cache = SimpleNamespace(get=lambda _kind, _namespace, name: pods.get(name))
     services = Mock(cache=cache, kube=AsyncMock(), announce=AsyncMock())
     reconciler = ReplicatedStoreReconciler(services)
-    reconciler._confirm = AsyncMock()
+    reconciler._confirm_fencing = AsyncMock()
     fence, key = Fence(2, ("demo-db-0", "stranger")), Key("ReplicatedStore", "lab", "demo")
     pods["stranger"] = {"metadata": {"uid": "other"}}
     status = FailoverAgentStatus(system="postgres", cluster="demo", member="demo-db-1", fence=fence)
@@ -101,29 +101,32 @@ async def test_fencing_is_confirmed_once_the_pod_is_gone_and_spares_its_successo
         "demo-db-1": MemberView(name="demo-db-1", reachable=True, status=status),
     }
     arguments = key, store(failover={"mode": "fenced"}), views, GroupStatus()
-    await reconciler._act(*arguments)
-    reconciler._confirm.assert_not_awaited()
+    await reconciler._on_status(*arguments)
+    reconciler._confirm_fencing.assert_not_awaited()
     pods["demo-db-0"] = {"metadata": {"uid": "new"}}
-    await reconciler._act(*arguments)
-    reconciler._confirm.assert_awaited_once_with(key, "demo-db-1", fence)
+    await reconciler._on_status(*arguments)
+    reconciler._confirm_fencing.assert_awaited_once_with(key, "demo-db-1", fence)
     services.kube.delete.assert_awaited_once_with("Pod", "lab", "demo-db-0", uid="old", grace_seconds=1)
 
 
 def test_two_leaders_are_not_ready():
     members = [Member(name=name, reachable=True, ready=True, leader=name) for name in "ab"]
-    assert ReplicatedStoreReconciler(Mock())._readiness(members)[:2] == (False, "SeveralLeaders")
+    assert ReplicatedStoreReconciler(Mock())._compute_ready_condition(members)[:2] == (
+        False,
+        "SeveralLeaders",
+    )
 
 
 def test_a_leader_is_deposed_only_for_writes_that_began_after_the_next_promotion():
-    assert single_leader(run(append(1, 9), append(2, 11, "b")))[:2] == (2, None)
-    assert single_leader(run(append(1, 11, outcome="info")))[1] is None
-    assert single_leader(run(append(1, 21), promoted=[("a", 0), ("b", 10), ("a", 20)]))[1] is None
-    assert "although b had been promoted" in single_leader(run(append(1, 11)))[1][0]
+    assert check_single_leader(run(append(1, 9), append(2, 11, "b")))[:2] == (2, None)
+    assert check_single_leader(run(append(1, 11, outcome="info")))[1] is None
+    assert check_single_leader(run(append(1, 21), promoted=[("a", 0), ("b", 10), ("a", 20)]))[1] is None
+    assert "although b had been promoted" in check_single_leader(run(append(1, 11)))[1][0]
 
 
 def test_the_report_says_what_each_leader_lacks():
     writes = append(1, 1), append(2, 11), append(3, 12, "b"), append(4, 13, "b")
-    told = account(run(*writes, read([1, 2], 20), read([1, 3, 4], 20, "b")))
+    told = build_report_section(run(*writes, read([1, 2], 20), read([1, 3, 4], 20, "b")))
     assert "a lacks 2 acknowledged writes and b lacks 1 acknowledged write." in told.story[1]
     assert [table.rows for table in told.tables] == [
         (("a", "2", "2", "'3' in l, at 12.0 s"), ("b", "3", "1", "'2' in l, at 11.0 s"))
@@ -131,40 +134,50 @@ def test_the_report_says_what_each_leader_lacks():
 
 
 def test_lost_writes_are_named():
-    (table,) = account(run(append(1, 1), append(2, 2), read([1], 20, "b"))).tables
+    (table,) = build_report_section(run(append(1, 1), append(2, 2), read([1], 20, "b"))).tables
     assert table.rows == (("'2'", "l", "2.0 s", "a"),)
 
 
 def test_a_lost_write_counts_as_observed_only_if_somebody_read_it():
     writes, final = (append(1, 1), append(2, 2, outcome="info", error=UNREPLICATED)), read([1], 20, "b")
     later = append(3, 11, "b", outcome="info")
-    assert observed_writes_kept(run(*writes, read([1], 4), later, final))[:2] == (1, None)
+    assert check_observed_writes_kept(run(*writes, read([1], 4), later, final))[:2] == (1, None)
     seen = run(*writes, read([1, 2], 4), later, final)
-    assert observed_writes_kept(seen)[1][1] == [writes[1], read([1, 2], 4)]
-    damage = observed_writes_kept(seen).violation.damage
+    assert check_observed_writes_kept(seen)[1][1] == [writes[1], read([1, 2], 4)]
+    damage = check_observed_writes_kept(seen).violation.damage
     assert (damage.clause, damage.onsets_ns) == ("1 write that clients had read was lost", (2 * S,))
     assert damage.may_precede_fault, "a crash can lose what was written long before it"
-    assert account(seen).story[0] == "Clients read 1 cancelled write that the failover then lost."
-    assert account(seen).headline[0].startswith("Cancelling a commit ends only its wait for a replica")
+    assert (
+        build_report_section(seen).story[0] == "Clients read 1 cancelled write that the failover then lost."
+    )
+    assert (
+        build_report_section(seen)
+        .headline[0]
+        .startswith("Cancelling a commit ends only its wait for a replica")
+    )
 
 
 def test_a_stall_takes_a_write_that_waits_and_not_just_an_idle_load():
-    assert writes_never_stall(run(append(1, 1), append(2, 11)))[1] is None
+    assert check_writes_never_stall(run(append(1, 1), append(2, 11)))[1] is None
     waiting = append(2, 2, outcome="info"), append(3, 3, outcome="info")
     stalled = run(append(1, 1), *waiting, append(4, 12), read([1, 2, 4], 20), promoted=[("a", -1)])
-    assert writes_never_stall(stalled)[1][0] == "writes waited for 10.0 s, from 2.0 s on"
-    damage = writes_never_stall(stalled).violation.damage
+    assert check_writes_never_stall(stalled)[1][0] == "writes waited for 10.0 s, from 2.0 s on"
+    damage = check_writes_never_stall(stalled).violation.damage
     assert (damage.size, damage.clause, damage.onsets_ns) == (
         pytest.approx(10_000),
         "writes stalled for 10.0 s",
         (2 * S,),
     )
-    assert account(stalled).headline == ("Clients gave up on 2 writes, 1 of which took effect anyway.",)
+    assert build_report_section(stalled).headline == (
+        "Clients gave up on 2 writes, 1 of which took effect anyway.",
+    )
 
 
 def test_the_report_counts_reads_that_miss_the_same_clients_write():
     strangers = msgspec.structs.replace(read([], 3, "c"), process=7)
-    told = account(run(append(1, 1), read([], 2, "c"), strangers, read([1], 4, "c"), read([1], 20)))
+    told = build_report_section(
+        run(append(1, 1), read([], 2, "c"), strangers, read([1], 4, "c"), read([1], 20))
+    )
     assert told.story[0] == "In 1 read at a replica, a client missed a write of its own."
 
 
@@ -182,28 +195,32 @@ def test_a_split_brain_is_sized_by_its_length_and_by_what_each_leader_lacks():
         append(6, 16),
     )
     split = run(*writes, read([1, 2, 6], 20), read([1, 3, 4, 5], 20, "b"))._replace(faults=[(5 * S, 15 * S)])
-    outcome = single_leader(split)
+    outcome = check_single_leader(split)
     damage = outcome.violation.damage
     assert damage.clause == "two leaders took writes at once for 5.0 s, and lack 3 and 2 acknowledged writes"
     assert damage.onsets_ns == (11 * S, 16 * S)
     assert figures(outcome) == {"writesDiverged": 5, "splitBrain": 5000, "writesAtReplacedLeader": 2}
-    assert account(split).headline[0] == (
+    assert build_report_section(split).headline[0] == (
         "a went on leading after b was promoted, and acknowledged 2 more writes (1 after the fault was over)."
     )
 
 
 def test_a_run_without_the_anomaly_has_the_same_figures():
     calm = run(append(1, 1), append(2, 11, "b"), read([1, 2], 20, "b"))
-    assert figures(single_leader(calm)) == {"writesDiverged": 0, "splitBrain": 0, "writesAtReplacedLeader": 0}
-    assert figures(observed_writes_kept(calm)) == {"observedWritesLost": 0}
-    assert figures(writes_never_stall(calm)) == {"longestWriteWait": 0}
+    assert figures(check_single_leader(calm)) == {
+        "writesDiverged": 0,
+        "splitBrain": 0,
+        "writesAtReplacedLeader": 0,
+    }
+    assert figures(check_observed_writes_kept(calm)) == {"observedWritesLost": 0}
+    assert figures(check_writes_never_stall(calm)) == {"longestWriteWait": 0}
 
 
 def test_the_time_between_two_split_brains_is_not_counted():
     promoted = [("a", 0), ("b", 10), ("a", 30)]
     twice = run(append(1, 11), append(2, 13), append(3, 31, "b"), append(4, 32, "b"), promoted=promoted)
     assert (
-        single_leader(twice).violation.damage.clause
+        check_single_leader(twice).violation.damage.clause
         == "a leader that had been replaced took writes for 3.0 s"
     )
 
@@ -215,7 +232,7 @@ def test_fencing_and_copying_are_told_from_facts():
         ("DataReplaced", DataReplaced("c")),
     ]
     events = [RunEvent(0, "", "member", kind, "x", S, "b", facts=facts.as_json()) for kind, facts in reported]
-    told = account(run()._replace(events=events))
+    told = build_report_section(run()._replace(events=events))
     assert [sentence.text for sentence in told.timed] == [
         "b won the election at 1.0 s, and asked to have a fenced.",
         "At 1.0 s the pod of a had been ended, so it could take no more writes.",
@@ -230,5 +247,5 @@ def test_a_keeper_reports_its_progress_for_the_picture_when_it_changes_and_at_mo
     )
     for now, writes in [(1.0, 1), (1.1, 2), (1.6, 3), (9.0, 3)]:
         narrator.report_progress(now, Progress(writes, "1/a"))
-    reports = [replica_counts(event.facts) for event in narrator.events if event.type == "ReplicaState"]
+    reports = [pick_replica_fields(event.facts) for event in narrator.events if event.type == "ReplicaState"]
     assert reports == [{"picture": {"writes": writes, "epoch": "1/a"}} for writes in (1, 3)]

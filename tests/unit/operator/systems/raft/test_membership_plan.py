@@ -11,24 +11,24 @@ from hypothesis import strategies as st
 from faultlab.contract.member import EXIT_DATA, ConfigurationStatus, PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.api import Condition, RaftCluster, RaftClusterStatus
-from faultlab_operator.systems.raft.children import founding, member_names
+from faultlab_operator.systems.raft.children import build_initial_membership, list_member_names
 from faultlab_operator.systems.raft.membership.configuration import (
-    as_status,
-    believed_leader,
-    ids,
+    find_current_leader,
     is_confirmed,
+    map_names_to_ids,
+    to_status_configuration,
 )
-from faultlab_operator.systems.raft.membership.plan import number_of, rendered, request
-from faultlab_operator.systems.raft.membership.refusals import find_replaced_pods, next_refusal
+from faultlab_operator.systems.raft.membership.plan import get_ordinal, plan_membership, plan_request
+from faultlab_operator.systems.raft.membership.refusals import find_replaced_pods, pick_member_to_replace
 from faultlab_operator.systems.raft.membership.words import (
     MembershipResult,
-    membership_condition,
-    membership_events,
+    compute_membership_condition,
+    derive_membership_events,
 )
 
 from tests.unit.operator.fake_members import configured
 
-THREE, FIVE = member_names("demo", 3), member_names("demo", 5)
+THREE, FIVE = list_member_names("demo", 3), list_member_names("demo", 5)
 
 
 def cluster(replicas: int = 3, *, initialized: bool = True, began_with: int = 3) -> RaftCluster:
@@ -67,7 +67,7 @@ def view(
 
 
 def views(configuration: ConfigurationStatus, *changed: MemberView) -> dict[str, MemberView]:
-    found = {name: view(name, configuration) for name in ids(configuration)}
+    found = {name: view(name, configuration) for name in map_names_to_ids(configuration)}
     return found | {each.name: each for each in changed}
 
 
@@ -88,14 +88,14 @@ def pod(name: str, code: int | None = None, *, running: bool = False, refused_as
 
 def test_a_leader_that_others_have_left_behind_is_not_believed() -> None:
     old = configured(0, THREE)
-    assert believed_leader(views(old)) is not None
+    assert find_current_leader(views(old)) is not None
     later = view("demo-2", old, leader="demo-1", term=2)
-    assert believed_leader(views(old, later)) is None
+    assert find_current_leader(views(old, later)) is None
     newest = view("demo-1", configured(4, FIVE), leader="demo-1", term=2)
-    found = believed_leader(views(old, later, newest))
+    found = find_current_leader(views(old, later, newest))
     assert found is not None
     assert found.member == "demo-1"
-    assert believed_leader({}) is None
+    assert find_current_leader({}) is None
 
 
 @pytest.mark.parametrize(
@@ -124,7 +124,7 @@ def test_nothing_is_confirmed_while_anything_is_under_way(configuration: Configu
     assert not is_confirmed(views(configuration), THREE)
 
 
-sets = st.sampled_from([1, 3, 5, 7, 9]).map(lambda count: list(member_names("demo", count)))
+sets = st.sampled_from([1, 3, 5, 7, 9]).map(lambda count: list(list_member_names("demo", count)))
 
 
 @pytest.mark.slow
@@ -133,37 +133,37 @@ def test_pods_of_whoever_is_named_stay_and_evictions_cost_no_majority(
     voters: list[str], outgoing: list[str], pods_now: int, shrink: bool, wanted: int
 ) -> None:
     configuration = configured(7, voters, outgoing=outgoing)
-    made = rendered(cluster(wanted), configuration, pods_now, shrink=shrink)
+    made = plan_membership(cluster(wanted), configuration, pods_now, shrink=shrink)
     assert made.pods >= max(len(voters), len(outgoing))
     assert shrink or made.pods >= pods_now
     assert {member.name for member in made.members} >= {*voters, *outgoing}
     for group in filter(None, (voters, outgoing)):
-        assert (len(group) - made.spare) * 2 > len(group)
+        assert (len(group) - made.max_unavailable) * 2 > len(group)
 
 
 def test_the_last_one_keeps_its_pod_while_it_is_replaced() -> None:
     """Its name is in no configuration for a moment, just after one in which nobody else had a part."""
-    assert rendered(cluster(), configured(5, ["demo-0", "demo-1"]), 3, shrink=True).pods == 3
+    assert plan_membership(cluster(), configured(5, ["demo-0", "demo-1"]), 3, shrink=True).pods == 3
 
 
 def test_ids_are_written_for_those_that_joined_later_only() -> None:
-    made = rendered(cluster(), configured(4, ["demo-0", "demo-1#3", "demo-2"]), 3, shrink=False)
+    made = plan_membership(cluster(), configured(4, ["demo-0", "demo-1#3", "demo-2"]), 3, shrink=False)
     assert [member.id for member in made.members] == [None, "demo-1#3", None]
     assert made.initial_state == "existing"
 
 
 def test_a_cluster_that_never_served_is_rendered_as_it_began_whatever_is_wanted_by_now() -> None:
     young = cluster(5, initialized=False)
-    assert rendered(young, None, None, shrink=False) == founding(young, 3)
-    assert rendered(young, configured(0, THREE), 3, shrink=True) == founding(young, 3)
-    assert request(young, configured(0, THREE), None) is None
-    smaller = request(cluster(1, initialized=False), configured(0, THREE), None)
+    assert plan_membership(young, None, None, shrink=False) == build_initial_membership(young, 3)
+    assert plan_membership(young, configured(0, THREE), 3, shrink=True) == build_initial_membership(young, 3)
+    assert plan_request(young, configured(0, THREE), None) is None
+    smaller = plan_request(cluster(1, initialized=False), configured(0, THREE), None)
     assert smaller is not None, "who never came may be taken out"
 
 
 def test_what_is_as_wanted_is_not_ordered_again() -> None:
-    assert request(cluster(), configured(0, THREE), None) is None
-    order = request(cluster(), configured(3, FIVE), None)
+    assert plan_request(cluster(), configured(0, THREE), None) is None
+    order = plan_request(cluster(), configured(3, FIVE), None)
     assert order is not None
     assert [member.name for member in order.members] == list(THREE)
 
@@ -177,12 +177,12 @@ def test_only_who_ended_for_want_of_its_data_and_does_not_run_is_replaced() -> N
         pod("demo-1", 137),
         pod("demo-1", EXIT_DATA, running=True),
     ):
-        assert next_refusal(configuration, [found], seen) is None
+        assert pick_member_to_replace(configuration, [found], seen) is None
     silent = views(configuration, view("demo-1", None, reachable=False))
-    again = next_refusal(configuration, [pod("demo-1", EXIT_DATA, running=True)], silent)
+    again = pick_member_to_replace(configuration, [pod("demo-1", EXIT_DATA, running=True)], silent)
     assert again is not None
     assert (bool(again.blocked), again.queued) == (True, True), "it may be well this time"
-    refusal = next_refusal(configuration, [pod("demo-1", EXIT_DATA)], seen)
+    refusal = pick_member_to_replace(configuration, [pod("demo-1", EXIT_DATA)], seen)
     assert refusal is not None
     assert (refusal.name, refusal.id, refusal.explanation, refusal.blocked) == (
         "demo-1",
@@ -190,33 +190,33 @@ def test_only_who_ended_for_want_of_its_data_and_does_not_run_is_replaced() -> N
         "damaged",
         "",
     )
-    assert next_refusal(configuration, [pod("demo-7", EXIT_DATA)], seen) is None, "it is no member"
+    assert pick_member_to_replace(configuration, [pod("demo-7", EXIT_DATA)], seen) is None, "it is no member"
 
 
 def test_the_second_waits_until_the_first_has_its_vote_again() -> None:
     configuration = configured(4, ["demo-0", *FIVE[2:]], learners=["demo-1#3"])
     seen = views(configuration)
-    refusal = next_refusal(configuration, [pod("demo-2", EXIT_DATA)], seen)
+    refusal = pick_member_to_replace(configuration, [pod("demo-2", EXIT_DATA)], seen)
     assert refusal is not None
     assert "demo-1 first" in refusal.blocked
-    condition = membership_condition(cluster(5), outcome(configuration, refusal=refusal))
+    condition = compute_membership_condition(cluster(5), outcome(configuration, refusal=refusal))
     assert condition[1] == "Replacing"
     assert "demo-1 (as demo-1#3) has joined as a learner" in condition[2]
     before = configured(0, FIVE)
     both = [pod("demo-1", EXIT_DATA), pod("demo-2", EXIT_DATA, refused_as="demo-2")]
-    begun = next_refusal(before, both, views(before))
+    begun = pick_member_to_replace(before, both, views(before))
     assert begun is not None
-    assert (begun.name, begun.noted) == ("demo-2", True), "what was begun goes on"
+    assert (begun.name, begun.recorded) == ("demo-2", True), "what was begun goes on"
 
 
 @pytest.mark.parametrize(("lost", "blocked"), [(["demo-1"], False), (["demo-1", "demo-2"], True)])
 def test_nobody_is_replaced_unless_the_others_are_a_majority(lost: list[str], blocked: bool) -> None:
     configuration = configured(0, THREE)
     seen = views(configuration, *(view(name, None, reachable=False) for name in lost))
-    refusal = next_refusal(configuration, [pod(name, EXIT_DATA) for name in lost], seen)
+    refusal = pick_member_to_replace(configuration, [pod(name, EXIT_DATA) for name in lost], seen)
     assert refusal is not None
     assert bool(refusal.blocked) is blocked
-    again = next_refusal(configuration, [pod(name, EXIT_DATA, running=True) for name in lost], seen)
+    again = pick_member_to_replace(configuration, [pod(name, EXIT_DATA, running=True) for name in lost], seen)
     assert again is not None
     assert not blocked or again.blocked == refusal.blocked, "whether it is tried once more or not"
 
@@ -227,38 +227,38 @@ def test_a_pod_is_ended_once_its_name_has_another_id() -> None:
     assert find_replaced_pods(configured(1, ["demo-0", "demo-2"]), old) == [], "it has none yet"
     after = configured(2, ["demo-0", "demo-2"], learners=["demo-1#2"])
     assert find_replaced_pods(after, old) == old
-    assert next_refusal(after, old, views(after)) is None, "its id is out already"
+    assert pick_member_to_replace(after, old, views(after)) is None, "its id is out already"
     assert find_replaced_pods(after, [pod("demo-1", EXIT_DATA)]) == [], "one made anew is another"
 
 
 def outcome(configuration: ConfigurationStatus, **more: Any) -> MembershipResult:
     leader = view("demo-0", configuration, commit_index=4000, peers=more.pop("peers", {})).status
-    pods = more.pop("pods", len(ids(configuration)))
-    membership = rendered(cluster(), configuration, pods, shrink=False)
+    pods = more.pop("pods", len(map_names_to_ids(configuration)))
+    membership = plan_membership(cluster(), configuration, pods, shrink=False)
     return MembershipResult(configuration, leader, membership, **more)
 
 
 def test_the_condition_says_how_far_it_is() -> None:
     learning = configured(4, THREE, learners=["demo-3#4", "demo-4#4"])
     peers = {"demo-3": PeerProgress(120, 0, "replicate", learner=True)}
-    status, reason, message = membership_condition(cluster(5), outcome(learning, peers=peers))
+    status, reason, message = compute_membership_condition(cluster(5), outcome(learning, peers=peers))
     assert (status, reason) == (False, "ScalingUp")
     assert "demo-3 (as demo-3#4) has joined as a learner, 120 of 4,000 entries" in message
     assert "demo-4 (as demo-4#4) has joined as a learner" in message
     leaving = configured(6, THREE, outgoing=FIVE)
-    assert membership_condition(cluster(3), outcome(leaving))[1:] == (
+    assert compute_membership_condition(cluster(3), outcome(leaving))[1:] == (
         "ScalingDown",
         "demo-3, demo-4 are to go",
     )
-    gone = membership_condition(cluster(3), outcome(configured(7, THREE), pods=5))
+    gone = compute_membership_condition(cluster(3), outcome(configured(7, THREE), pods=5))
     assert gone[:2] == (False, "ScalingDown")
     assert "2 pods are no longer needed" in gone[2]
-    assert membership_condition(cluster(3), outcome(configured(7, THREE)))[0] is True
+    assert compute_membership_condition(cluster(3), outcome(configured(7, THREE)))[0] is True
 
 
 def status_with(configuration: ConfigurationStatus, reason: str) -> RaftClusterStatus:
     condition = Condition(type="MembershipSettled", status="False", reason=reason, message=reason)
-    return RaftClusterStatus(conditions=[condition], configuration=as_status(configuration))
+    return RaftClusterStatus(conditions=[condition], configuration=to_status_configuration(configuration))
 
 
 def test_events_tell_each_step_once() -> None:
@@ -270,13 +270,15 @@ def test_events_tell_each_step_once() -> None:
         status_with(configured(7, [*THREE, "demo-3#4", "demo-4#4"]), "AllMembersVote"),
         status_with(configured(7, [*THREE, "demo-3#4", "demo-4#4"]), "AllMembersVote"),
     ]
-    news = [each.reason for before, after in pairwise(steps) for each in membership_events(before, after)]
+    news = [
+        each.reason for before, after in pairwise(steps) for each in derive_membership_events(before, after)
+    ]
     assert news == ["ScalingUp", "MembershipChanged"]
-    assert membership_events(RaftClusterStatus(), steps[0]) == [], "a first leader is no news"
+    assert derive_membership_events(RaftClusterStatus(), steps[0]) == [], "a first leader is no news"
 
 
 @pytest.mark.parametrize(
     ("name", "number"), [("demo-0", 0), ("demo-11", 11), ("other-1", -1), ("demo-x", -1), ("demo", -1)]
 )
 def test_a_members_number_is_derived_from_its_name(name: str, number: int) -> None:
-    assert number_of(cluster(), name) == number
+    assert get_ordinal(cluster(), name) == number

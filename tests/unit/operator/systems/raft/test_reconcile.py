@@ -8,7 +8,7 @@ import pytest
 from faultlab.contract.member import PeerProgress
 from faultlab_operator.api import RaftCluster
 from faultlab_operator.core import Key
-from faultlab_operator.systems.raft.children import raft_selector
+from faultlab_operator.systems.raft.children import build_raft_selector
 
 from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
@@ -72,7 +72,7 @@ async def test_a_settled_cluster_is_not_written_to(lab: Lab, members: list[Any])
     before = lab.get("RaftCluster", "demo")
     polls = members[0].polls
     members[0].emit("Applied", index=100, digest="x")
-    with lab.services.members.hurried(Key("RaftCluster", NAMESPACE, "demo")):
+    with lab.services.members.fast_polling(Key("RaftCluster", NAMESPACE, "demo")):
         await until(lambda: members[0].polls >= polls + 3)
     assert lab.get("RaftCluster", "demo") == before
 
@@ -181,7 +181,7 @@ async def test_a_rollout_waits_for_a_member_that_is_behind(lab: Lab, members: li
     lab.apply("RaftCluster", "demo", {"electionTimeout": "1s"})
     await until(lambda: lab.condition("RaftCluster", "demo", "Progressing").get("reason") == "RollingOut")
     polls = members[0].polls
-    with lab.services.members.hurried(Key("RaftCluster", NAMESPACE, "demo")):
+    with lab.services.members.fast_polling(Key("RaftCluster", NAMESPACE, "demo")):
         await until(lambda: members[0].polls > polls + 3)
     assert lab.deleted_pods == []
     elect(members, 0, 1)
@@ -193,7 +193,7 @@ async def test_a_deleted_cluster_is_no_longer_followed(lab: Lab, members: list[A
     lab.apply("RaftCluster", "demo", {})
     await ready(lab)
     lab.registry.delete("raftclusters.faultlab.dev", NAMESPACE, "demo")
-    await until(lambda: lab.services.members.statuses(Key("RaftCluster", NAMESPACE, "demo")) == {})
+    await until(lambda: lab.services.members.get_views(Key("RaftCluster", NAMESPACE, "demo")) == {})
 
 
 async def test_a_successor_waits_for_what_an_earlier_cluster_leaves_and_inherits_none_of_it(
@@ -206,14 +206,14 @@ async def test_a_successor_waits_for_what_an_earlier_cluster_leaves_and_inherits
     lab.apply("RaftCluster", "demo", {})  # in the same moment
     reason = lambda: lab.condition("RaftCluster", "demo", "Ready").get("reason")  # noqa: E731
     await until(lambda: reason() == "WaitingForPredecessor")
-    assert lab.services.members.statuses(Key("RaftCluster", NAMESPACE, "demo")) == {}
+    assert lab.services.members.get_views(Key("RaftCluster", NAMESPACE, "demo")) == {}
     assert "leader" not in lab.get("RaftCluster", "demo")["status"]  # type: ignore[index]
 
 
 async def test_volumes_that_are_still_to_go_are_waited_for(lab: Lab, members: list[Any]) -> None:
     """Or the new members would begin with the data of the old ones."""
     elect(members, 0, 1)
-    lab.make_claim("demo-0", raft_selector(RaftCluster.parse({"metadata": {"name": "demo"}})))
+    lab.make_claim("demo-0", build_raft_selector(RaftCluster.parse({"metadata": {"name": "demo"}})))
     owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "demo", "uid": "an earlier one"}
     patch = {"metadata": {"ownerReferences": [owner]}}
     lab.registry.patch("persistentvolumeclaims", NAMESPACE, "data-demo-0", patch)

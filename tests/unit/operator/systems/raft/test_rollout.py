@@ -10,15 +10,20 @@ from hypothesis import strategies as st
 from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.api import RaftCluster, RaftClusterStatus
-from faultlab_operator.core import rfc3339
-from faultlab_operator.systems.raft.children import founding
+from faultlab_operator.core import format_rfc3339
+from faultlab_operator.systems.raft.children import build_initial_membership
 from faultlab_operator.systems.raft.membership import MembershipResult
-from faultlab_operator.systems.raft.rollout import CLOSE, Member, next_to_restart, observe_members
+from faultlab_operator.systems.raft.rollout import (
+    MAX_LAG_ENTRIES,
+    RolloutMember,
+    observe_members,
+    pick_next_to_restart,
+)
 from faultlab_operator.systems.raft.status import (
     STUCK_AFTER_S,
-    cluster_status,
+    build_cluster_status,
+    derive_rollout_event,
     is_rolled_out,
-    rollout_event,
 )
 from faultlab_operator.systems.raft.summary import summarise
 
@@ -46,10 +51,10 @@ def pod(
         "name": name,
         "uid": f"{name}-{template}",
         "annotations": {"faultlab.dev/config-hash": template},
-        "creationTimestamp": rfc3339(NOW - timedelta(seconds=age_s)),
+        "creationTimestamp": format_rfc3339(NOW - timedelta(seconds=age_s)),
     }
     if going:
-        metadata["deletionTimestamp"] = rfc3339(NOW)
+        metadata["deletionTimestamp"] = format_rfc3339(NOW)
     status: dict[str, Any] = {"conditions": [{"type": "Ready", "status": str(ready)}]}
     if container is not None:
         status["containerStatuses"] = [container]
@@ -93,7 +98,7 @@ def pods(*changed: dict[str, Any], template: str = OLD) -> list[dict[str, Any]]:
 
 
 def turn(found: list[dict[str, Any]], seen: dict[str, MemberView]) -> str | None:
-    member = next_to_restart(observe_members(NAMES, found, NEW, seen), summarise(seen).leader)
+    member = pick_next_to_restart(observe_members(NAMES, found, NEW, seen), summarise(seen).leader)
     return None if member is None else member.name
 
 
@@ -114,7 +119,7 @@ def test_followers_first_and_the_leader_last() -> None:
         (pods(pod("demo-2", NEW)), views(view("demo-2", reachable=False))),
         (pods(pod("demo-2", NEW)), views(view("demo-2", ready=False))),
         (pods(pod("demo-2", NEW)), views(view("demo-2", leader="demo-1"))),
-        (pods(pod("demo-1", NEW)), views(view(LEADER, behind=CLOSE + 1))),
+        (pods(pod("demo-1", NEW)), views(view(LEADER, behind=MAX_LAG_ENTRIES + 1))),
         (pods(), views(*(view(name, leader=None) for name in NAMES))),
         (pods(pod("demo-2", NEW, ready=False, container=IMAGE_PULL)), views(view("demo-2", reachable=False))),
     ],
@@ -138,7 +143,7 @@ def test_nobody_is_restarted_while_another_is_missing(
 
 
 def test_a_member_that_is_nearly_there_has_caught_up() -> None:
-    assert turn(pods(pod("demo-1", NEW)), views(view(LEADER, behind=CLOSE))) == "demo-2"
+    assert turn(pods(pod("demo-1", NEW)), views(view(LEADER, behind=MAX_LAG_ENTRIES))) == "demo-2"
 
 
 def test_the_pod_of_a_wrong_template_is_replaced_although_it_is_not_well() -> None:
@@ -192,24 +197,24 @@ members = st.lists(
 @given(members, st.integers(0, 4))
 def test_a_restart_never_costs_a_second_member_that_serves(found: list[Any], leads: int) -> None:
     made = [
-        Member(
+        RolloutMember(
             f"demo-{index}",
             where,
             stale=stale and where == "there",
-            runs=runs and where != "missing",
+            running=runs and where != "missing",
             ready=runs and not problem,
             problem=problem if where == "there" and runs else problem or "no process",
         )
         for index, (where, stale, runs, problem) in enumerate(found)
     ]
     leader = f"demo-{leads}"
-    chosen = next_to_restart(made, leader)
+    chosen = pick_next_to_restart(made, leader)
     if chosen is None:
         return
     assert chosen.stale
     others_amiss = [member for member in made if member.problem and member != chosen]
-    assert not others_amiss or not chosen.runs or not any(member.ready for member in made)
-    if chosen.name == leader and chosen.runs and chosen.ready:
+    assert not others_amiss or not chosen.running or not any(member.ready for member in made)
+    if chosen.name == leader and chosen.running and chosen.ready:
         assert [member for member in made if member.stale] == [chosen]
 
 
@@ -227,10 +232,12 @@ class Story:
         self, found: list[dict[str, Any]], seen: dict[str, MemberView], wanted: str = NEW
     ) -> RaftClusterStatus:
         before = self.cluster.status
-        outcome = MembershipResult(configured(0, NAMES), seen[LEADER].status, founding(self.cluster, 3))
+        outcome = MembershipResult(
+            configured(0, NAMES), seen[LEADER].status, build_initial_membership(self.cluster, 3)
+        )
         members = observe_members(NAMES, found, wanted, seen)
-        after = cluster_status(self.cluster, summarise(seen), members, outcome, now=NOW)
-        news = rollout_event(before, after)
+        after = build_cluster_status(self.cluster, summarise(seen), members, outcome, now=NOW)
+        news = derive_rollout_event(before, after)
         if news is not None:
             self.events.append(news.reason)
         self.cluster.status = after
@@ -253,13 +260,13 @@ def test_a_rollout_from_beginning_to_end_is_reported() -> None:
 
     story.then(pods(), views())
     assert story.condition("RolledOut")[1:] == ("RollingOut", "0 of 3 members run the new template")
-    behind = views(view(LEADER, behind=CLOSE + 31))
+    behind = views(view(LEADER, behind=MAX_LAG_ENTRIES + 31))
     status = story.then(pods(pod("demo-2", NEW), pod("demo-1", NEW)), behind)
     assert status.updated_replicas == 2
     assert story.condition("Progressing") == (
         "True",
         "RollingOut",
-        f"2 of 3 members run the new template; waiting for demo-1: it has to catch up with {CLOSE + 31} "
+        f"2 of 3 members run the new template; waiting for demo-1: it has to catch up with {MAX_LAG_ENTRIES + 31} "
         "entries",
     )
     story.then(pods(template=NEW)[1:], views(view(LEADER, reachable=False)))

@@ -323,7 +323,7 @@ async def test_a_member_that_fell_for_another_reason_is_not_replaced(lab: Lab, f
     refuse(lab, "demo-1", code=1)
     await until(lambda: not is_ready(lab))
     polls = five[0].polls
-    with lab.services.members.hurried(Key("RaftCluster", NAMESPACE, "demo")):
+    with lab.services.members.fast_polling(Key("RaftCluster", NAMESPACE, "demo")):
         await until(lambda: five[0].polls > polls + 3)
     assert (raft.orders, lab.deleted_pods) == ([], [])
 
@@ -375,7 +375,7 @@ async def test_a_removed_member_that_hears_no_leader_raises_no_warning(lab: Lab,
     raft.decides = False  # keeps the removed members' pods
     scale(lab, 3)
     key = Key("RaftCluster", NAMESPACE, "demo")
-    await until(lambda: len(lab.services.members.statuses(key)["demo-0"].status.configuration.voters) == 3)
+    await until(lambda: len(lab.services.members.get_views(key)["demo-0"].status.configuration.voters) == 3)
     five[4].emit("LeaderLost")
     five[4].emit("InvariantViolated", detail="marks the end of its events")
     await until(lambda: "InvariantViolated" in dict(lab.events("demo")))

@@ -9,8 +9,8 @@ from faultlab.contract.facts.sharding import GroupLed, Handover
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.sharding.account import account
-from faultlab_operator.systems.sharding.moved_keys import keys_moved
+from faultlab_operator.systems.sharding.account import build_report_section
+from faultlab_operator.systems.sharding.moved_keys import measure_keys_moved
 
 KEYS = ("foo", "bar", "hello", "a")
 """Their slots are 12182, 5061, 866 and 15495. The first and third have the same remainder by 3 and by 4."""
@@ -35,7 +35,7 @@ def run_of(events: list[RunEvent], **settings: Any) -> SystemRun:
 
 
 def test_both_shares_are_stated_even_if_an_old_handover_is_reported_again() -> None:
-    found = account(run_of([*THREE, *JOIN, *THREE]))
+    found = build_report_section(run_of([*THREE, *JOIN, *THREE]))
     assert (
         found.headline[0] == "Going from 3 to 4 nodes moved 25% of the 4 keys; hash % n would have moved 50%."
     )
@@ -55,5 +55,5 @@ def test_both_shares_are_stated_even_if_an_old_handover_is_reported_again() -> N
     ],
 )
 def test_no_share_is_stated_where_it_would_mean_nothing(run: SystemRun) -> None:
-    assert keys_moved(run).number is None
-    assert "keysMoved" not in {each.name for each in account(run).figures}
+    assert measure_keys_moved(run).number is None
+    assert "keysMoved" not in {each.name for each in build_report_section(run).figures}

@@ -236,7 +236,7 @@ async def test_what_happens_in_the_store_becomes_events(lab: Lab, nodes: list[An
     sent = [reason for reason, _ in lab.events("demo")]
     assert "MoveDone" in sent
     assert not {"LoadSeen", "MoveBegun"} & {*sent}
-    assert lab.services.members.statuses(Key("ShardedStore", NAMESPACE, "demo"))
+    assert lab.services.members.get_views(Key("ShardedStore", NAMESPACE, "demo"))
 
 
 async def test_a_node_that_does_not_start_is_named_with_its_trouble(lab: Lab, nodes: list[Any]) -> None:

@@ -8,7 +8,7 @@ from faultlab.contract.shop import Books, Entry, OrderRow
 from faultlab.history.operations import Operation
 from faultlab_operator.report.glossary import explained
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.shop.account import account
+from faultlab_operator.systems.shop.account import build_report_section
 from faultlab_operator.systems.shop.checks import CHECKS
 from faultlab_operator.systems.shop.glossary import GLOSSARY
 
@@ -76,7 +76,11 @@ def test_each_kind_of_damage_breaks_its_own_checks(state, effects, broken):
     history = (order(), audit(state, effects))
     assert violated(OF_BOOKS, *history) == set(broken.split())
     assert bool(violated(["booksBalance"], *history)) == bool(broken)
-    assert account(run(*history)).story[-1].startswith("The books do not" if broken else "The books balance")
+    assert (
+        build_report_section(run(*history))
+        .story[-1]
+        .startswith("The books do not" if broken else "The books balance")
+    )
 
 
 def test_balances_and_shelves_count_and_not_only_the_ledgers():
@@ -108,10 +112,10 @@ def test_a_pass_needs_the_books_of_every_customer():
     partly = run(order(), other, audit(), failed)
     outcome = JUDGES["booksBalance"].by.run(partly)
     assert (outcome.checked, outcome.violation, outcome.figures) == (0, None, ())
-    for text in (outcome.undecided, account(partly).headline[0]):
+    for text in (outcome.undecided, build_report_section(partly).headline[0]):
         assert "could not be audited" in text
         assert "shop-orders-0 is still at work" in text
-    assert not account(partly).figures
+    assert not build_report_section(partly).figures
 
 
 @pytest.mark.parametrize(

@@ -10,10 +10,10 @@ from faultlab.contract.run import RunEvent
 from faultlab.contract.shop import PRICES, UNDONE_BY, Books, Entry, OrderRow
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.shop.account import account
+from faultlab_operator.systems.shop.account import build_report_section
 from faultlab_operator.systems.shop.checks import CHECKS
 from faultlab_operator.systems.shop.history import ShopRun
-from faultlab_operator.systems.shop.speed import speeds
+from faultlab_operator.systems.shop.speed import measure_speeds
 
 WHOLE = "reserved charged shipped"
 
@@ -91,7 +91,7 @@ def figures(found):
 
 
 def table(recorded, title):
-    return next(each for each in account(recorded).tables if each.title.startswith(title))
+    return next(each for each in build_report_section(recorded).tables if each.title.startswith(title))
 
 
 def test_a_piano_that_would_be_declined_anyway_costs_nobody_anything():
@@ -108,7 +108,10 @@ def test_a_piano_that_would_be_declined_anyway_costs_nobody_anything():
     assert violation.message == "c0 paid $88 for goods worth $40; likewise 1 other customer"
     clause = "4 of 5 orders went wrong and 2 customers were wrongly charged $60"
     assert check("booksBalance", recorded).violation.damage.clause == clause
-    assert figures(account(recorded)).items() >= {"dollarsWronglyCharged": 60, "ordersGoneWrong": 4}.items()
+    assert (
+        figures(build_report_section(recorded)).items()
+        >= {"dollarsWronglyCharged": 60, "ordersGoneWrong": 4}.items()
+    )
     assert "$300" not in str(table(recorded, "The damage"))
 
 
@@ -136,7 +139,7 @@ def test_a_piano_that_would_be_declined_anyway_costs_nobody_anything():
 def test_damage_is_named_for_what_it_is(state, effects, name, clause, charged, given):
     recorded = run(Story("o1", state, effects))
     assert check(name, recorded).violation.damage.clause == clause
-    assert figures(account(recorded))["dollarsWronglyCharged"] == charged
+    assert figures(build_report_section(recorded))["dollarsWronglyCharged"] == charged
     assert figures(check("effectsOnce", recorded))["dollarsGivenAway"] == given
 
 
@@ -180,7 +183,10 @@ def test_the_broker_is_blamed_only_where_nobody_else_can_have_lost_a_message(set
     )
     recorded = run(story, faults=faults, coordination="choreography", **settings)
     assert (
-        account(recorded).headline[0].startswith("The broker lost messages that it had confirmed") == blamed
+        build_report_section(recorded)
+        .headline[0]
+        .startswith("The broker lost messages that it had confirmed")
+        == blamed
     )
     assert check("ordersFinished", recorded).violation.damage.onsets_ns == (ns(6 if blamed else 2.02),)
 
@@ -192,7 +198,7 @@ def test_the_first_victim_is_shown_and_the_books_show_a_difference():
         coordination="choreography",
         publishing="databaseFirst",
     )
-    explanation, example = account(recorded).headline
+    explanation, example = build_report_section(recorded).headline
     assert "two writes" in explanation
     assert (
         example == "Order o2 had no effect, and is still pending; its customer never got a definite answer."
@@ -211,7 +217,7 @@ def test_the_way_of_a_late_step_shows_the_overtaking():
     ]
     stories = Story("o1", "rejected", "reserved released"), Story("o2", "rejected", at=2, ended=4.2)
     recorded = run(*stories, events=events)
-    assert account(recorded).headline[0].startswith("The compensation of o2 overtook its step")
+    assert build_report_section(recorded).headline[0].startswith("The compensation of o2 overtook its step")
     assert [row[1:] for row in table(recorded, "The way of o2").rows[3:]] == [
         ("shop-coordinator-0", "gave up waiting for reserve, and compensated"),
         ("shop-inventory-1", "had nothing to release yet, and left a note for the step"),
@@ -227,7 +233,11 @@ def test_the_way_is_that_of_the_outbox_row_in_the_remark():
         event("DuplicateIgnored", 7, SagaAction("p-o2", "reserve")),
     ]
     recorded = run(Story("o1", "confirmed", WHOLE), Story("o2", "confirmed", WHOLE, at=2), events=events)
-    assert account(recorded).headline[0].startswith("Outbox row 3 (o1) was still unsent after row 40")
+    assert (
+        build_report_section(recorded)
+        .headline[0]
+        .startswith("Outbox row 3 (o1) was still unsent after row 40")
+    )
     assert table(recorded, "The way of o1").rows[-1][2] == "published its outbox row 3, after row 40"
 
 
@@ -236,7 +246,7 @@ def test_a_replaced_projector_is_said_to_have_read_the_log_again():
         event("ModelAt", 2, ModelCheckpoint(50, 1, "ignoresCancellations"), "shop-projector-0"),
         event("ModelAt", 9, ModelCheckpoint(25, 2, "correct"), "shop-projector-0", "b"),
     ]
-    told = account(run(Story("o1", "confirmed", WHOLE), events=events, readModel={}))
+    told = build_report_section(run(Story("o1", "confirmed", WHOLE), events=events, readModel={}))
     assert told.headline[0].startswith("shop-projector-0 had a bug that ignored cancellations")
     assert "at least 50 events" in told.timed[0].text
 
@@ -261,7 +271,7 @@ def test_blocking_is_dated_by_the_doubt_and_told_apart_from_other_failures():
     outcome = check("noLockTimeouts", recorded)
     assert outcome.violation.damage.onsets_ns == (ns(3), ns(3))
     assert figures(outcome) == {"requestsBlocked": 2, "blockedMs": 1500}
-    doubt, others = account(recorded).headline
+    doubt, others = build_report_section(recorded).headline
     assert doubt.endswith(
         'the stock row for the item "book" stayed locked. The decision took more than 10.5 s.'
     )
@@ -273,5 +283,5 @@ def test_blocking_is_dated_by_the_doubt_and_told_apart_from_other_failures():
 def test_no_more_orders_are_finished_in_a_period_than_were_placed_in_it():
     backlog = [Story(f"b{n}", "confirmed", WHOLE, at=n / 10, ended=1.5) for n in range(5)]
     own = [Story("o1", "confirmed", WHOLE, at=2), Story("o2", "confirmed", WHOLE, at=2.5, ended=6)]
-    before, _ = speeds(ShopRun(run(*backlog, *own, faults=[(3, 5, "shop-payments-0")])))
+    before, _ = measure_speeds(ShopRun(run(*backlog, *own, faults=[(3, 5, "shop-payments-0")])))
     assert (before.offered_per_s, before.finished_per_s, before.throughput_per_s) == (1.0, 0.5, 3.0)

@@ -10,8 +10,8 @@ from faultlab.load.workloads.contract import Keyspace
 from faultlab.load.workloads.customers import Customers
 from faultlab.runtime.hosted.settings import check_config
 from faultlab.systems.shop.system import SYSTEM
-from faultlab_operator.children.group import group_children
-from faultlab_operator.systems.shop.plan import ROLES, plan
+from faultlab_operator.children.group import build_group_children
+from faultlab_operator.systems.shop.plan import ROLES, build_plan
 from faultlab_operator.systems.shop.resource import OrderProcessing
 
 OPTIONAL = {"coordinator", "projector", "broker"}
@@ -20,7 +20,7 @@ OPTIONAL = {"coordinator", "projector", "broker"}
 def children(**spec):
     metadata = {"name": "shop", "namespace": "lab", "uid": "u"}
     shop = OrderProcessing.parse({"kind": "OrderProcessing", "metadata": metadata, "spec": spec})
-    files, _, *sets, _ = group_children(shop, plan(shop.spec), "lab:1")
+    files, _, *sets, _ = build_group_children(shop, build_plan(shop.spec), "lab:1")
     return files["data"], {each["metadata"]["name"][5:]: each["spec"]["template"] for each in sets}
 
 

@@ -114,11 +114,14 @@ def sent_with(code: str, file: str = "locustfile.py", **options: Sequence[str]) 
 
 def misses_in_pod(project: Path, sent: Locustfile) -> list[Miss]:
     root = project.parent / f"pod-{len(list(project.parent.iterdir()))}" / "pod/data/locustfile"
-    for name, content in [*sent.all_files().unpacked(), (sent.place(), (sent.inline or "").encode())]:
+    for name, content in [
+        *sent.get_files().unpacked(),
+        (sent.get_entry_path(), (sent.inline or "").encode()),
+    ]:
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_bytes(content)
     libraries = project.parent / "site-packages"
-    arguments = [root, sent.place(), sent.left_behind or "", libraries]
+    arguments = [root, sent.get_entry_path(), sent.left_behind or "", libraries]
     done = POD.run(arguments, cwd=root / (sent.working_directory or ""))
     assert done.returncode == 0, done.stderr
     return msgspec.json.decode(done.stdout, type=list[Miss])
@@ -292,7 +295,7 @@ def test_code_that_finds_its_root_by_a_marker_finds_it_in_the_pod(
     )
     sent = sent_with(code, os.path.relpath(project / "load/shop.py"))
     assert misses_in_pod(project, sent) == []
-    assert [content for _, content in sent.all_files().unpacked()] == [b"", b""]
+    assert [content for _, content in sent.get_files().unpacked()] == [b"", b""]
 
 
 LEFT = LeftBehind(files={"users.csv": Reason.IGNORED, "orders.csv": Reason.UNNAMED}).packed()

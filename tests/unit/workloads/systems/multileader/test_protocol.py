@@ -13,9 +13,9 @@ from faultlab.systems.multileader.protocol import RESEND_TICKS, Site, stream_of
 from faultlab.systems.multileader.system import SYSTEM
 from faultlab_operator.report.sections import tables
 from faultlab_operator.systems.contract import SystemRun
-from faultlab_operator.systems.multileader import plan
-from faultlab_operator.systems.multileader.account import account, no_conflicts
-from faultlab_operator.systems.multileader.conflicts import fates
+from faultlab_operator.systems.multileader import build_plan
+from faultlab_operator.systems.multileader.account import build_report_section, check_no_conflicts
+from faultlab_operator.systems.multileader.conflicts import resolve_conflicts
 from faultlab_operator.systems.multileader.resource import MultiLeaderStoreSpec
 
 
@@ -93,7 +93,7 @@ def test_the_later_of_two_concurrent_writes_wins_and_the_report_names_both():
     store.ask("b", "SET x early")
     store.ask("a", "SET x late")
     assert store.everywhere("GET x") == b"late"
-    told = account(store.run())
+    told = build_report_section(store.run())
     assert told.headline == ("Of the conflicting writes, 1 won and 1 lost to a later one.",)
     assert told.story == ("2 writes conflicted with a write at another site.", *told.headline)
     assert [(row[0], *row[2:]) for row in told.tables[1].rows] == [
@@ -101,7 +101,7 @@ def test_the_later_of_two_concurrent_writes_wins_and_the_report_names_both():
         ("#2", "a", "x", 'write "late"', "won against what b wrote"),
     ]
     assert ["<details>" in tables([each]) for each in told.tables] == [False, True]
-    _, proof, damage = no_conflicts(store.run()).violation
+    _, proof, damage = check_no_conflicts(store.run()).violation
     assert [op.index for op in proof] == [1, 2]
     assert damage.clause == "2 writes conflicted with a write at another site"
     assert damage.onsets_ns == tuple(op.start for op in proof)
@@ -114,7 +114,7 @@ def test_a_write_that_has_seen_another_replaces_it_whatever_the_clocks_say():
     store.deliver()
     store.ask("b", "SET x second")
     assert store.everywhere("GET x") == b"second"
-    checked, violation, (figure,), _ = no_conflicts(store.run())
+    checked, violation, (figure,), _ = check_no_conflicts(store.run())
     assert (checked, violation, figure.value) == (2, None, 0)
 
 
@@ -124,7 +124,7 @@ def test_both_values_stay_until_a_client_that_read_them_writes():
     store.ask("b", "SET x 2")
     context, values = store.everywhere("MVGET x")
     assert values == [b"1", b"2"]
-    assert [fate.outcome for fate in fates(store.events, "keepBoth")] == ["kept", "kept"]
+    assert [fate.outcome for fate in resolve_conflicts(store.events, "keepBoth")] == ["kept", "kept"]
     assert store.ask("c", "INCR x").startswith("-CONFLICT")
     store.ask("a", "MVSET x", b"", b"unaware")
     store.ask("c", "MVSET x", context, b"3")
@@ -151,7 +151,7 @@ def test_counters_sets_and_lists_merge():
     assert store.everywhere("SMEMBERS cart") == [b"egg", b"milk"], "an add beats a concurrent remove"
     assert store.everywhere("LRANGE log 0 -1") == [b"a", b"b"]
     assert store.everywhere("LRANGE log -1 5") == [b"b"]
-    assert {fate.outcome for fate in fates(store.events, "merge")} == {"merged"}
+    assert {fate.outcome for fate in resolve_conflicts(store.events, "merge")} == {"merged"}
 
 
 def test_sites_that_chose_different_types_for_a_key_agree_on_one():
@@ -160,7 +160,7 @@ def test_sites_that_chose_different_types_for_a_key_agree_on_one():
     store.ask("b", "SET x text")
     assert store.everywhere("GET x") == b"1"
     assert store.everywhere("SET x again").startswith("-WRONGTYPE")
-    assert fates(store.events, "merge")[1].outcome == "lost"
+    assert resolve_conflicts(store.events, "merge")[1].outcome == "lost"
 
 
 @pytest.mark.parametrize(("delivery", "answer"), [("asItComes", b"yes"), ("causal", None)])
@@ -212,7 +212,11 @@ def test_the_increments_reported_lost_are_those_that_the_counter_lacks(seed, del
         store.ask(rng.choice("abc"), "INCR n")
         store.deliver(lambda _: rng.random() < 0.25)
     lacking = 60 - int(store.everywhere("GET n"))
-    assert 0 < lacking == sum(fate.outcome == "lost" for fate in fates(store.events, "lastWriterWins"))
+    assert (
+        0
+        < lacking
+        == sum(fate.outcome == "lost" for fate in resolve_conflicts(store.events, "lastWriterWins"))
+    )
 
 
 @pytest.mark.parametrize(
@@ -252,6 +256,6 @@ def test_siblings_elements_and_the_backlog_are_bounded(monkeypatch):
 
 
 def test_the_resource_passes_every_setting_and_has_the_protocols_defaults():
-    settings = plan(MultiLeaderStoreSpec()).settings
+    settings = build_plan(MultiLeaderStoreSpec()).settings
     assert set(settings) == set(Settings.__struct_encode_fields__)
     assert SYSTEM.parse_settings(settings, {"site": ("a", "b")}) == Settings()

@@ -14,7 +14,7 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.postgres import FailoverAgentSettings, Progress
 from faultlab.systems.postgres.messages import Create, Epoch, Promote, Server
 from faultlab.systems.postgres.server import LocalServer
-from faultlab_operator.systems.postgres.plan import server_settings
+from faultlab_operator.systems.postgres.plan import build_server_settings
 from faultlab_operator.systems.postgres.resource import SERVER_IMAGE, ReplicatedStoreSpec
 
 from tests.support.platforms import without_root
@@ -31,7 +31,7 @@ def server() -> Iterator[LocalServer]:
         path = f"{Path(executable(SERVER_IMAGE)).parent}:{os.environ['PATH']}"
         script = files("faultlab_operator.systems.postgres") / "server.sh"
         smallest = ReplicatedStoreSpec(replicas=2, replication="sync", max_connections=10)
-        settings = server_settings(smallest, "demo") | {"listen_addresses": "", "fsync": "off"}
+        settings = build_server_settings(smallest, "demo") | {"listen_addresses": "", "fsync": "off"}
         process = subprocess.Popen(
             [
                 *without_root(),
