@@ -35,9 +35,9 @@ from typing import NamedTuple
 from faultlab.contract.shop import MAX_CONCURRENCY
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.outputs import file_argument
-from faultlab_operator.judge.invariants import system_runs
+from faultlab_operator.judge.invariants import iter_system_runs
 from faultlab_operator.judge.loaded_run import load_run
-from faultlab_operator.judge.windows import fault_windows
+from faultlab_operator.judge.windows import find_fault_windows
 from faultlab_operator.systems.shop.history import ShopRun
 from faultlab_operator.systems.shop.speed import PeriodSpeed, measure_speeds
 
@@ -91,7 +91,7 @@ def one_run(subject: Subject, rate: int, folder: Path, *, fault: bool = True) ->
         )
         raise error(f"{kind} at {rate} orders/s did not pass:\n{done.stdout}{done.stderr}")
     run = load_run(folder / "out")
-    ((_, _, shop),) = system_runs(run, fault_windows(run.record))
+    ((_, _, shop),) = iter_system_runs(run, find_fault_windows(run.record))
     return measure_speeds(ShopRun(shop))
 
 

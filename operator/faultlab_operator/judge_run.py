@@ -18,7 +18,7 @@ import msgspec
 from faultlab.contract.run import VerdictDocument
 from faultlab.history.progress import show_progress
 from faultlab_operator.judge.diagnosis.findings import diagnose
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay, read_history_for_replay
@@ -28,7 +28,7 @@ from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.lead import write_lead
 from faultlab_operator.runs.limits import check_timeout_s, is_long
 from faultlab_operator.runs.record import HISTORY_FILE, REPLAY_FILE, REPORT_FILE, VERDICT_FILE, replace_file
-from faultlab_operator.scenario.nemesis.reproduction import reproduction
+from faultlab_operator.scenario.nemesis.reproduction import build_reproduction
 
 CHECKS_SHARE = 0.8
 """The checks end after this fraction of the time; the rest is for the story, the replay and the report."""
@@ -36,7 +36,7 @@ _YOUNG_OBJECTS = 200_000
 
 
 @contextmanager
-def _collecting_rarely() -> Iterator[None]:
+def _reduce_garbage_collection() -> Iterator[None]:
     """Makes garbage collections rare.
 
     Operations form no cycles, but each batch would trigger dozens of them.
@@ -49,7 +49,7 @@ def _collecting_rarely() -> Iterator[None]:
         gc.set_threshold(*thresholds)
 
 
-@_collecting_rarely()
+@_reduce_garbage_collection()
 def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictDocument:
     """Judges the run and writes its verdict and report. Raises ScenarioError if the directory cannot be
     judged.
@@ -63,7 +63,7 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     if timeout_s is None:
         timeout_s = check_timeout_s(run.record.spec, directory)
     deadline = started + CHECKS_SHARE * timeout_s
-    verdict = judge(run, faultlab_checker, deadline)
+    verdict = judge(run, run_faultlab_checker, deadline)
     changes = build_replay(directory, verdict).changes
     findings = diagnose(directory, run, verdict)
     reports = render_reports(run, verdict, changes, findings)
@@ -71,7 +71,7 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     write_lead(directory, findings.lead)
     if has_private_files(directory):
         replace_file(directory / PUBLIC_REPORT_FILE, next(reports).encode())
-    if (manifest := reproduction(run, verdict)) is not None:
+    if (manifest := build_reproduction(run, verdict)) is not None:
         replace_file(directory / REPLAY_FILE, manifest.encode())
     replace_file(directory / VERDICT_FILE, msgspec.json.format(msgspec.json.encode(verdict), indent=2))
     return verdict

@@ -125,13 +125,13 @@ def fill_defaults(spec: Document) -> Document:
     Comparing such copies shows that setting a field to its default changes nothing.
     """
     from faultlab_operator.kinds import KINDS  # Slow to import, and only --set needs it.
-    from faultlab_operator.scenario.manifests import with_defaults
+    from faultlab_operator.scenario.manifests import fill_defaults
 
     try:
-        full_spec = with_defaults("Scenario", spec)
+        full_spec = fill_defaults("Scenario", spec)
         for manifest in (*full_spec["systems"], *(entry["fault"] for entry in full_spec["timeline"])):
             if manifest["kind"] in KINDS:
-                manifest["spec"] = with_defaults(manifest["kind"], manifest["spec"])
+                manifest["spec"] = fill_defaults(manifest["kind"], manifest["spec"])
     except ValueError:
         full_spec = spec
     return copy.deepcopy(full_spec)

@@ -214,7 +214,7 @@ class Cluster:
         self,
         name: str,
         goal: str,
-        holds: Callable[[Document | None], bool],
+        is_met: Callable[[Document | None], bool],
         timeout_s: float,
         namespace: str | None,
     ) -> Document | None:
@@ -226,7 +226,7 @@ class Cluster:
         while True:
             obstacle, obj, missing = self._obstacle(), self._kube.find(path), ""
             try:
-                if holds(obj):
+                if is_met(obj):
                     return obj
             except LookupError as error:
                 missing = f" (it raised {error!r})"

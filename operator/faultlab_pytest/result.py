@@ -98,9 +98,9 @@ class Result:
 
 def _proof(evidence: Any) -> Iterator[str]:
     """Yields a line for each request, operation or event in a check's evidence."""
-    from faultlab_operator.judge.steady.evidence import evidence_tables  # Slow to import.
+    from faultlab_operator.judge.steady.evidence import build_evidence_tables  # Slow to import.
 
-    if tables := evidence_tables(evidence, MAX_REQUESTS):
+    if tables := build_evidence_tables(evidence, MAX_REQUESTS):
         for table in tables:
             yield f"{table.title}:"
             yield from (f"  {' | '.join(row)}" for row in (table.heads, *table.rows))

@@ -8,7 +8,7 @@ import yaml
 
 from faultlab_cli.alternatives.variants import Request, alternatives_of
 from faultlab_cli.library import SCENARIOS
-from faultlab_operator.judge.declared import check_of_anomaly
+from faultlab_operator.judge.declared import find_check_for_anomaly
 
 from tests.e2e.lab import Lab
 from tests.e2e.proof import RUN_TIMEOUT_S, passes
@@ -24,7 +24,7 @@ ALTERNATIVES = [
 
 def _violations(verdict: dict[str, Any], anomaly: str) -> list[bool]:
     """For each record of the anomaly's check, whether it was violated."""
-    records = [each for each in verdict["checks"] if each["check"] == check_of_anomaly(anomaly)]
+    records = [each for each in verdict["checks"] if each["check"] == find_check_for_anomaly(anomaly)]
     assert records, f"nothing looked for {anomaly}"
     return [each["damage"] is not None for each in records]
 

@@ -19,11 +19,11 @@ def expect_of(alternative: Document, varied: Document, written: Document, unless
     may not occur. Returns the fields of `spec.invocation` that describe the alternative. Raises CliError for
     an unknown anomaly.
     """
-    from faultlab_operator.judge.expectations import names_of_anomalies
+    from faultlab_operator.judge.expectations import list_anomaly_names
 
     prevents, shows = alternative.get("prevents") or (), alternative.get("shows") or ()
-    if unknown := [name for name in (*prevents, *shows) if name not in names_of_anomalies()]:
-        raise CliError(f"{unknown[0]} is no anomaly: write one of {', '.join(sorted(names_of_anomalies()))}")
+    if unknown := [name for name in (*prevents, *shows) if name not in list_anomaly_names()]:
+        raise CliError(f"{unknown[0]} is no anomaly: write one of {', '.join(sorted(list_anomaly_names()))}")
     waived, removed_components = alternative.get("waives") or (), list(_parts(written) - _parts(varied))
     spec = varied.setdefault("spec", {})
     expect = [
@@ -71,9 +71,9 @@ def _expect_anomaly(expect: list[Document], anomaly: str) -> None:
 
 def _checks_against(expect: list[Document], anomaly: str) -> list[Document]:
     """Returns the entries for the check that this anomaly violates."""
-    from faultlab_operator.judge.declared import check_of_anomaly
+    from faultlab_operator.judge.declared import find_check_for_anomaly
 
-    return _having(expect, "check", check_of_anomaly(anomaly))
+    return _having(expect, "check", find_check_for_anomaly(anomaly))
 
 
 def _having(expect: list[Document], field: str, value: str) -> list[Document]:

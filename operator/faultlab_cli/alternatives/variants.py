@@ -113,14 +113,14 @@ def alternatives_of(scenario: Document, request: Request) -> list[Variant]:
 
 def _alternative(scenario: Document, alternative: Document, request: Request) -> Document:
     """Returns an alternative's manifest: another scenario that it names, or this one with its settings."""
-    from faultlab_operator.judge.lesson.remedies import merged_settings
+    from faultlab_operator.judge.lesson.remedies import merge_settings
 
     if alternative.get("scenario"):
         other = _other(alternative["scenario"], request)
         document = copy.deepcopy(other.load()[0])
         expect_of(alternative, document, document)
         return _finished(document, other)
-    document = vary(scenario, merged_settings(request.settings, alternative["set"]))
+    document = vary(scenario, merge_settings(request.settings, alternative["set"]))
     return _finished(document, request, expect_of(alternative, document, scenario))
 
 

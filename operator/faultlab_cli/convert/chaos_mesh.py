@@ -25,7 +25,7 @@ from faultlab_cli.witness.workflows import Workflow
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.network.effects import make_rate_effect
 from faultlab_operator.resources.base import API_VERSION, DNS_LABEL
-from faultlab_operator.scenario.nemesis.plan import plan_errors
+from faultlab_operator.scenario.nemesis.plan import find_plan_errors
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
@@ -158,7 +158,7 @@ class Converter:
         spec = _scenario_spec(timeline, system, notes)
         scenario = _manifest("Scenario", name, timeline.namespace or "", document, spec)
         self._validate(scenario)
-        if errors := plan_errors(ScenarioSpec.model_validate(spec), 0):
+        if errors := find_plan_errors(ScenarioSpec.model_validate(spec), 0):
             raise NoEquivalent(f"the lab would refuse the result: {errors[0]}")
         return Conversion([scenario], notes, timeline.complete)
 

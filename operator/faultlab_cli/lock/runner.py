@@ -62,8 +62,8 @@ def run_locked(
         raise CliError(str(error), code=UNAVAILABLE) from error
     if outcome.error:
         raise CliError(outcome.error, code=UNAVAILABLE)
-    if outcome.aborted:
-        print(f"faultlab: lost the lock and stopped the command: {outcome.aborted}", file=sys.stderr)
+    if outcome.abort_reason:
+        print(f"faultlab: lost the lock and stopped the command: {outcome.abort_reason}", file=sys.stderr)
         return LOST
     return outcome.code
 

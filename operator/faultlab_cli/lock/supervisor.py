@@ -55,7 +55,7 @@ class JobResult(NamedTuple):
 
     code: int = 0
     """The command's exit code, or 128 plus the signal that ended it."""
-    aborted: str = ""
+    abort_reason: str = ""
     """The reason why the job was stopped, if any."""
     error: str = ""
     """The reason why the command could not start, if any."""
@@ -90,7 +90,7 @@ def supervise(
     while tree.has_children():
         tree.kill()
         time.sleep(POLL_S)
-    return JobResult(aborted="the process that supervised the command died")
+    return JobResult(abort_reason="the process that supervised the command died")
 
 
 def main() -> None:
@@ -117,7 +117,7 @@ class _Supervisor:
         if early_signals := self._receive(0.0):
             return JobResult(128 + early_signals[0].number)
         if self._aborted:
-            return JobResult(aborted=self._aborted)
+            return JobResult(abort_reason=self._aborted)
         try:
             child = subprocess.Popen(command, env=environment, preexec_fn=_prepare if HAS_SUBREAPER else None)
         except OSError as error:

@@ -8,9 +8,9 @@ from typing import Any, Final
 from faultlab.checker.isolation.levels import Order, Rule
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.reference.fields import SCENARIO, documents, flow
-from faultlab_operator.judge.checks.general import CHECKS, own_checks
+from faultlab_operator.judge.checks.general import CHECKS, collect_system_checks
 from faultlab_operator.judge.checks.levels import CHECKED_LEVELS
-from faultlab_operator.judge.declared import NUMBERS
+from faultlab_operator.judge.declared import SYSTEM_MEASURES
 from faultlab_operator.judge.expectations import ALWAYS_CHECKED
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import INVARIANTS
@@ -18,12 +18,12 @@ from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
     AMPLIFICATION,
-    OF_PODS,
-    OF_SERVICES,
+    POD_CHECKS,
     READY_ENDPOINTS,
     RECOVERED,
     RESTARTS,
-    STEADY,
+    SERVICE_CHECK_NAMES,
+    STEADY_CHECKS,
 )
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check
@@ -103,7 +103,7 @@ class Explained:
             return "any"
         if self.check.name == READY_ENDPOINTS:
             return "services"
-        if self.check.name in (*STEADY, RESTARTS, AMPLIFICATION.name, NO_LEAKS.name):
+        if self.check.name in (*STEADY_CHECKS, RESTARTS, AMPLIFICATION.name, NO_LEAKS.name):
             return "any service or store under load"
         if self.check.name in FIGURES:
             return "stores whose members report this figure, during `warmUp`, `settle` or `timeline.N`"
@@ -153,7 +153,12 @@ def library() -> dict[str, list[dict[str, Any]]]:
 @cache
 def explained() -> dict[str, Explained]:
     """Returns the documentation of every check by its name, ordered by group."""
-    declared: list[Check[Any]] = [*CHECKS.values(), _ALL_INVARIANTS, *INVARIANTS.values(), *NUMBERS.values()]
+    declared: list[Check[Any]] = [
+        *CHECKS.values(),
+        _ALL_INVARIANTS,
+        *INVARIANTS.values(),
+        *SYSTEM_MEASURES.values(),
+    ]
     references = sorted(
         map(_explain, declared), key=lambda reference: (GROUPS.index(reference.group), reference.systems)
     )
@@ -177,11 +182,11 @@ def _explain(check: Check[Any]) -> Explained:
             systems.append(kind)
     needs, takes = _fields(name)
     entries_by_scenario = _entries("check", name)
-    is_own = name in own_checks() or name in INVARIANTS or name in NUMBERS
-    group = OF_SYSTEMS if is_own or name in FIGURES.keys() - STEADY.keys() else OF_STORES
+    is_own = name in collect_system_checks() or name in INVARIANTS or name in SYSTEM_MEASURES
+    group = OF_SYSTEMS if is_own or name in FIGURES.keys() - STEADY_CHECKS.keys() else OF_STORES
     return Explained(
         check=check,
-        group=OF_REQUESTS if name in OF_SERVICES else group,
+        group=OF_REQUESTS if name in SERVICE_CHECK_NAMES else group,
         systems=tuple(sorted(systems)),
         needs=needs,
         takes=takes,
@@ -208,16 +213,16 @@ def _fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
     A test compares them with `Expectation`'s rules.
     """
-    endpoint = ("endpoint",) if name in STEADY else ()
-    if name in MEASURES or name in NUMBERS or name == RECOVERED:
+    endpoint = ("endpoint",) if name in STEADY_CHECKS else ()
+    if name in MEASURES or name in SYSTEM_MEASURES or name == RECOVERED:
         return ("atMost",), endpoint
     if name == AMPLIFICATION.name:
         return ("atMost",), ("during", "relativeTo")
     if name == NO_LEAKS.name:
         return (), ("of", "tolerance", "drainTimeout")
-    if name in OF_PODS:
-        return (OF_PODS[name].by.healthy,), ("during",)
-    if name in FIGURES or name in STEADY:
+    if name in POD_CHECKS:
+        return (POD_CHECKS[name].by.healthy_bound,), ("during",)
+    if name in FIGURES or name in STEADY_CHECKS:
         return ("during", "atMost or atLeast"), ("relativeTo", *endpoint)
     return (), ("of",) if name in INVARIANTS else ()
 

@@ -20,7 +20,7 @@ from faultlab_cli.terminal.fitted_table import Cells, fitted_table
 from faultlab_operator.common.formatting import format_count
 
 if TYPE_CHECKING:
-    from faultlab_operator.report.comparison import Judged
+    from faultlab_operator.report.comparison import JudgedRun
     from faultlab_operator.report.side_by_side import Row
 
 LAST: Final = "last"
@@ -79,13 +79,15 @@ def compare(
     from faultlab_operator.report import comparison
 
     page = after / PAGE
-    old, new = runs = _judged(list(zip(comparison.LABELS, (before, after), strict=True)), page)
+    old, new = runs = _judged(list(zip(comparison.DEFAULT_LABELS, (before, after), strict=True)), page)
     _write(page, comparison.render_runs(runs))
     if output is not Output.table:
         differences = {
-            "about": comparison.changed_surroundings(old.verdict, new.verdict),
-            "settings": comparison.changed_settings(old.verdict.settings, new.verdict.settings),
-            "numbers": [number for number in comparison.numbers(old, new) if number.before != number.after],
+            "about": comparison.compare_surroundings(old.verdict, new.verdict),
+            "settings": comparison.compare_settings(old.verdict.settings, new.verdict.settings),
+            "numbers": [
+                number for number in comparison.compare_numbers(old, new) if number.before != number.after
+            ],
         }
         document: dict[str, object] = {}
         for name, changes in differences.items():
@@ -93,7 +95,7 @@ def compare(
         show({"runs": _described(runs, (before, after)), **document, "page": str(page)}, output)
         return page
     _print_lessons(console, runs)
-    if differing_rows := [row for row in comparison.further_numbers(runs) if row.differs]:
+    if differing_rows := [row for row in comparison.build_further_rows(runs) if row.differs]:
         console.print(fitted_table(_heads("also different", runs), [_cells(differing_rows)], console.width))
     console.print(Text(f"  compared with {before}"), soft_wrap=True)
     _offer(console, "both on one axis", page, open_page)
@@ -122,7 +124,7 @@ def compare_lessons(
     warnings = [f"{label} came to no verdict: {reason}" for label, reason in without_verdict]
     _write(page, comparison.render_runs(judged, warnings))
     if output is not Output.table:
-        differing, _ = side_by_side.differences([run.verdict for run in judged])
+        differing, _ = side_by_side.find_differences([run.verdict for run in judged])
         settings = [{"name": row.name, "values": row.texts} for row in differing]
         described = _described(judged, [folder for _, folder in runs])
         missing = [{"label": label, "reason": reason} for label, reason in without_verdict]
@@ -135,11 +137,11 @@ def compare_lessons(
     return page
 
 
-def _judged(runs: Sequence[tuple[str, Path]], page: Path) -> "list[Judged]":
+def _judged(runs: Sequence[tuple[str, Path]], page: Path) -> "list[JudgedRun]":
     # Imported late: these modules load slowly, and are only needed after a run has ended.
     from faultlab_operator.judge.loaded_run import load_run
     from faultlab_operator.replay.playback import build_replay
-    from faultlab_operator.report.comparison import Judged
+    from faultlab_operator.report.comparison import JudgedRun
     from faultlab_operator.runs.errors import ScenarioError
 
     judged = []
@@ -156,7 +158,7 @@ def _judged(runs: Sequence[tuple[str, Path]], page: Path) -> "list[Judged]":
             )  # Only a pair is played together.
         except ScenarioError as error:
             raise CliError(str(error)) from error
-        judged.append(Judged(run, verdict, changes, label, link))
+        judged.append(JudgedRun(run, verdict, changes, label, link))
     return judged
 
 
@@ -168,22 +170,22 @@ def _write(page: Path, text: str) -> None:
         raise CliError(f"{page} cannot be written: {error.strerror}") from error
 
 
-def _described(runs: "Sequence[Judged]", folders: Sequence[Path]) -> list[dict[str, object]]:
+def _described(runs: "Sequence[JudgedRun]", folders: Sequence[Path]) -> list[dict[str, object]]:
     return [
         {"label": run.label, "folder": str(folder), "verdict": run.verdict.verdict, "lesson": run.lesson}
         for run, folder in zip(runs, folders, strict=True)
     ]
 
 
-def _print_lessons(console: Console, runs: "Sequence[Judged]") -> None:
+def _print_lessons(console: Console, runs: "Sequence[JudgedRun]") -> None:
     from faultlab_operator.report import side_by_side
 
     has_room = console.width // (len(runs) + 1) >= NARROWEST_COLUMN
-    differing, brief = side_by_side.differences([run.verdict for run in runs])
+    differing, brief = side_by_side.find_differences([run.verdict for run in runs])
     outcomes = [[Text("Verdict"), *(badge(run.verdict, run.lesson) for run in runs)]]
     if has_room:
         outcomes.append([Text("What happened"), *(Text(run.lesson.happened) for run in runs)])
-    figures = _cells(side_by_side.figure_rows([run.lesson for run in runs]))
+    figures = _cells(side_by_side.build_figure_rows([run.lesson for run in runs]))
     console.print(fitted_table(_heads("", runs), [outcomes, figures, _cells(brief, "dim")], console.width))
     if not has_room:
         for run in runs:
@@ -197,7 +199,7 @@ def _print_lessons(console: Console, runs: "Sequence[Judged]") -> None:
         )
 
 
-def _heads(title: str, runs: "Sequence[Judged]") -> Cells:
+def _heads(title: str, runs: "Sequence[JudgedRun]") -> Cells:
     return [Text(title), *(Text(run.label) for run in runs)]
 
 

@@ -42,7 +42,7 @@ def print_heat(console: Console, heat: HeatMap) -> None:
         values, top = (levels[row.name], LEVELS) if row.name in levels else (row.values, heat.greatest)
         blocks = "".join(_blocks(values, boundaries, top))
         console.print(Text.assemble((f"  {row.name:>{name_width}}  ", "bold"), blocks), no_wrap=True)
-    marks = "".join(_marks(heat, boundaries)).rstrip()
+    marks = "".join(_draw_marks(heat, boundaries)).rstrip()
     if marks:
         console.print(Text(f"  {'':{name_width}}  {marks}"), no_wrap=True)
         console.print(Text(f"  {MARK} the report lists the mitigator's decisions", style="dim"))
@@ -61,7 +61,7 @@ def _blocks(values: Sequence[float | None], ends: Sequence[int], top: float) -> 
             yield BLOCKS[ceil(max(known) / top * len(BLOCKS)) - 1]
 
 
-def _marks(heat: HeatMap, ends: Sequence[int]) -> Iterator[str]:
+def _draw_marks(heat: HeatMap, ends: Sequence[int]) -> Iterator[str]:
     for begin, end in pairwise(ends):
         yield MARK if any(begin <= _column(heat, mark) < end for mark in heat.marks) else " "
 

@@ -18,8 +18,8 @@ from faultlab_operator.common.presentation import (
     classify_harm,
     get_check_state,
 )
-from faultlab_operator.judge.lesson.stored import lesson_of
-from faultlab_operator.judge.released import upgraded
+from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.released import upgrade_verdict
 from faultlab_operator.runs.lead import format_quotes, read_quotes
 
 MARKS: Final[dict[Tone, str]] = {
@@ -55,7 +55,7 @@ def of_verdict(verdict: VerdictDocument, folder: Path, page: str | None, environ
     """
     return "\n".join(
         [
-            *_lines(upgraded(verdict), folder),
+            *_lines(upgrade_verdict(verdict), folder),
             "",
             f"Report: {_report(folder / REPORT_FILE, page, environ)}",
             "",
@@ -76,14 +76,14 @@ def overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
         if verdict is None:
             lines.append(f"| {_text(name)} | {MARKS['unproven']} No verdict | |")
             continue
-        summary = lesson_of(upgraded(verdict))
+        summary = get_summary(upgrade_verdict(verdict))
         happened = _text(_shorten(summary.happened))
         lines.append(f"| {_text(name)} | {MARKS[summary.tone]} {verdict.verdict} | {happened} |")
     return "\n".join([*lines, "", ""])
 
 
 def _lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
-    summary = lesson_of(verdict)
+    summary = get_summary(verdict)
     yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_text(summary.title)}"
     yield from ("", f"**{_text(summary.happened)}**")
     if reasons := [*verdict.reasons, *verdict.substitutions]:

@@ -19,8 +19,8 @@ from faultlab.contract.run import SIMULATION, CheckRecord, VerdictDocument
 from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import REMEDIES_HEADING
-from faultlab_operator.judge.lesson.stored import lesson_of
-from faultlab_operator.judge.steady.evidence import evidence_tables
+from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.steady.evidence import build_evidence_tables
 from faultlab_operator.runs.lead import format_quotes, read_quotes
 
 COUNTS: Final = "the run counts"
@@ -55,7 +55,7 @@ def of_verdict(verdict: VerdictDocument, folder: Path | None = None) -> bytes:
     began, ended = (datetime.fromisoformat(text) for text in (verdict.started_at, verdict.ended_at))
     if verdict.world == SIMULATION:
         began = ended  # The start is in virtual time, and the end in real time.
-    summary = lesson_of(verdict)
+    summary = get_summary(verdict)
     lead = format_quotes(read_quotes(folder, verdict)) if folder else []
     summary_text = "\n".join([*_lesson_lines(verdict, summary), *lead])
     properties = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
@@ -133,7 +133,7 @@ def _cases(verdict: VerdictDocument, top: str) -> Iterator[_Case]:
 def _evidence(check: CheckRecord) -> str:
     if check.evidence is None:
         return ""
-    if tables := evidence_tables(check.evidence, REQUESTS_SHOWN):
+    if tables := build_evidence_tables(check.evidence, REQUESTS_SHOWN):
         lines = ([f"{table.title}:", *map(" | ".join, (table.heads, *table.rows))] for table in tables)
         return "\n\n".join(map("\n".join, lines))
     text = msgspec.json.format(msgspec.json.encode(check.evidence), indent=2).decode()

@@ -24,7 +24,7 @@ from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.presentation import CheckState, get_check_state
-from faultlab_operator.judge.declared import declaration
+from faultlab_operator.judge.declared import get_declaration
 from faultlab_operator.judge.doubts import (
     ABORTED,
     DOUBTS,
@@ -34,9 +34,9 @@ from faultlab_operator.judge.doubts import (
     NOT_STARTED,
 )
 from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
-from faultlab_operator.judge.lesson.happened import failures
-from faultlab_operator.judge.lesson.stored import lesson_of
-from faultlab_operator.judge.released import upgraded
+from faultlab_operator.judge.lesson.happened import select_failures
+from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.released import upgrade_verdict
 from faultlab_operator.runs.lead import Quote, read_quotes
 
 MAX_LINES: Final = 20
@@ -82,8 +82,8 @@ def print_last_screen(
 
     With `verbose`, the whole story, the tables and the evidence replace the short version.
     """
-    verdict = upgraded(outcome.verdict)
-    summary = lesson_of(verdict)
+    verdict = upgrade_verdict(outcome.verdict)
+    summary = get_summary(verdict)
     # A pipe has no width of its own.
     width = min(console.width, MAX_COLUMNS) if console.is_terminal else MAX_COLUMNS
     lead = list(_format_lead(read_quotes(outcome.folder, verdict)))
@@ -151,7 +151,7 @@ def _checks(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     states = list(CHECK_KINDS)
     others = [check for check in verdict.checks if check.result != "fail"]
     checks = [
-        *failures(verdict.checks),
+        *select_failures(verdict.checks),
         *sorted(others, key=lambda check: states.index(get_check_state(check))),
     ]
     check_names = [_shorten(check.name, width * 9 // 20) for check in checks]
@@ -181,7 +181,7 @@ def _shorten(check_name: str, width: int) -> Text:
 def _check_priority(check: CheckRecord, position: int) -> _Priority:
     if get_check_state(check) != "pass":
         return _Priority.LEADING_CHECK if position < MAX_LEADING_CHECKS else _Priority.FURTHER_PROBLEM
-    return _Priority.INVARIANT if declaration(check.check).invariant else _Priority.PASSED_CHECK
+    return _Priority.INVARIANT if get_declaration(check.check).invariant else _Priority.PASSED_CHECK
 
 
 def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
@@ -231,7 +231,9 @@ def _reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
 def _find_retry_advice(verdict: VerdictDocument) -> dict[str, str]:
     """Maps the reason that only says how to try again, if there is one, to the remedy that replaces it."""
     for more_time in ("", LONGER_TIMEOUT):
-        retry = NOT_STARTED.about(more_time=more_time, scenario=verdict.scenario, namespace=verdict.namespace)
+        retry = NOT_STARTED.make_reason(
+            more_time=more_time, scenario=verdict.scenario, namespace=verdict.namespace
+        )
         if retry.text in verdict.reasons:
             return {retry.text: NOT_STARTED.remedy + more_time}
     return {}

@@ -24,10 +24,10 @@ from faultlab_operator.common.presentation import (
     get_check_state,
     list_statistics,
 )
-from faultlab_operator.judge.lesson.stored import lesson_of
-from faultlab_operator.judge.released import upgraded
-from faultlab_operator.judge.steady.evidence import evidence_tables
-from faultlab_operator.report.traffic import traffic_tables
+from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.released import upgrade_verdict
+from faultlab_operator.judge.steady.evidence import build_evidence_tables
+from faultlab_operator.report.traffic import build_traffic_tables
 
 COLOURS: Final[dict[Tone, str]] = {
     "held": "green",
@@ -60,8 +60,8 @@ def print_verdict(
 
     `out` is the run's folder, and `page` the URL of its report. `details` are printed after the tables.
     """
-    verdict = upgraded(verdict)
-    summary = lesson_of(verdict)
+    verdict = upgrade_verdict(verdict)
+    summary = get_summary(verdict)
     _print_lesson(console, verdict, summary)
     for sentence in verdict.story:
         console.print(Padding.indent(Text(sentence), 2))
@@ -71,7 +71,10 @@ def print_verdict(
         console.print(_parts(verdict.parts, console.width))
     for heat in verdict.heat_maps:
         print_heat(console, heat)
-    for record in (*verdict.tables, *(traffic for traffic in traffic_tables(verdict) if not traffic.folded)):
+    for record in (
+        *verdict.tables,
+        *(traffic for traffic in build_traffic_tables(verdict) if not traffic.folded),
+    ):
         if record.folded:
             console.print(f"  {record.title}: see the report.", style="dim", markup=False)
         else:
@@ -87,7 +90,7 @@ def print_verdict(
         line.append(f"{check.name}", style="bold")
         line.append(f"  {check.message}" if check.message else "")
         console.print(line)
-        proof = evidence_tables(check.evidence, REQUESTS_SHOWN)
+        proof = build_evidence_tables(check.evidence, REQUESTS_SHOWN)
         if proof and proof in printed_proofs:
             console.print(Text("    shown by the same requests as above", style="dim"))
         elif proof:

@@ -7,8 +7,8 @@ from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs.summary import badge
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_operator.common.formatting import format_count, join_names
-from faultlab_operator.judge.declared import declaration
-from faultlab_operator.judge.lesson.happened import failures, occurred
+from faultlab_operator.judge.declared import get_declaration
+from faultlab_operator.judge.lesson.happened import is_shown_anomaly, select_failures
 from faultlab_operator.judge.steady.catalog import AUDIT
 
 
@@ -35,13 +35,13 @@ def _meaning(verdict: VerdictDocument, summary: Summary) -> tuple[str, list[str]
     checks = verdict.checks
     match summary.tone:
         case "shown":
-            anomalies = [declaration(check.check).violated for check in checks if occurred(check)]
+            anomalies = [get_declaration(check.check).violated for check in checks if is_shown_anomaly(check)]
             return "The expected anomaly occurred", anomalies
         case "prevented":
             settings = [f"with {check.prevented_by}" for check in checks if check.prevented_by]
             return "The anomaly was prevented", settings
         case "broken":
-            failed = failures(checks)
+            failed = select_failures(checks)
             return f"{len(failed)} of {format_count(len(checks), 'check')} failed", list(
                 map(_describe_failure, failed)
             )
@@ -60,4 +60,4 @@ def _describe_failure(failed: CheckRecord) -> str:
         return "the expected anomaly did not occur"
     if failed.check == AUDIT.name and failed.damage is not None:
         return failed.damage.clause  # The message of the user's own assertion.
-    return declaration(failed.check).violated
+    return get_declaration(failed.check).violated

@@ -18,7 +18,7 @@ from faultlab_operator.faults.network.resource import NetworkFault
 from faultlab_operator.faults.partition.resource import NetworkPartition, NetworkPartitionSpec
 from faultlab_operator.faults.partition.selection import select
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.scenario.world import FaultSeen
+from faultlab_operator.scenario.world import ObservedFault
 
 
 def unsupported(kind: str, spec: Mapping[str, Any]) -> list[str]:
@@ -40,7 +40,7 @@ class SimulatedFaults:
         self._load_pod = load_pod
         self._now = now
         self._heals: dict[str, Callable[[FaultRecord], FaultRecord]] = {}
-        self.seen: dict[str, FaultSeen] = {}
+        self.seen: dict[str, ObservedFault] = {}
 
     def create(self, name: str, manifest: Mapping[str, Any], seed: int) -> None:
         """Injects the fault for its duration.
@@ -59,9 +59,11 @@ class SimulatedFaults:
             return
         except Refusal as error:
             record = structs.replace(record, message=str(error))
-            self.seen[name] = FaultSeen(record, over=True, closed=True, refused=str(error))
+            self.seen[name] = ObservedFault(record, over=True, closed=True, refused=str(error))
             return
-        self.seen[name] = FaultSeen(structs.replace(record, injected_at=self._now()), selected_at=self._now())
+        self.seen[name] = ObservedFault(
+            structs.replace(record, injected_at=self._now()), selected_at=self._now()
+        )
         self._simulation.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)
 
     def heal(self, name: str) -> None:

@@ -32,8 +32,8 @@ from faultlab_operator.common.times import NS_PER_S, parse_time, parse_wall_ns
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
-from faultlab_operator.scenario.dry_run import describe_refusal, unsupported_expectations
-from faultlab_operator.scenario.manifests import everything
+from faultlab_operator.scenario.dry_run import describe_refusal, find_unsupported_expectations
+from faultlab_operator.scenario.manifests import build_all_manifests
 from faultlab_operator.scenario.phases import plan
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.world import Progress
@@ -140,8 +140,8 @@ def _admitted(document: Document, namespace: str) -> Scenario:
     except msgspec.ValidationError as error:
         raise CliError(f"the scenario is not valid: {error}") from error
     only_cluster(scenario)
-    spec_errors = unsupported_expectations(scenario)
-    for manifest in everything(scenario, scenario.spec.seed or 0):
+    spec_errors = find_unsupported_expectations(scenario)
+    for manifest in build_all_manifests(scenario, scenario.spec.seed or 0):
         try:
             admission.admit(manifest)
         except CliError as error:

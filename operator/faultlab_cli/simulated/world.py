@@ -29,16 +29,16 @@ from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.record import HISTORY_FILE, history_bytes, write_record
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.manifests import (
-    fault_manifest,
-    load_manifest,
-    load_name,
-    loaded_system,
-    system_manifest,
-    systems_of,
+    build_fault_manifest,
+    build_load_manifest,
+    build_system_manifest,
+    get_all_systems,
+    get_load_name,
+    get_loaded_system,
 )
-from faultlab_operator.scenario.nemesis.plan import plan_errors
+from faultlab_operator.scenario.nemesis.plan import find_plan_errors
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.run_record import LoadAccount, run_record
+from faultlab_operator.scenario.run_record import LoadInfo, build_run_record
 from faultlab_operator.scenario.world import (
     Action,
     ApplyLoad,
@@ -51,11 +51,11 @@ from faultlab_operator.scenario.world import (
     FinishLoad,
     HealFault,
     Judge,
-    LoadSeen,
     Observation,
+    ObservedLoad,
+    ObservedSystem,
     OfferAtMost,
     Progress,
-    SystemSeen,
 )
 from faultlab_operator.systems.raft.children import (
     build_initial_membership,
@@ -89,7 +89,7 @@ class SimulatedWorld:
         for machine in self.sim.machines.values():
             machine.clock = MachineClock(self.sim.loop, 1.0, 0, 0)
         self._supervisor = Supervisor(self.sim)
-        self._pod = get_load_pod_name(load_name(scenario))
+        self._pod = get_load_pod_name(get_load_name(scenario))
         self._faults = SimulatedFaults(self.sim, self._pod, self.now)
         self._users: Users | None = None
         self._load_started_at: str | None = None
@@ -118,12 +118,14 @@ class SimulatedWorld:
         return Observation(
             systems={self._system: self._see_system()},
             refusals=(),  # The scenario and all that it creates were already admitted.
-            load=LoadSeen() if self._users is None else LoadSeen(exists=True, status=self._users.status()),
+            load=ObservedLoad()
+            if self._users is None
+            else ObservedLoad(exists=True, status=self._users.status()),
             faults=dict(self._faults.seen),
             history_collected=(self.directory / HISTORY_FILE).exists(),
             verdict=self._verdict,
             judge_error=self._judge_error,
-            lost=self.recorder.trouble,
+            lost=self.recorder.write_error,
         )
 
     async def perform(self, action: Action) -> None:
@@ -135,7 +137,7 @@ class SimulatedWorld:
             case ApplyLoad() if self._users is None:
                 self._start_load()
             case CreateFault(index, name, _, duration):
-                fault = fault_manifest(self.scenario, index, name, self.seed)
+                fault = build_fault_manifest(self.scenario, index, name, self.seed)
                 if duration is not None:
                     fault["spec"]["duration"] = duration
                 self._faults.create(name, fault, self.seed + index)
@@ -156,23 +158,23 @@ class SimulatedWorld:
 
     @property
     def _system(self) -> Key:
-        system = loaded_system(self.scenario)
+        system = get_loaded_system(self.scenario)
         assert system is not None, "only a scenario with a load is simulated"
         return system
 
-    def _see_system(self) -> SystemSeen:
+    def _see_system(self) -> ObservedSystem:
         if not self._deployed:
-            return SystemSeen()
+            return ObservedSystem()
         leaderless = [name for name in self.sim.machines if not self._knows_leader(name)]
         waiting_message = f"{', '.join(leaderless)} have no leader yet" if leaderless else ""
-        return SystemSeen(exists=True, ready=not leaderless, message=waiting_message)
+        return ObservedSystem(exists=True, ready=not leaderless, message=waiting_message)
 
     def _knows_leader(self, name: str) -> bool:
         process = self.sim.machines[name].process
         return process is not None and process.node.core.leader is not None
 
     def _start_load(self) -> None:
-        manifest = load_manifest(self.scenario, self.seed)
+        manifest = build_load_manifest(self.scenario, self.seed)
         # The prefix of keys comes from the LoadTest's uid, which only an API server gives.
         manifest["metadata"]["uid"] = f"{self.seed:08x}"
         cluster = only_cluster(self.scenario)
@@ -191,7 +193,7 @@ class SimulatedWorld:
         self._write_record(progress)
 
     def _judge(self, progress: Progress) -> None:
-        self.recorder.place()
+        self.recorder.rewrite_in_time_order()
         self._write_record(progress)
         try:
             self._verdict = judge_directory(self.directory).verdict
@@ -200,14 +202,14 @@ class SimulatedWorld:
 
     def _write_record(self, progress: Progress) -> None:
         missed = 0 if self._users is None else self._users.status().missed
-        record = run_record(
+        record = build_run_record(
             self.scenario,
             progress,
             [fault.record for fault in self._faults.seen.values()],
-            LoadAccount(self._load_started_at, missed, self._history_complete),
+            LoadInfo(self._load_started_at, missed, self._history_complete),
             world=SIMULATION,
             seed=self.seed,
-            found={},
+            systems={},
             active={},
             versions={
                 "faultlab": __version__,
@@ -249,7 +251,7 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
 
     Raises CliError if the scenario has other systems, or faults, checks or a load that cannot be simulated.
     """
-    systems = systems_of(scenario)
+    systems = get_all_systems(scenario)
     if len(systems) != 1 or systems[0].kind != RaftCluster.kind_name or not scenario.spec.systems:
         system_names = ", ".join(f"{key.kind} {key.name}" for key in systems)
         raise CliError(
@@ -263,9 +265,9 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
     for field in ("nemesis", "flapping", "dryRun"):
         if any(spec.get(field) for spec in specs):
             unsupported_features.add(field)
-    if any(is_leak_check(expectation.entry()) for expectation in scenario.spec.expectations):
+    if any(is_leak_check(expectation.to_entry()) for expectation in scenario.spec.expectations):
         raise CliError("the simulation has no containers for noLeaks to measure: use --world embedded")
-    if errors := plan_errors(scenario.spec, 0):
+    if errors := find_plan_errors(scenario.spec, 0):
         raise CliError("; ".join(errors))
     if unsupported_features:
         features = " or ".join(sorted(unsupported_features))
@@ -276,7 +278,7 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
             "the simulation can shape only a constant rate: set load.arrival.mode: constantRate, or "
             "run it with --world embedded"
         )
-    return RaftCluster.parse(system_manifest(scenario, scenario.spec.systems[0]))
+    return RaftCluster.parse(build_system_manifest(scenario, scenario.spec.systems[0]))
 
 
 def _config(scenario: Scenario) -> RaftConfig:

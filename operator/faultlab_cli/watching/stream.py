@@ -27,7 +27,7 @@ MOST_WAITING: Final = 10_000
 
 Beyond it the operator waits, and later drops some.
 """
-LONGEST_WAIT_S: Final = 10.0
+MAX_WAIT_S: Final = 10.0
 SETTLED_S: Final = 1.0
 """The past changes arrive at once, so after this much silence all of them have arrived."""
 
@@ -131,9 +131,9 @@ def until_now(feed: Feed, back_s: int) -> Iterator[Change]:
     Raises CliError if the stream breaks off.
     """
     now_ms: int | None = None
-    deadline = time.monotonic() + LONGEST_WAIT_S
+    deadline = time.monotonic() + MAX_WAIT_S
     while time.monotonic() < deadline:
-        received = feed.take(SETTLED_S if now_ms is not None else LONGEST_WAIT_S)
+        received = feed.take(SETTLED_S if now_ms is not None else MAX_WAIT_S)
         for event in received:
             if isinstance(event, Connection):
                 raise CliError(event.trouble)

@@ -58,7 +58,7 @@ class ClientPanels:
                 lanes.append(Lane(name=f"{member} is down", spans=(down,), tone="warn"))
         # Only the final read shows which writes are lost, and the judge's figure decides how many.
         if at_ns >= find_last_end_ns(run) and (lost := run.get_figure("writesLost")) is not None:
-            gone = check_durability(run.operations).gone if lost else []
+            gone = check_durability(run.operations).lost if lost else []
             text = format_count(round(lost), "write")
             tone: Tone = "bad" if lost else "good"
             lanes.append(

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from faultlab.contract.load import TransactionSettings
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.judge.checks.isolation import ISOLATION, Group, groups_of
+from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, TransactionGroup, group_transactions
 from faultlab_operator.systems.course import FinishedRun
 
 
@@ -30,13 +30,13 @@ def pick_example(run: FinishedRun, settings: TransactionSettings) -> Transaction
     overlapped.
     """
     for check in run.verdict.checks:
-        if check.check in ISOLATION and check.damage and check.evidence.get("cycle"):
+        if check.check in ISOLATION_CHECKS and check.damage and check.evidence.get("cycle"):
             by_index = {operation.index: operation for operation in run.operations}
             edges = check.evidence["cycle"]
             cycle = [(by_index[edge["before"]], f"{edge['why']} ({edge['kind']})") for edge in edges]
             transactions = sorted((step[0] for step in cycle), key=lambda transaction: transaction.start)
             return TransactionExample(transactions, cycle, check.evidence["anomaly"])
-    for group in groups_of(run.operations):
+    for group in group_transactions(run.operations):
         for near_miss in _find_near_misses(group, settings):
             return TransactionExample(sorted(near_miss, key=lambda transaction: transaction.start), [])
     return None
@@ -56,7 +56,9 @@ def get_appended_entries(transaction: Operation) -> set[str]:
     return {value for f, _, value in transaction.result or () if f == "append"}
 
 
-def _find_near_misses(group: Group, settings: TransactionSettings) -> Iterator[tuple[Operation, ...]]:
+def _find_near_misses(
+    group: TransactionGroup, settings: TransactionSettings
+) -> Iterator[tuple[Operation, ...]]:
     """Yields sets of transactions that overlapped in the way that the pattern's anomaly needs."""
     writers = [transaction for transaction in group if get_appended_entries(transaction)]
     readers = [

@@ -8,7 +8,7 @@ from faultlab.course.run import Message
 from faultlab.course.texts import format_duration
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.judge.lost_writes import stale_reads
+from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.replay.values import format_value
 from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun
 
@@ -33,7 +33,7 @@ class FollowedKey:
             if has_store_history(run)
             else []
         )
-        stale = stale_reads(run.operations)[1] if succeeded else []
+        stale = find_stale_reads(run.operations)[1] if succeeded else []
         self._missed_write_by_read = {read.index: write for read, write in stale}
         writes = [
             operation

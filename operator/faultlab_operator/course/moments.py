@@ -12,8 +12,8 @@ from faultlab.history.operations import CAS_MISMATCH, Operation
 from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.course.pictures import StepBuilder
-from faultlab_operator.judge.causality.account import worst
-from faultlab_operator.judge.causality.order import Order
+from faultlab_operator.judge.causality.account import find_widest_inversion
+from faultlab_operator.judge.causality.order import CausalOrder
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.systems.course import CLIENTS, Cue, FinishedRun, InjectedFault, Teaching
 
@@ -170,7 +170,7 @@ def _narrate_misleading_timestamp(run: FinishedRun) -> Iterator[Cue]:
     """Yields a cue for the event whose wall time is furthest before its cause's, if the run has logical
     clocks.
     """
-    if inversion := worst(Order(run.events).by_wall_clock):
+    if inversion := find_widest_inversion(CausalOrder(run.events).wall_clock_inversions):
         cause, effect = inversion.cause, inversion.effect
         yield Cue(
             # The time of an event from a fast clock is that of its arrival, which can be after its effect.

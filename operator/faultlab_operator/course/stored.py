@@ -21,7 +21,7 @@ from faultlab_operator.course.moments import LEAD_IN_NS, pick_cues
 from faultlab_operator.course.pictures import StepBuilder
 from faultlab_operator.course.schedule import FollowedTransactions
 from faultlab_operator.judge.loaded_run import load_run
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.loads.transactions import Transactions
 from faultlab_operator.replay.playback import RecordedRun
 from faultlab_operator.runs.errors import RecordError
@@ -42,14 +42,14 @@ def read_lesson_run(directory: Path) -> Run:
     except RecordError as error:
         raise CourseError(f"the run cannot be read: {error}") from error
     record, operations = stored.record, loaded.operations
-    system = record.under_load or next(iter(record.members), "")
+    system = record.system_under_load or next(iter(record.members), "")
     kind = SYSTEMS.get(record.kinds_of_systems.get(system, ""))
     if kind is None or not operations:
         raise CourseError("the run has no history of a system's clients, so it cannot show this lesson")
     members = (*record.members[system], *record.passing.get(system, ()))
     faults = sorted(_iter_injected_faults(record), key=lambda fault: fault.start_ns)
     run = FinishedRun(
-        spec=record.settings_of(system),
+        spec=record.get_system_spec(system),
         members=tuple(dict.fromkeys(members)),
         operations=operations,
         events=[event for event in stored.events if event.subject in members and _is_from_member(event)],
@@ -60,7 +60,7 @@ def read_lesson_run(directory: Path) -> Run:
     teaching = load_teaching(kind)
     step_builder = StepBuilder(stored, system, run, teaching)
     facts = _compute_client_facts(run) if record.has_load else {}
-    if loaded.rivals:
+    if loaded.rival_leaders:
         # Which writes are lost is decided only when somebody picks one of the leaders.
         facts.pop("lost_writes", None)
     facts |= teaching.facts(run)
@@ -117,11 +117,11 @@ def _iter_injected_faults(record: RunRecord) -> Iterator[InjectedFault]:
     for fault in record.faults:
         if fault.injected_at and fault.healed_at:
             # A fault that waits for a failpoint acts on a member only after it was injected.
-            start_ns = max(history_ns(record, at) for at in (fault.injected_at, *fault.onsets.values()))
+            start_ns = max(to_history_ns(record, at) for at in (fault.injected_at, *fault.onsets.values()))
             if fault.action == "kill" and not fault.when:
                 # Others notice a kill before the agent has confirmed it.
-                start_ns = history_ns(record, fault.onset or fault.injected_at)
-            yield InjectedFault(fault, start_ns, history_ns(record, fault.healed_at))
+                start_ns = to_history_ns(record, fault.onset or fault.injected_at)
+            yield InjectedFault(fault, start_ns, to_history_ns(record, fault.healed_at))
 
 
 def _compute_client_facts(run: FinishedRun) -> dict[str, Value]:

@@ -24,7 +24,7 @@ from faultlab_operator.http.tokens import Tokens
 from faultlab_operator.runs.diagnostics import PUBLIC_VARIANTS, TOKEN_ONLY_FILES, has_private_files
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.store import RunStore, StoredRun
-from faultlab_operator.scenario.retention import as_of_now
+from faultlab_operator.scenario.retention import get_current_summary
 from faultlab_operator.services import Services
 
 MAX_NAME_LENGTH: Final = 253
@@ -139,14 +139,14 @@ class ArtifactHandlers:
         if not all(is_name(value) for key, value in names.items() if key != "file"):
             return None
         if "uid" in names:
-            return self._store.by_uid(names["uid"])
+            return self._store.find_by_uid(names["uid"])
         namespace, name = names["namespace"], names["name"]
         obj = self._services.cache.get("Scenario", namespace, name)
         return self._store.find(namespace, name, None if obj is None else obj["metadata"].get("uid"))
 
     def _get_current_summary(self, run: StoredRun) -> RunSummary:
         summary = run.summary
-        return as_of_now(run, self._services.cache.get("Scenario", summary.namespace, summary.name))
+        return get_current_summary(run, self._services.cache.get("Scenario", summary.namespace, summary.name))
 
 
 def is_name(text: str) -> bool:

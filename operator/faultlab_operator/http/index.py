@@ -20,9 +20,9 @@ from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.loads.reconciler import build_page_url
 from faultlab_operator.runs.record import REPORT_FILE
 from faultlab_operator.runs.store import RunStore
-from faultlab_operator.scenario.manifests import load_name, systems_of
+from faultlab_operator.scenario.manifests import get_all_systems, get_load_name
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.retention import under_way
+from faultlab_operator.scenario.retention import is_in_progress
 from faultlab_operator.services import Services
 
 MAX_SHOWN: Final = 200
@@ -77,7 +77,7 @@ class IndexPage:
         finished_runs = [
             run.summary
             for run in stored
-            if not under_way(run, cache.get("Scenario", run.summary.namespace, run.summary.name))
+            if not is_in_progress(run, cache.get("Scenario", run.summary.namespace, run.summary.name))
         ]
         finished_runs.reverse()
         now = self._services.clock.now()
@@ -107,9 +107,9 @@ class IndexPage:
                 yield RunningRow(view, heading, leader or "", self._find_locust_url(scenario))
 
     def _find_locust_url(self, scenario: Scenario) -> str:
-        namespace, name = scenario.metadata.namespace, load_name(scenario)
+        namespace, name = scenario.metadata.namespace, get_load_name(scenario)
         loads = [(name, get_load_pod_name(name))]
-        dashboards = find_dashboards(self._services.cache, systems_of(scenario))
+        dashboards = find_dashboards(self._services.cache, get_all_systems(scenario))
         loads += [(dashboard.hub_name, dashboard.pod_name) for dashboard in dashboards]
         for hub_name, pod in loads:
             if self._services.loads.get_status(namespace, hub_name) is not None:

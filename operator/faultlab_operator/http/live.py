@@ -12,10 +12,16 @@ from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.faults.state import is_wanted, parse_fault
 from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.runs.store import RunStore
-from faultlab_operator.scenario.collection.external_histories import seen_by
-from faultlab_operator.scenario.collection.history_merge import as_one
-from faultlab_operator.scenario.manifests import fault_keys, load_name, loads_a_service, systems_of, writers
-from faultlab_operator.scenario.phases import expected_ms
+from faultlab_operator.scenario.collection.external_histories import get_writer_statuses
+from faultlab_operator.scenario.collection.history_merge import merge_statuses
+from faultlab_operator.scenario.manifests import (
+    get_all_systems,
+    get_load_name,
+    list_fault_keys,
+    list_history_writers,
+    loads_a_service,
+)
+from faultlab_operator.scenario.phases import estimate_duration_ms
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 
@@ -53,7 +59,7 @@ class LiveViews:
                 PhaseRecord(phase.name, phase.started_at, phase.ended_at) for phase in status.phases
             ),
             elapsed_ms=self._elapsed_ms(scenario),
-            expected_ms=expected_ms(scenario.spec),
+            expected_ms=estimate_duration_ms(scenario.spec),
             members=self._list_members(scenario),
             cut_edges=self._list_cut_edges(scenario),
             load=self._get_load_status(scenario),
@@ -68,8 +74,10 @@ class LiveViews:
         """Returns the load's status, or without a load the merged status of the pods that write histories."""
         namespace, hub = scenario.metadata.namespace, self._services.loads
         if scenario.spec.load is None:
-            return as_one(seen_by(hub, namespace, writers(scenario, self._services.cache)))
-        return hub.get_status(namespace, load_name(scenario))
+            return merge_statuses(
+                get_writer_statuses(hub, namespace, list_history_writers(scenario, self._services.cache))
+            )
+        return hub.get_status(namespace, get_load_name(scenario))
 
     def _elapsed_ms(self, scenario: Scenario) -> int:
         if scenario.status.started_at is None:
@@ -81,7 +89,7 @@ class LiveViews:
     def _list_members(self, scenario: Scenario) -> tuple[MemberView, ...]:
         hub = self._services.members
         members: list[MemberView] = []
-        for system in systems_of(scenario):
+        for system in get_all_systems(scenario):
             members += [view for _, view in sorted(hub.get_views(system).items())]
         return tuple(members)
 
@@ -89,7 +97,7 @@ class LiveViews:
         """Returns the edges that are currently cut."""
         now = self._services.clock.now()
         cut: list[CutEdge] = []
-        for key in fault_keys(scenario):
+        for key in list_fault_keys(scenario):
             obj = self._services.cache.get(*key)
             fault = None if obj is None else parse_fault(obj)
             if fault is not None and fault.status.injected_at and is_wanted(fault, now):

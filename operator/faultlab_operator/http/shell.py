@@ -12,7 +12,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from faultlab_operator.http.guard import DENY_ALL_POLICY
-from faultlab_operator.report.inline import source_hash
+from faultlab_operator.report.inline import format_source_hash
 
 EXAMPLE: Final = "raft-leader-partition"
 """A scenario to begin with. It ships with the package, so it is available without a checkout."""
@@ -23,10 +23,10 @@ _PACKAGE: Final = "faultlab_operator.http"
 def render_html_page(template: str, **values: object) -> web.Response:
     """Renders a template that extends `base.html` as a whole page, which refreshes itself while visible."""
     # Jinja2 takes 2 MB, which an operator whose pages nobody opens does not need.
-    from faultlab_operator.report.templating import environment
+    from faultlab_operator.report.templating import get_environment
 
     assets = _get_assets()
-    page = environment(_PACKAGE).get_template(template)
+    page = get_environment(_PACKAGE).get_template(template)
     text = page.render(values, example=EXAMPLE, style=assets.style, script=assets.script)
     return web.Response(
         text=text, content_type="text/html", headers={"Content-Security-Policy": assets.policy}
@@ -38,7 +38,7 @@ class _Assets:
         self.style = _read("look.css") + _read("pages.css")
         self.script = _read("refresh.js") + _read("tickets.js")
         self.policy = (
-            f"{DENY_ALL_POLICY}; style-src {source_hash(self.style)}; script-src {source_hash(self.script)}; "
+            f"{DENY_ALL_POLICY}; style-src {format_source_hash(self.style)}; script-src {format_source_hash(self.script)}; "
             "connect-src 'self'; img-src data:"
         )
 

@@ -67,6 +67,6 @@ class Activity:
 
 
 @once_per_run
-def activity(operations: Sequence[Operation]) -> Activity:
+def count_activity(operations: Sequence[Operation]) -> Activity:
     """Counts the operations of a whole run."""
     return Activity(operations)

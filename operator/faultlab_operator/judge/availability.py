@@ -20,7 +20,7 @@ from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 
-MINIMUM_WRITES_PER_S = 200.0
+MIN_WRITES_PER_S = 200.0
 """Below this, the gaps between writes are too coarse for a failover or an unavailability in ms."""
 MIN_BASELINE_WRITES = 20
 """Fewer writes do not show how long the gaps between them can be."""
@@ -49,7 +49,7 @@ class Window:
 
 
 @dataclass(frozen=True)
-class Measure:
+class MeasuredDuration:
     """A duration in milliseconds, or the reason why it could not be measured."""
 
     ms: float | None
@@ -66,7 +66,7 @@ class Measure:
     """A lower bound that accompanies `at_most_ms`: the gap, minus what sparse writes can explain."""
 
 
-def due_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
+def select_due_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
     """Yields the operations that were scheduled to start within the window."""
     return (
         op
@@ -75,29 +75,29 @@ def due_within(operations: Sequence[Operation], window: Window) -> Iterator[Oper
     )
 
 
-def offered_writes_per_s(operations: Sequence[Operation], window: Window) -> float:
+def measure_offered_writes_per_s(operations: Sequence[Operation], window: Window) -> float:
     """Returns the rate of the writes, including compare-and-sets, that were due within the window."""
     if window.end_ns <= window.start_ns:
         return 0.0
-    due = sum(operation.is_write for operation in due_within(operations, window))
+    due = sum(operation.is_write for operation in select_due_within(operations, window))
     return due / window.seconds
 
 
-def offered_enough(operations: Sequence[Operation], steady: Window) -> str | None:
+def explain_sparse_writes(operations: Sequence[Operation], steady: Window) -> str | None:
     """Returns why writes were too sparse to measure durations in milliseconds, or None if they were not.
 
     `steady` is the time before the first fault. During a fault, clients wait and so offer less load.
     """
-    offered = offered_writes_per_s(operations, steady)
-    if offered >= MINIMUM_WRITES_PER_S:
+    offered = measure_offered_writes_per_s(operations, steady)
+    if offered >= MIN_WRITES_PER_S:
         return None
     return (
-        f"{offered:.0f} writes/s were offered before the fault; below {MINIMUM_WRITES_PER_S:.0f} writes/s "
+        f"{offered:.0f} writes/s were offered before the fault; below {MIN_WRITES_PER_S:.0f} writes/s "
         "the gaps between writes are too long for an exact time"
     )
 
 
-def resolution_ms(operations: Sequence[Operation], steady: Window) -> float | None:
+def estimate_resolution_ms(operations: Sequence[Operation], steady: Window) -> float | None:
     """Returns how much sparse writes can lengthen a measured outage; None if there are too few to tell.
 
     Each of its two ends can be off by a gap between writes, and a fault that cuts off half of the clients
@@ -112,7 +112,7 @@ def resolution_ms(operations: Sequence[Operation], steady: Window) -> float | No
     return 4 * max(later - earlier for earlier, later in pairwise(times)) / NS_PER_MS
 
 
-def failover(operations: Sequence[Operation], injected_ns: int) -> Measure:
+def measure_failover(operations: Sequence[Operation], injected_ns: int) -> MeasuredDuration:
     """Measures the time from the old leader's last successful write to a later leader's first.
 
     A write's term identifies the leader that proposed it. The old leader has the highest term among the
@@ -120,18 +120,18 @@ def failover(operations: Sequence[Operation], injected_ns: int) -> Measure:
     """
     writes = compute_totals(operations)
     if writes.by_member and not writes.by_term:
-        return _failover_by_member(writes.by_member, injected_ns)
+        return _measure_failover_by_member(writes.by_member, injected_ns)
     earlier_terms = [term for term, times in writes.by_term.items() if times[0] < injected_ns]
     if not earlier_terms:
-        return Measure(None, "no write with a known term succeeded before the fault")
+        return MeasuredDuration(None, "no write with a known term succeeded before the fault")
     old_term = max(earlier_terms)
     last = writes.by_term[old_term][-1]
     later_writes_ns = [times[0] for term, times in writes.by_term.items() if term > old_term]
     if not later_writes_ns:
-        return Measure(None, f"no write succeeded under a leader later than that of term {old_term}")
+        return MeasuredDuration(None, f"no write succeeded under a leader later than that of term {old_term}")
     first = min(later_writes_ns)
     if first < last:
-        return Measure(
+        return MeasuredDuration(
             None,
             f"writes of the leader of term {old_term} still succeeded {(last - first) / NS_PER_MS:.0f} ms "
             "after the first of a later leader: there was no moment at which one took over",
@@ -141,11 +141,13 @@ def failover(operations: Sequence[Operation], injected_ns: int) -> Measure:
     )
 
 
-def measure_outage(outage: Window, reason: str) -> Measure:
-    return Measure(outage.length_ns / NS_PER_MS, reason, outage=outage)
+def measure_outage(outage: Window, reason: str) -> MeasuredDuration:
+    return MeasuredDuration(outage.length_ns / NS_PER_MS, reason, outage=outage)
 
 
-def _failover_by_member(writes: Mapping[str | None, Sequence[int]], injected_ns: int) -> Measure:
+def _measure_failover_by_member(
+    writes: Mapping[str | None, Sequence[int]], injected_ns: int
+) -> MeasuredDuration:
     """Measures a failover by which member acknowledged the writes. `writes` has their times, by member.
 
     If the old leader continues beside the new one, the failover counts from the last write before the fault.
@@ -160,11 +162,11 @@ def _failover_by_member(writes: Mapping[str | None, Sequence[int]], injected_ns:
             after[member] = times[split]
     if len(before) != 1:
         whom = "nobody" if not before else "several members"
-        return Measure(None, f"{whom} answered writes in the last second before the fault")
+        return MeasuredDuration(None, f"{whom} answered writes in the last second before the fault")
     old, last = before.popitem()
     after.pop(old, None)
     if not after:
-        return Measure(None, f"no member but {old} answered writes after the fault began")
+        return MeasuredDuration(None, f"no member but {old} answered writes after the fault began")
     new, first = min(after.items(), key=lambda member_and_time: member_and_time[1])
     if writes[old][-1] < first:
         reason = f"from the last ok write of {old} to the first of {new}"
@@ -173,18 +175,18 @@ def _failover_by_member(writes: Mapping[str | None, Sequence[int]], injected_ns:
     return measure_outage(Window(last, first), f"{reason}, while {old} went on")
 
 
-def unavailability(operations: Sequence[Operation], fault: Window) -> Measure:
+def measure_unavailability(operations: Sequence[Operation], fault: Window) -> MeasuredDuration:
     """Measures the longest time without a successful write that overlaps the fault.
 
     The whole gap counts, even if it began before the fault or ended after it.
     """
-    silence = longest_write_gap(operations, fault)
+    silence = find_longest_write_gap(operations, fault)
     if silence is None:
-        return Measure(None, "no writes were offered")
+        return MeasuredDuration(None, "no writes were offered")
     return measure_outage(silence, "the longest stretch around the fault without a write that succeeded")
 
 
-def longest_write_gap(operations: Sequence[Operation], within: Window) -> Window | None:
+def find_longest_write_gap(operations: Sequence[Operation], within: Window) -> Window | None:
     """Returns the longest gap between successful writes that overlaps the window, or None without writes.
 
     The gap is not clipped to the window.
@@ -194,30 +196,30 @@ def longest_write_gap(operations: Sequence[Operation], within: Window) -> Window
         return None
     low = max(0, bisect_right(writes.acknowledged, within.start_ns) - 1)
     high = bisect_left(writes.acknowledged, within.end_ns) + 1
-    gaps = _gaps(writes, writes.acknowledged[low:high])
+    gaps = _pair_into_gaps(writes, writes.acknowledged[low:high])
     overlapping = (gap for gap in gaps if gap[1] > within.start_ns and gap[0] < within.end_ns)
     return Window(*max(overlapping, key=lambda gap: gap[1] - gap[0], default=(writes.first_write_ns,) * 2))
 
 
-def write_gaps(operations: Sequence[Operation]) -> Iterator[Window]:
+def iter_write_gaps(operations: Sequence[Operation]) -> Iterator[Window]:
     """Yields the gaps between consecutive successful writes, from the run's first write to its last."""
     writes = compute_totals(operations)
-    return (Window(*gap) for gap in _gaps(writes, writes.acknowledged))
+    return (Window(*gap) for gap in _pair_into_gaps(writes, writes.acknowledged))
 
 
-def _gaps(writes: Totals, times: Sequence[int]) -> Iterable[tuple[int, int]]:
+def _pair_into_gaps(writes: Totals, times: Sequence[int]) -> Iterable[tuple[int, int]]:
     """Returns the (start, end) pairs between these times, extended to the run's first and last write."""
     if writes.first_write_ns is None or writes.last_write_ns is None:
         return ()
     return pairwise(chain([writes.first_write_ns], times, [max([writes.last_write_ns, *times[-1:]])]))
 
 
-def invoked_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
+def select_invoked_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
     """Yields the operations invoked within the window. `operations` must be ordered by invocation."""
     return select_started_between(operations, window.start_ns, window.end_ns)
 
 
-def too_little_load(
+def find_low_load_doubts(
     operations: Sequence[Operation], fault: Window, sides: Sequence[frozenset[str]], name: str, minimum: int
 ) -> list[Reason]:
     """Returns the reasons why the load during the fault proves nothing, or an empty list if it sufficed.
@@ -225,9 +227,11 @@ def too_little_load(
     `sides` are the sets of members that must each have received an operation. `name` is the fault's name, and
     `minimum` the required number of operations.
     """
-    reached = Counter(op.last_member for op in invoked_within(operations, fault))
+    reached = Counter(op.last_member for op in select_invoked_within(operations, fault))
     reasons: list[Reason] = []
     if reached.total() < minimum:
-        reasons.append(doubts.TOO_FEW_OPERATIONS.about(count=reached.total(), fault=name, minimum=minimum))
+        reasons.append(
+            doubts.TOO_FEW_OPERATIONS.make_reason(count=reached.total(), fault=name, minimum=minimum)
+        )
     unreached = [", ".join(sorted(side)) for side in sides if side and side.isdisjoint(reached)]
-    return reasons + [doubts.SIDE_WITHOUT_LOAD.about(fault=name, side=side) for side in unreached]
+    return reasons + [doubts.SIDE_WITHOUT_LOAD.make_reason(fault=name, side=side) for side in unreached]

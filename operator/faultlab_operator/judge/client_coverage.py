@@ -16,13 +16,13 @@ from faultlab.history.table import select_started_between
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
-from faultlab_operator.judge.activity import TICK_NS, activity
-from faultlab_operator.judge.availability import Window, invoked_within
+from faultlab_operator.judge.activity import TICK_NS, count_activity
+from faultlab_operator.judge.availability import Window, select_invoked_within
 from faultlab_operator.judge.doubts import Reason
 
 MIN_IDLE_NS = NS_PER_S
 """The shortest pause that counts. A busy machine may make a load generator wait this long."""
-TURNS_MISSED = 20
+MIN_MISSED_OPERATIONS = 20
 """A pause counts as idle time if this many operations would have begun in it, at the rate before the fault.
 """
 MAX_IDLE_FRACTION = 0.25
@@ -38,12 +38,12 @@ class CoverageWindow:
     sides: tuple[frozenset[str], ...]
 
 
-def uncovered_sides(
+def find_idle_client_doubts(
     operations: Sequence[Operation],
-    parts: Sequence[CoverageWindow],
+    periods: Sequence[CoverageWindow],
     steady: Window,
-    longest_ns: int,
-    held_up: Sequence[Window] = (),
+    max_wait_ns: int,
+    load_stalls: Sequence[Window] = (),
 ) -> list[Reason]:
     """Returns a reason for each period and side whose clients were idle for too long.
 
@@ -55,15 +55,15 @@ def uncovered_sides(
         return []
     all_members = frozenset(member for member in compute_totals(operations).members if member is not None)
     reasons: list[Reason] = []
-    for period in parts:
+    for period in periods:
         partial_sides = [side for side in period.sides if side and side != all_members]
         for side in (all_members, *partial_sides):
-            idle = _idle_time(operations, side, period.window, steady, longest_ns, held_up)
+            idle = _measure_idle_time(operations, side, period.window, steady, max_wait_ns, load_stalls)
             if idle is None:
                 continue
             where = "" if side == all_members else f" on the side of {', '.join(sorted(side))}"
             reasons.append(
-                doubts.CLIENTS_IDLE.about(
+                doubts.CLIENTS_IDLE.make_reason(
                     where=where,
                     idle_s=idle.seconds,
                     length_s=period.window.seconds,
@@ -76,38 +76,39 @@ def uncovered_sides(
     return reasons
 
 
-def _idle_time(
+def _measure_idle_time(
     operations: Sequence[Operation],
     side: frozenset[str],
-    part: Window,
+    period: Window,
     steady: Window,
-    longest_ns: int,
-    held_up: Sequence[Window],
+    max_wait_ns: int,
+    load_stalls: Sequence[Window],
 ) -> Window | None:
     """Returns a window as long as the total idle time, from the first idle gap on; None if that is short."""
-    steady_count = sum(op.member in side for op in invoked_within(operations, steady))
-    if not steady_count or part.end_ns <= part.start_ns:
+    steady_count = sum(op.member in side for op in select_invoked_within(operations, steady))
+    if not steady_count or period.end_ns <= period.start_ns:
         return None
-    min_pause_ns = max(MIN_IDLE_NS, int(TURNS_MISSED * steady.seconds / steady_count * NS_PER_S))
+    min_pause_ns = max(MIN_IDLE_NS, int(MIN_MISSED_OPERATIONS * steady.seconds / steady_count * NS_PER_S))
     # Earlier operations ended too long before the period to affect a pause that reaches into it.
     from_ns = max(
-        part.start_ns - longest_ns - min_pause_ns, next(op.start for op in operations if op.member in side)
+        period.start_ns - max_wait_ns - min_pause_ns, next(op.start for op in operations if op.member in side)
     )
-    too_long_ns = max(MIN_IDLE_NS, MAX_IDLE_FRACTION * (part.end_ns - part.start_ns))
+    too_long_ns = max(MIN_IDLE_NS, MAX_IDLE_FRACTION * (period.end_ns - period.start_ns))
     if (
-        not held_up
-        and _most_idle_ns(operations, side, Window(from_ns, part.end_ns), min_pause_ns) < too_long_ns
+        not load_stalls
+        and _estimate_max_idle_ns(operations, side, Window(from_ns, period.end_ns), min_pause_ns)
+        < too_long_ns
     ):
         return None
     side_operations = (
-        op for op in select_started_between(operations, from_ns, part.end_ns) if op.member in side
+        op for op in select_started_between(operations, from_ns, period.end_ns) if op.member in side
     )
-    pauses = _find_pauses(side_operations, from_ns, part.end_ns, longest_ns)
-    stalls = sorted((stall.start_ns, stall.end_ns) for stall in held_up)
+    pauses = _find_pauses(side_operations, from_ns, period.end_ns, max_wait_ns)
+    stalls = sorted((stall.start_ns, stall.end_ns) for stall in load_stalls)
     idle_windows = [
-        Window(max(start_ns, part.start_ns), min(end_ns, part.end_ns))
-        for start_ns, end_ns in _merged(heapq.merge(pauses, stalls))
-        if end_ns - start_ns >= min_pause_ns and end_ns > part.start_ns and start_ns < part.end_ns
+        Window(max(start_ns, period.start_ns), min(end_ns, period.end_ns))
+        for start_ns, end_ns in _merge_overlapping(heapq.merge(pauses, stalls))
+        if end_ns - start_ns >= min_pause_ns and end_ns > period.start_ns and start_ns < period.end_ns
     ]
     total_ns = sum(pause.end_ns - pause.start_ns for pause in idle_windows)
     if total_ns < too_long_ns:
@@ -115,24 +116,24 @@ def _idle_time(
     return Window(idle_windows[0].start_ns, idle_windows[0].start_ns + total_ns)
 
 
-def _most_idle_ns(
-    operations: Sequence[Operation], side: frozenset[str], within: Window, least_ns: int
+def _estimate_max_idle_ns(
+    operations: Sequence[Operation], side: frozenset[str], within: Window, min_pause_ns: int
 ) -> int:
     """Returns an upper bound on the total of the pauses of at least `min_pause_ns`, without reading
     operations.
     """
     busy_ticks: set[int] = set()
     first, last = within.start_ns // TICK_NS, within.end_ns // TICK_NS
-    for member, ticks in activity(operations).invoked.items():
+    for member, ticks in count_activity(operations).invoked.items():
         if member in side:
             busy_ticks |= ticks.intersection(range(first + 1, last))
     busy = sorted(busy_ticks)
     gaps_ns = ((later + 1 - earlier) * TICK_NS for earlier, later in pairwise([first, *busy, last]))
-    return sum(gap_ns for gap_ns in gaps_ns if gap_ns >= least_ns)
+    return sum(gap_ns for gap_ns in gaps_ns if gap_ns >= min_pause_ns)
 
 
 def _find_pauses(
-    operations: Iterable[Operation], from_ns: int, until_ns: int, longest_ns: int
+    operations: Iterable[Operation], from_ns: int, until_ns: int, max_wait_ns: int
 ) -> Iterator[tuple[int, int]]:
     """Yields the (start, end) of each interval in which none of the operations was open."""
     busy_until_ns = from_ns
@@ -140,18 +141,18 @@ def _find_pauses(
         if op.start > busy_until_ns:
             yield busy_until_ns, op.start
         ended_ns = op.completed
-        if ended_ns is None or ended_ns > op.start + longest_ns:
-            ended_ns = op.start + longest_ns
+        if ended_ns is None or ended_ns > op.start + max_wait_ns:
+            ended_ns = op.start + max_wait_ns
         if ended_ns > busy_until_ns:
             busy_until_ns = ended_ns
     if busy_until_ns < until_ns:
         yield busy_until_ns, until_ns
 
 
-def _merged(stretches: Iterable[tuple[int, int]]) -> Iterator[tuple[int, int]]:
+def _merge_overlapping(intervals: Iterable[tuple[int, int]]) -> Iterator[tuple[int, int]]:
     """Merges overlapping (start, end) intervals, which must be ordered by start."""
     current = None
-    for interval in stretches:
+    for interval in intervals:
         if current is None:
             current = interval
         elif interval[0] <= current[1]:

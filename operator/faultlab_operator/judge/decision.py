@@ -13,22 +13,22 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from faultlab.contract.run import CheckRecord, Verdict
-from faultlab_operator.judge.checks.general import Findings
+from faultlab_operator.judge.checks.general import CheckContext
 from faultlab_operator.judge.doubts import ABORTED, IDLE_LINKS, IDLE_TARGET, ONLY_AT_START, Reason
 from faultlab_operator.judge.expectations import check_expectations, is_proof
-from faultlab_operator.judge.http_faults import relay_doubts
+from faultlab_operator.judge.http_faults import find_relay_doubts
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.own_client.assertions import check_client_assertions
-from faultlab_operator.judge.power_failures import unfollowed_writes
-from faultlab_operator.judge.replaced_pods import unrecovered
-from faultlab_operator.judge.starvation import busy_machine_doubts
+from faultlab_operator.judge.power_failures import find_unfollowed_write_doubts
+from faultlab_operator.judge.replaced_pods import find_unrecovered_faults
+from faultlab_operator.judge.starvation import find_busy_machine_doubts
 from faultlab_operator.judge.steady.audits import check_audits
-from faultlab_operator.judge.steady.catalog import AUDIT, OF_SERVICES, RECOVERED, check_of
-from faultlab_operator.judge.steady.unready import unready_doubts
+from faultlab_operator.judge.steady.catalog import AUDIT, RECOVERED, SERVICE_CHECK_NAMES, resolve_check_name
+from faultlab_operator.judge.steady.unready import find_unready_doubts
 from faultlab_operator.judge.subjects.contract import Subject
-from faultlab_operator.judge.traffic import idle_target_doubts
-from faultlab_operator.judge.validity import invalidity_reasons
+from faultlab_operator.judge.traffic import find_idle_target_doubts
+from faultlab_operator.judge.validity import find_invalidity_reasons
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.contract import ReportSection
@@ -47,7 +47,7 @@ class Decision:
     """The report sections on the order of members' events that were computed for an expectation."""
 
     @property
-    def counts(self) -> bool:
+    def is_valid(self) -> bool:
         """Whether the run was carried out well enough for any expectation to decide it."""
         return not any(reason.doubt.invalidates for reason in self.doubts)
 
@@ -59,46 +59,46 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     """
     record = measured.record
     doubts = (
-        *invalidity_reasons(measured, subject),
-        *relay_doubts(record, subject.steady_state.timeline),
-        *idle_target_doubts(record, subject.steady_state),
-        *subject.doubts(),
-        *unready_doubts(record, subject.unready),
+        *find_invalidity_reasons(measured, subject),
+        *find_relay_doubts(record, subject.steady_state.timeline),
+        *find_idle_target_doubts(record, subject.steady_state),
+        *subject.find_doubts(),
+        *find_unready_doubts(record, subject.unready),
     )
     audits = check_audits(measured, subject.steady_state, doubts) + check_client_assertions(measured.run)
-    findings = Findings(measured, subject.times, subject.steady_state, checker, deadline, audits)
-    checks = check_expectations(_expectations(record), findings)
+    findings = CheckContext(measured, subject.durations, subject.steady_state, checker, deadline, audits)
+    checks = check_expectations(_collect_expectations(record), findings)
     if not any(check.check == AUDIT.name for check in checks):
         checks += audits
-    doubts += (*unfollowed_writes(record, checks), *busy_machine_doubts(checks))
+    doubts += (*find_unfollowed_write_doubts(record, checks), *find_busy_machine_doubts(checks))
     return Decision(
-        verdict=_verdict(record, checks, doubts),
+        verdict=_choose_verdict(record, checks, doubts),
         checks=tuple(checks),
         doubts=doubts,
-        checked_figures=findings.figures.account(),
-        checked_orders=tuple(findings.orders.accounts),
+        checked_figures=findings.figures.build_section(),
+        checked_orders=tuple(findings.orders.sections),
     )
 
 
-def _expectations(record: RunRecord) -> list[ExpectEntry]:
+def _collect_expectations(record: RunRecord) -> list[ExpectEntry]:
     """Returns the scenario's expectations, plus `recovered` if a removed pod got no Ready successor.
 
     Every scenario implicitly expects such successors.
     """
     expect = list(record.scenario_spec.expect)
-    if unrecovered(record) and RECOVERED not in map(check_of, expect):
+    if find_unrecovered_faults(record) and RECOVERED not in map(resolve_check_name, expect):
         expect.append(ExpectEntry(check=RECOVERED))
     return expect
 
 
-def _verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[Reason]) -> Verdict:
+def _choose_verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[Reason]) -> Verdict:
     invalidity = [reason.doubt for reason in doubts if reason.doubt.invalidates]
     failed = [check for check in checks if check.result == "fail"]
     if any(_is_proof_in_any_run(record, check) for check in failed):
         return "Fail"
-    if record.aborted:
+    if record.abort_reason:
         # Other expectations may have been unmet only because the run was cut short.
-        broke_a_bound = any(check.check in OF_SERVICES and not check.anomaly for check in failed)
+        broke_a_bound = any(check.check in SERVICE_CHECK_NAMES and not check.anomaly for check in failed)
         was_only_aborted = all(doubt is ABORTED for doubt in invalidity)
         return "Fail" if broke_a_bound and was_only_aborted else "Inconclusive"
     if invalidity:
@@ -119,5 +119,7 @@ def _is_proof_in_any_run(record: RunRecord, failed: CheckRecord) -> bool:
     A safety violation does. So does a pod without a successor, because that needs no history, which may have
     been cut short.
     """
-    lacks_successor = failed.check == RECOVERED and not failed.anomaly and bool(unrecovered(record))
+    lacks_successor = (
+        failed.check == RECOVERED and not failed.anomaly and bool(find_unrecovered_faults(record))
+    )
     return lacks_successor or is_proof(failed)

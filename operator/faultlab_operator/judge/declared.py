@@ -17,19 +17,19 @@ def _collect_system_measures() -> dict[str, Check[Measure]]:
     return measures
 
 
-NUMBERS: Final[Mapping[str, Check[Measure]]] = _collect_system_measures()
+SYSTEM_MEASURES: Final[Mapping[str, Check[Measure]]] = _collect_system_measures()
 """The measures of all system kinds, by name."""
 ANOMALIES: Final[Mapping[str, str]] = {check.anomaly: name for name, check in CHECKS.items() if check.anomaly}
 """Maps each anomaly of `CHECKS` to the check that finds it."""
 EXPECTED_ANOMALY: Final = "An anomaly that this scenario expects to find."
 
 
-def declaration(check_name: str) -> Check[Any]:
+def get_declaration(check_name: str) -> Check[Any]:
     """Returns the declaration of the check that a `CheckRecord.check` names.
 
     A stored verdict may name a check that this installation lacks. Such a check gets a generic declaration.
     """
-    check = CHECKS.get(check_name) or INVARIANTS.get(check_name) or NUMBERS.get(check_name)
+    check = CHECKS.get(check_name) or INVARIANTS.get(check_name) or SYSTEM_MEASURES.get(check_name)
     if check is not None:
         return check
     name = check_name or "a check"
@@ -37,12 +37,12 @@ def declaration(check_name: str) -> Check[Any]:
     return Check(name=name, question=f"Did {name} hold?", held=held, violated=violated, by=None)
 
 
-def check_of_anomaly(anomaly: str) -> str:
+def find_check_for_anomaly(anomaly: str) -> str:
     """Returns the name of the check whose violation is this anomaly, or else the anomaly's name."""
     checks = (*CHECKS.values(), *INVARIANTS.values())
     return next((check.name for check in checks if check.anomaly == anomaly), anomaly)
 
 
-def meaning_of(record: CheckRecord) -> str:
+def explain_check(record: CheckRecord) -> str:
     """Returns the sentence to show beside a record's name: usually the question of its check."""
-    return EXPECTED_ANOMALY if record.anomaly else declaration(record.check or record.name).question
+    return EXPECTED_ANOMALY if record.anomaly else get_declaration(record.check or record.name).question

@@ -8,20 +8,20 @@ from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.judge.decision import Decision
 from faultlab_operator.judge.doubts import NO_REQUEST_AFFECTED
-from faultlab_operator.judge.lesson.compose import compose, without_onsets
-from faultlab_operator.judge.lesson.figures import ranked
-from faultlab_operator.judge.lesson.happened import failures, occurred
+from faultlab_operator.judge.lesson.compose import compose_summary, strip_onsets
+from faultlab_operator.judge.lesson.figures import rank_figures
+from faultlab_operator.judge.lesson.happened import is_shown_anomaly, select_failures
 from faultlab_operator.judge.measurements import Measurements
-from faultlab_operator.judge.power_failures import power_failure_tables
-from faultlab_operator.judge.prevention import prevention_notes
-from faultlab_operator.judge.reachability import leader_title
-from faultlab_operator.judge.replaced_pods import replacement_tables
-from faultlab_operator.judge.steady.account import cpu_by_period, cpu_tables
+from faultlab_operator.judge.power_failures import build_power_failure_tables
+from faultlab_operator.judge.prevention import build_prevention_notes
+from faultlab_operator.judge.reachability import get_leader_title
+from faultlab_operator.judge.replaced_pods import build_replacement_tables
+from faultlab_operator.judge.steady.account import build_cpu_tables, summarize_cpu_by_period
 from faultlab_operator.judge.steady.audits import describe_wait
 from faultlab_operator.judge.steady.catalog import AMPLIFICATION, AUDIT
-from faultlab_operator.judge.steady.unready import unready_notes
+from faultlab_operator.judge.steady.unready import build_unready_notes
 from faultlab_operator.judge.subjects.contract import Subject
-from faultlab_operator.judge.traffic import traffic_notes
+from faultlab_operator.judge.traffic import build_traffic_notes
 from faultlab_operator.judge.validity import failed_to_start
 from faultlab_operator.runs.record import RunRecord
 
@@ -29,30 +29,39 @@ from faultlab_operator.runs.record import RunRecord
 def describe(measured: Measurements, subject: Subject, decision: Decision) -> VerdictDocument:
     """Returns the contents of verdict.json."""
     run, record, checks = measured.run, measured.record, decision.checks
-    sections = [decision.checked_figures, *measured.accounts.values(), *decision.checked_orders]
+    sections = [decision.checked_figures, *measured.report_sections.values(), *decision.checked_orders]
     description = subject.describe(sections)
 
     # A run that does not count cannot show that a setting prevented anything.
-    prevented = prevention_notes(checks) if decision.counts else ()
-    notes = (*unready_notes(record, subject.unready), *traffic_notes(record), *prevented, *description.notes)
+    prevented = build_prevention_notes(checks) if decision.is_valid else ()
+    notes = (
+        *build_unready_notes(record, subject.unready),
+        *build_traffic_notes(record),
+        *prevented,
+        *description.notes,
+    )
 
     own_figures = list(chain.from_iterable(section.figures for section in sections))
-    summary = compose(
-        run, decision.verdict, checks, description.story, ranked(checks, own_figures, description.figures)
+    summary = compose_summary(
+        run,
+        decision.verdict,
+        checks,
+        description.story,
+        rank_figures(checks, own_figures, description.figures),
     )
     headline = description.story.headline
-    if any(check.check == AUDIT.name for check in failures(checks)):
+    if any(check.check == AUDIT.name for check in select_failures(checks)):
         headline = tuple(filter(None, (summary.happened, summary.cause)))
-    elif any(occurred(check) for check in checks) or run.kept.skipped or not headline:
+    elif any(is_shown_anomaly(check) for check in checks) or run.durability.skipped or not headline:
         headline = tuple(filter(None, (summary.cause, summary.happened)))
 
     own_tables = list(chain.from_iterable(section.tables for section in sections))
-    own_tables += power_failure_tables(record)
-    elections, times = measured.elections, subject.times
-    cpu = cpu_by_period(subject.steady_state)
+    own_tables += build_power_failure_tables(record)
+    elections, times = measured.elections, subject.durations
+    cpu = summarize_cpu_by_period(subject.steady_state)
     return VerdictDocument(
         verdict=decision.verdict,
-        reasons=_reasons(record, decision),
+        reasons=_list_reasons(record, decision),
         doubts=tuple(dict.fromkeys(reason.doubt.name for reason in decision.doubts)),
         scenario=record.scenario,
         namespace=record.namespace,
@@ -67,7 +76,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
             parse_wall_ns(record.started_at)
         ),  # An existing system has had earlier ones.
         faults=record.faults,
-        checks=tuple(map(without_onsets, checks)),
+        checks=tuple(map(strip_onsets, checks)),
         started_at=record.started_at,
         ended_at=format_time(datetime.now(UTC)),
         versions=record.versions,
@@ -76,23 +85,23 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         settings=record.spec,
         story=(*notes, *description.story.sentences, *describe_wait(measured, subject.steady_state, checks)),
         headline=headline,
-        leader_title=leader_title(record, record.under_load),
+        leader_title=get_leader_title(record, record.system_under_load),
         parts=tuple(chain.from_iterable(section.parts for section in sections)),
         notes=notes,
         lost_writes=measured.durability.lost.total,
         not_stated={name: time.reason for name, time in times.items() if time.ms is None},
         served=description.served,
         heat_maps=tuple(chain.from_iterable(section.heat_maps for section in sections)),
-        tables=(*replacement_tables(record), *description.tables, *own_tables, *cpu_tables(cpu)),
+        tables=(*build_replacement_tables(record), *description.tables, *own_tables, *build_cpu_tables(cpu)),
         service=description.service,
-        aborted=record.aborted,
+        aborted=record.abort_reason,
         cpu=cpu,
         traffic=record.traffic,
         lesson=summary,
     )
 
 
-def _reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
+def _list_reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
     """Returns why the run is not a Pass, the deciding reasons first."""
     invalidity = list(dict.fromkeys(reason.text for reason in decision.doubts if reason.doubt.invalidates))
     doubts = [reason.text for reason in decision.doubts if not reason.doubt.invalidates]
@@ -103,13 +112,13 @@ def _reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
     if any(reason.doubt is NO_REQUEST_AFFECTED for reason in decision.doubts):
         # That doubt has the cause of too few calls, and the check's own advice would mislead.
         checks = [check for check in checks if (check.check, check.result) != (AMPLIFICATION.name, "unknown")]
-    violated = [f"{check.name}: {check.message}" for check in failures(checks)]
+    violated = [f"{check.name}: {check.message}" for check in select_failures(checks)]
     # A check that a busy machine left undecided is among the doubts already.
     undecided = [check for check in checks if check.result == "unknown" and not check.busy_machine]
     unknown = [f"{check.name} is unknown: {check.message}" for check in undecided]
-    if record.aborted:
-        others = [reason for reason in invalidity if reason != record.aborted]
-        return (record.aborted, *violated, *others, *doubts, *unknown)
+    if record.abort_reason:
+        others = [reason for reason in invalidity if reason != record.abort_reason]
+        return (record.abort_reason, *violated, *others, *doubts, *unknown)
     if decision.verdict == "Fail":
         return (*violated, *invalidity, *doubts, *unknown)
     return (*invalidity, *doubts, *unknown, *violated)

@@ -16,7 +16,7 @@ class Doubt:
     """The name in the field `doubts` of verdict.json."""
     condition: str
     """When a run has this doubt."""
-    words: str
+    template: str
     """A clause for the verdict, with a `{placeholder}` for each fact, and perhaps one for the `{remedy}`."""
     remedy: str
     """What the user can change."""
@@ -26,9 +26,9 @@ class Doubt:
     Any other doubt rules out a Pass, but an unmet expectation is still a Fail.
     """
 
-    def about(self, **facts: object) -> "Reason":
+    def make_reason(self, **facts: object) -> "Reason":
         """Returns this doubt as found in one run. `facts` fill the placeholders of the template."""
-        return Reason(self, self.words.format(remedy=self.remedy, **facts))
+        return Reason(self, self.template.format(remedy=self.remedy, **facts))
 
 
 class Reason(NamedTuple):
@@ -43,14 +43,14 @@ class Reason(NamedTuple):
 INTERRUPTED: Final = Doubt(
     name="interrupted",
     condition="The operator could not carry out the run as planned, or the run's files were cut short.",
-    words="{message}",
+    template="{message}",
     remedy="remove the cause that the verdict names, and run it again",
     invalidates=True,
 )
 NOT_STARTED: Final = Doubt(
     name="notStarted",
     condition="The run ended before its timeline began.",
-    words="no fault was injected. To try again, {remedy}{more_time}, "
+    template="no fault was injected. To try again, {remedy}{more_time}, "
     "or run `kubectl delete scenario {scenario} -n {namespace}` and apply it again",
     remedy="correct what kept the system or the load from starting, and repeat `faultlab run`",
     invalidates=True,
@@ -60,21 +60,21 @@ LONGER_TIMEOUT: Final = " (`--set timeout=10m` allows more time)"
 ABORTED: Final = Doubt(
     name="aborted",
     condition="`abortWhen` ended the run. If that is the only doubt, a bound that was broken is a Fail.",
-    words="{message}",
+    template="{message}",
     remedy="use a milder fault, or allow more in `abortWhen`",
     invalidates=True,
 )
 NO_OPERATIONS: Final = Doubt(
     name="noOperations",
     condition="The history is empty.",
-    words="no operation was recorded",
+    template="no operation was recorded",
     remedy="read the log of the load's pod",
     invalidates=True,
 )
 HISTORY_INCOMPLETE: Final = Doubt(
     name="historyIncomplete",
     condition="The history lacks its end.",
-    words="the history is not complete: the load did not finish, or it could not be fetched",
+    template="the history is not complete: the load did not finish, or it could not be fetched",
     remedy="read the log of the load's pod, and run it again",
     invalidates=True,
 )
@@ -84,21 +84,21 @@ HISTORY_INCOMPLETE: Final = Doubt(
 FAULTS_NOT_STARTED: Final = Doubt(
     name="faultsNotStarted",
     condition="A fault of the timeline never began.",
-    words="{count} of the timeline's faults never started",
+    template="{count} of the timeline's faults never started",
     remedy="allow more time with `timeout`",
     invalidates=True,
 )
 NEMESIS_IDLE: Final = Doubt(
     name="nemesisIdle",
     condition="The nemesis drew no fault that it could inject.",
-    words="the nemesis started no fault",
+    template="the nemesis started no fault",
     remedy="give the nemesis more time, or other kinds of fault",
     invalidates=True,
 )
 NOT_INJECTED: Final = Doubt(
     name="notInjected",
     condition="A fault was refused, or could not be injected.",
-    words="{fault} was never injected{because}",
+    template="{fault} was never injected{because}",
     remedy="correct what the verdict names; `faultlab doctor` says what this machine can do, and with "
     "`--context` what a cluster's nodes can",
     invalidates=True,
@@ -106,35 +106,35 @@ NOT_INJECTED: Final = Doubt(
 NO_EFFECT: Final = Doubt(
     name="noEffect",
     condition="No probe measured the effect of a fault.",
-    words="{fault} was injected, and probes did not see it take effect{because}",
+    template="{fault} was injected, and probes did not see it take effect{because}",
     remedy="let the fault last longer",
     invalidates=True,
 )
 HEAL_UNVERIFIED: Final = Doubt(
     name="healUnverified",
     condition="No probe measured that a fault was gone.",
-    words="the heal of {fault} was not verified{because}",
+    template="the heal of {fault} was not verified{because}",
     remedy="check that the fault's pods came back",
     invalidates=True,
 )
 NO_PACKET_MATCHED: Final = Doubt(
     name="noPacketMatched",
     condition="A network fault of the timeline matched none of the system's packets.",
-    words="no packet of the system matched {fault}, so it tested nothing: {advice}",
+    template="no packet of the system matched {fault}, so it tested nothing: {advice}",
     remedy="choose links, ports or names that the load's requests use",
     invalidates=True,
 )
 NO_REQUEST_AFFECTED: Final = Doubt(
     name="noRequestAffected",
     condition="An HTTP fault affected no request: none arrived, none matched, or the port uses TLS.",
-    words="{fault} affected no request, so it tested nothing: {why}",
+    template="{fault} affected no request, so it tested nothing: {why}",
     remedy="choose a port without TLS, and requests that the load causes",
     invalidates=True,
 )
 RELAY_LOST: Final = Doubt(
     name="relayLost",
     condition="The relay of an HTTP fault, or its node's agent, ended during the run.",
-    words="the HTTP relay in {pods} ended during the run: its connections broke, and new ones went straight "
+    template="the HTTP relay in {pods} ended during the run: its connections broke, and new ones went straight "
     "to the server; {remedy}",
     remedy="read the log of the node's agent, and run it again",
     invalidates=True,
@@ -143,7 +143,7 @@ RELAY_BROKE_CALLS: Final = Doubt(
     name="relayBrokeCalls",
     condition="While the load ran, an HTTP fault ended an older connection that was in use, or its relay "
     "reached a limit.",
-    words="the lab itself reset {connections} in use, because a relay came after them or was at its limit; "
+    template="the lab itself reset {connections} in use, because a relay came after them or was at its limit; "
     "{remedy}",
     remedy="replace no target while the load runs, and use fewer connections",
     invalidates=True,
@@ -151,21 +151,21 @@ RELAY_BROKE_CALLS: Final = Doubt(
 RELAY_SATURATED: Final = Doubt(
     name="relaySaturated",
     condition="The relay of an HTTP fault used nearly a whole core.",
-    words="a relay of {fault} used {percent}% of a core, so the lab may have slowed the requests: {remedy}",
+    template="a relay of {fault} used {percent}% of a core, so the lab may have slowed the requests: {remedy}",
     remedy="use a lower rate, or more replicas",
     invalidates=True,
 )
 RELAY_BYPASSED: Final = Doubt(
     name="relayBypassed",
     condition="During an HTTP fault, requests reached its pods on connections older than the relay.",
-    words="{size} of requests escaped {fault} on older connections: {remedy}",
+    template="{size} of requests escaped {fault} on older connections: {remedy}",
     remedy="leave `openConnections: keep` out, and replace no target during the fault",
     invalidates=False,
 )
 WRONG_CONTAINER: Final = Doubt(
     name="wrongContainer",
     condition="A pod went on answering while the container that the lab chose was paused or dead.",
-    words="{fault} missed: {pod} went on answering while its container {container} was {done} "
+    template="{fault} missed: {pod} went on answering while its container {container} was {done} "
     "(it also has {others}): {remedy}",
     remedy="write `container` in the fault to name the one to hit",
     invalidates=True,
@@ -173,7 +173,7 @@ WRONG_CONTAINER: Final = Doubt(
 IDLE_TARGET: Final = Doubt(
     name="idleTarget",
     condition="None of a fault's pods had any work, before or during the fault.",
-    words="{fault} met no work: {pods} carried {carried}, before or during it. The traffic went to {went}. "
+    template="{fault} met no work: {pods} carried {carried}, before or during it. The traffic went to {went}. "
     "{change}; if the target is idle on purpose, {remedy}",
     remedy="write `idleTarget: true` beside the fault's `at`",
     invalidates=False,
@@ -181,7 +181,7 @@ IDLE_TARGET: Final = Doubt(
 IDLE_LINKS: Final = Doubt(
     name="idleLinks",
     condition="None of the links that a fault cut or degraded carried any work, before or during the fault.",
-    words="{fault} met no work: its links carried none, before or during it. The traffic went to {went}. "
+    template="{fault} met no work: its links carried none, before or during it. The traffic went to {went}. "
     "Choose links that the load's requests use; if these are idle on purpose, {remedy}",
     remedy="write `idleTarget: true` beside the fault's `at`",
     invalidates=False,
@@ -189,7 +189,7 @@ IDLE_LINKS: Final = Doubt(
 ONLY_AT_START: Final = Doubt(
     name="onlyAtStart",
     condition="A fault's pods or links had a burst of work when the load's users started, and none since.",
-    words="{fault} met no work: what it hit was only used while the load's users started, as for a login in "
+    template="{fault} met no work: what it hit was only used while the load's users started, as for a login in "
     "`on_start`, and never again. Let some users repeat that in a task; if the target is idle on purpose, "
     "{remedy}",
     remedy="write `idleTarget: true` beside the fault's `at`",
@@ -199,7 +199,7 @@ SESSION_AFFINITY: Final = Doubt(
     name="sessionAffinity",
     condition="A fault hit only some of the pods behind a Service with `sessionAffinity`, and their traffic "
     "was not measured.",
-    words="{fault} may have missed the load: the Service has sessionAffinity, so all requests go to the "
+    template="{fault} may have missed the load: the Service has sessionAffinity, so all requests go to the "
     "same pod. {remedy}",
     remedy="Aim the fault at all of its pods, or turn the affinity off for the test",
     invalidates=False,
@@ -210,21 +210,21 @@ SESSION_AFFINITY: Final = Doubt(
 LOAD_CHANGED: Final = Doubt(
     name="loadChanged",
     condition="Somebody changed, stopped or reset the load from outside the scenario.",
-    words="{message}",
+    template="{message}",
     remedy="leave the load alone during a run, or plan the change in `changes`",
     invalidates=True,
 )
 LOAD_ENDED_FIRST: Final = Doubt(
     name="loadEndedFirst",
     condition="The load ended before the first fault.",
-    words="nothing was broken before {end}",
+    template="nothing was broken before {end}",
     remedy="let the load last longer, or begin the fault earlier",
     invalidates=True,
 )
 LOAD_STOOD_STILL: Final = Doubt(
     name="loadStoodStill",
     condition="The load's own process did not run for a second or more, on a service or in an aborted run.",
-    words="the load itself stood still for {length} at {time}, so its timings cannot be trusted: {remedy}",
+    template="the load itself stood still for {length} at {time}, so its timings cannot be trusted: {remedy}",
     remedy="close what else runs on this machine, or use fewer users",
     invalidates=True,
 )
@@ -232,7 +232,7 @@ LOAD_BLOCKED: Final = Doubt(
     name="loadBlocked",
     condition="A line of the Locust file, or of its modules, kept gevent from running the other users: for a "
     "second at once, or for a second within three.",
-    words="{place} blocked the load {how_long}, so its timings cannot be trusted. Locust runs all users in "
+    template="{place} blocked the load {how_long}, so its timings cannot be trusted. Locust runs all users in "
     "one thread, and {advice}",
     remedy="make that line's client work with gevent, or call it in a thread pool",
     invalidates=True,
@@ -240,21 +240,21 @@ LOAD_BLOCKED: Final = Doubt(
 NO_WARM_UP: Final = Doubt(
     name="noWarmUp",
     condition="The warm-up never ended.",
-    words="the load never warmed up",
+    template="the load never warmed up",
     remedy="read the log of the load's pod",
     invalidates=True,
 )
 SLOW_WARM_UP: Final = Doubt(
     name="slowWarmUp",
     condition="The load stayed below `warmUp.minimumOperationsPerSecond`.",
-    words="only {rate:.0f} operations/s succeeded while warming up; at least {minimum:.0f} are needed",
+    template="only {rate:.0f} operations/s succeeded while warming up; at least {minimum:.0f} are needed",
     remedy="close other programs, use more load, or lower `warmUp.minimumOperationsPerSecond`",
     invalidates=True,
 )
 MACHINE_TOO_SLOW: Final = Doubt(
     name="machineTooSlow",
     condition="At a constant rate, a store's answers were late even before any fault.",
-    words="this machine was too slow to prove anything: before any fault half of the answers took longer "
+    template="this machine was too slow to prove anything: before any fault half of the answers took longer "
     "than {late_ms:.0f} ms; {remedy}",
     remedy="use a lower arrival.operationsPerSecond, or close what else runs on it",
     invalidates=True,
@@ -263,14 +263,14 @@ MACHINE_BUSY: Final = Doubt(
     name="machineBusy",
     condition="A bound on a time or a throughput cannot be decided, because other programs kept the machine "
     "busy enough to explain what was measured.",
-    words="{check} is unknown: {message}",
+    template="{check} is unknown: {message}",
     remedy="close other programs and run it again, or add `--world simulation` if the scenario supports it",
     invalidates=False,
 )
 TOO_FEW_OPERATIONS: Final = Doubt(
     name="tooFewOperations",
     condition="A store got fewer operations during a fault than `minimumOperationsPerFault`, usually 500.",
-    words="only {count} operations were invoked during {fault}; "
+    template="only {count} operations were invoked during {fault}; "
     "at least {minimum} are needed to say anything",
     remedy="use more load, allow a longer fault with `extendUpTo` beside its `at`, or lower "
     "`minimumOperationsPerFault`",
@@ -279,7 +279,7 @@ TOO_FEW_OPERATIONS: Final = Doubt(
 SIDE_WITHOUT_LOAD: Final = Doubt(
     name="sideWithoutLoad",
     condition="No operation went to one side of a store's partition.",
-    words="no operation was invoked during {fault} on the side of {side}",
+    template="no operation was invoked during {fault} on the side of {side}",
     remedy="use at least as many users as the store has members",
     invalidates=True,
 )
@@ -287,7 +287,7 @@ CLIENTS_IDLE: Final = Doubt(
     name="clientsIdle",
     condition="A store's clients, or those on one side of a partition, were idle for a quarter of a fault, "
     "the heal or the settling.",
-    words="no client was active{where} for {idle_s:.1f} of the {length_s:.1f} s of {part}, "
+    template="no client was active{where} for {idle_s:.1f} of the {length_s:.1f} s of {part}, "
     "from {start_s:.1f} s on",
     remedy="use more users, or close what else runs on this machine",
     invalidates=True,
@@ -295,7 +295,7 @@ CLIENTS_IDLE: Final = Doubt(
 MISSING_FILES: Final = Doubt(
     name="missingFiles",
     condition="The Locust file or the client asked for a file of its project that was not sent.",
-    words="the load ran without files that it asked for: {miss}",
+    template="the load ran without files that it asked for: {miss}",
     remedy="add the `--include` that the verdict names",
     invalidates=True,
 )
@@ -303,28 +303,28 @@ LOAD_BROKEN: Final = Doubt(
     name="loadBroken",
     condition="Before the first fault, a user died, or the Locust file raised an exception that no answer "
     "of the service led to.",
-    words="the load was already broken before any fault: {exception}",
+    template="the load was already broken before any fault: {exception}",
     remedy="repair the line that the verdict names",
     invalidates=True,
 )
 TASKS_NOT_RUN: Final = Doubt(
     name="tasksNotRun",
     condition="Users died of an exception, or a task raised one every time.",
-    words="part of the load did not run: {exception}",
+    template="part of the load did not run: {exception}",
     remedy="let the Locust file handle a failed request at that line",
     invalidates=False,
 )
 CLASS_WITHOUT_USERS: Final = Doubt(
     name="classWithoutUsers",
     condition="The load had too few users to give one to each class of the Locust file.",
-    words="part of the load did not run: the class {name} got no user; it needs a load of at least {users}",
+    template="part of the load did not run: the class {name} got no user; it needs a load of at least {users}",
     remedy="use more users",
     invalidates=False,
 )
 CLASS_STOPPED: Final = Doubt(
     name="classStopped",
     condition="The last user of a class raised `StopUser` in the time that is judged.",
-    words="the last user of the class {name} stopped at {time}, so nobody went on asking for what these "
+    template="the last user of the class {name} stopped at {time}, so nobody went on asking for what these "
     "users had asked for",
     remedy="let these users go on until the load ends",
     invalidates=False,
@@ -332,28 +332,28 @@ CLASS_STOPPED: Final = Doubt(
 LOAD_ENDED_EARLY: Final = Doubt(
     name="loadEndedEarly",
     condition="A service's load ended before the faults did, and not by the scenario's `stop`.",
-    words="the {planned} were not over when {end}",
+    template="the {planned} were not over when {end}",
     remedy="let the load, or its shape, last longer",
     invalidates=False,
 )
 USERS_LEFT: Final = Doubt(
     name="usersLeft",
     condition="Users had stopped or been taken away, and a fault met hardly any request.",
-    words="users had left the load, and nobody sent a request for most of a fault",
+    template="users had left the load, and nobody sent a request for most of a fault",
     remedy="keep users running until the load ends",
     invalidates=False,
 )
 ENDPOINTS_ABANDONED: Final = Doubt(
     name="endpointsAbandoned",
     condition="The load's shape took away all users who asked for an endpoint.",
-    words="the load's shape had taken users away, and nobody asked for {endpoints} {when}",
+    template="the load's shape had taken users away, and nobody asked for {endpoints} {when}",
     remedy="keep some users of each class until the load ends",
     invalidates=False,
 )
 ENDPOINT_SILENT: Final = Doubt(
     name="endpointSilent",
     condition="An endpoint was in steady use until a fault, and fell silent for all or some of its users.",
-    words="{endpoint} was in steady use until the fault, and never again after {time}, although about "
+    template="{endpoint} was in steady use until the fault, and never again after {time}, although about "
     "{due:,} more requests were due. Either the service stopped sending, or the Locust file stopped "
     "asking. {remedy}",
     remedy="If the file waits for messages, let it report a failed request when none comes in time; if they "
@@ -363,7 +363,7 @@ ENDPOINT_SILENT: Final = Doubt(
 ENDPOINT_STILL_FAILING: Final = Doubt(
     name="endpointStillFailing",
     condition="An endpoint failed after a fault had ended, and did not succeed again.",
-    words="{endpoint} failed {times} after the fault had ended ({error}), last at {time}, and did not "
+    template="{endpoint} failed {times} after the fault had ended ({error}), last at {time}, and did not "
     "succeed again. To see whether it recovers, {remedy}",
     remedy="ask for it more often in the Locust file, or leave more time after the fault, as with a longer "
     "settle",
@@ -376,7 +376,7 @@ NEW_USERS_REFUSED: Final = Doubt(
     name="newUsersRefused",
     condition="New connections to the Service failed more often than a bound on errors, availability or "
     "recovery allows, while the load kept that bound on connections that were already open.",
-    words="new users could not get in {when}: {outage}. The load passed `{check}` on connections that were "
+    template="new users could not get in {when}: {outage}. The load passed `{check}` on connections that were "
     "already open. {remedy}",
     remedy="Write `reconnectEvery: 0s` in the load, so that each request needs a new connection. A client "
     "other than HttpUser's or FastHttpUser's has to reconnect by itself",
@@ -388,21 +388,21 @@ NEW_USERS_REFUSED: Final = Doubt(
 CLIENT_MISTAKE: Final = Doubt(
     name="clientMistake",
     condition="A method of your own client returned what it must not, or used a name that does not exist.",
-    words="the client has a mistake: {mistake}",
+    template="the client has a mistake: {mistake}",
     remedy="repair the method that the verdict names",
     invalidates=True,
 )
 CLIENT_RESTARTED: Final = Doubt(
     name="clientRestarted",
     condition="The process of your own client crashed or hung as a whole, and the load replaced it.",
-    words="the client's process had to be restarted, because {why}: {remedy}",
+    template="the client's process had to be restarted, because {why}: {remedy}",
     remedy="read load.log, and give the driver timeouts",
     invalidates=True,
 )
 FAILED_WRITE_READ: Final = Doubt(
     name="failedWriteRead",
     condition="Your own client called a write failed, and its value was read.",
-    words="the {f} at {time} counted as failed because {why}, but its value was read. Either the store kept "
+    template="the {f} at {time} counted as failed because {why}, but its value was read. Either the store kept "
     "what it had refused, or the client is wrong: {remedy}",
     remedy="let `failed` return True only for errors that prove it, and turn the driver's retries off",
     invalidates=False,
@@ -410,7 +410,7 @@ FAILED_WRITE_READ: Final = Doubt(
 FINAL_READS_UNANSWERED: Final = Doubt(
     name="finalReadsUnanswered",
     condition="No member answered your own client in the last third of the final reads.",
-    words="the store could not be read in the end: {remedy}",
+    template="the store could not be read in the end: {remedy}",
     remedy="read load.log, or raise load.client.finalReadTimeout",
     invalidates=False,
 )
@@ -420,7 +420,7 @@ FINAL_READS_UNANSWERED: Final = Doubt(
 WRITES_NOT_FOLLOWED: Final = Doubt(
     name="writesNotFollowed",
     condition="`loseUnsynced` could follow none of the files of a pod, and no check found damage.",
-    words="{fault} could not lose anything on {pods}, because the lab cannot follow the writes to {files}: "
+    template="{fault} could not lose anything on {pods}, because the lab cannot follow the writes to {files}: "
     "{remedy}",
     remedy="let the store use ordinary writes instead of mapped files or io_uring, if it has such a setting",
     invalidates=True,
@@ -428,21 +428,21 @@ WRITES_NOT_FOLLOWED: Final = Doubt(
 NEVER_SERVED: Final = Doubt(
     name="neverServed",
     condition="Every request for an endpoint failed, before the fault as well as during it.",
-    words="{already}: no request for {endpoints} succeeded, so the fault could not show there",
+    template="{already}: no request for {endpoints} succeeded, so the fault could not show there",
     remedy="repair the endpoint, or the request for it",
     invalidates=False,
 )
 ANSWERS_TOO_LATE: Final = Doubt(
     name="answersTooLate",
     condition="An endpoint gave good answers, but always after its timeout, even before the fault.",
-    words="an endpoint was always late, so the fault could not show there: {advice}",
+    template="an endpoint was always late, so the fault could not show there: {advice}",
     remedy="give the endpoint a timeout in `endpointTimeouts`, or raise `requestTimeout`",
     invalidates=False,
 )
 STILL_OPEN: Final = Doubt(
     name="stillOpen",
     condition="The load ended while a request with a long timeout had waited for longer than any answer.",
-    words="a request for {endpoint} had waited {waited} when the load ended, and its timeout is {timeout}, "
+    template="a request for {endpoint} had waited {waited} when the load ended, and its timeout is {timeout}, "
     "so it may have hung: {remedy}",
     remedy="let the load and the scenario's `timeout` last longer, or shorten the endpoint's timeout",
     invalidates=False,
@@ -450,7 +450,7 @@ STILL_OPEN: Final = Doubt(
 TIMEOUT_UNUSED: Final = Doubt(
     name="timeoutUnused",
     condition="No request matched an entry of `endpointTimeouts` that is shorter than `requestTimeout`.",
-    words="no request went to {endpoint}, so its shorter timeout was never applied: {remedy}",
+    template="no request went to {endpoint}, so its shorter timeout was never applied: {remedy}",
     remedy="name the endpoint in `endpointTimeouts` as the verdict lists it",
     invalidates=False,
 )
@@ -458,14 +458,14 @@ REPORTED_AT_END: Final = Doubt(
     name="reportedAtEnd",
     condition="When the load ended, the Locust file reported a failed request, an exit code, or an "
     "exception other than the failed assertion of an audit.",
-    words="when the load ended, the Locust file reported {what}",
+    template="when the load ended, the Locust file reported {what}",
     remedy="read what it found: it may be damage that no bound covers",
     invalidates=False,
 )
 LISTENER_UNFINISHED: Final = Doubt(
     name="listenerUnfinished",
     condition="A listener of the Locust file for the load's end did not finish in time.",
-    words="a listener of the Locust file still ran {limit_s} s after the load had ended, so what it found "
+    template="a listener of the Locust file still ran {limit_s} s after the load had ended, so what it found "
     "is not known",
     remedy="let the listener do less, or raise `auditTimeout`",
     invalidates=False,
@@ -473,7 +473,7 @@ LISTENER_UNFINISHED: Final = Doubt(
 POD_CRASHED: Final = Doubt(
     name="podCrashed",
     condition="A container of a service had exited by itself, and was not ready again at the end.",
-    words="{pod} was not running well at the end: its container {container} had exited with code {code} "
+    template="{pod} was not running well at the end: its container {container} had exited with code {code} "
     "and was not ready again. {remedy}",
     remedy="Read its log, or lengthen settle",
     invalidates=False,
@@ -481,14 +481,14 @@ POD_CRASHED: Final = Doubt(
 POD_UNREADY: Final = Doubt(
     name="podUnready",
     condition="The scenario expects recovery, and a container had crashed or was stuck at the end.",
-    words="{state}. {remedy}",
+    template="{state}. {remedy}",
     remedy="Read its log, or lengthen settle",
     invalidates=False,
 )
 MEMBER_NOT_SERVING: Final = Doubt(
     name="memberNotServing",
     condition="A member of the store did not serve again after the faults.",
-    words="{members} did not serve again after the faults. {remedy}",
+    template="{members} did not serve again after the faults. {remedy}",
     remedy="Read the member's log. If it only needs more time, raise timeout and settle",
     invalidates=False,
 )

@@ -11,13 +11,18 @@ import msgspec
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.checks.contents import unless_the_client_is_suspect
-from faultlab_operator.judge.checks.general import CHECKS, Findings, own_checks
-from faultlab_operator.judge.declared import ANOMALIES, NUMBERS, check_of_anomaly, declaration
+from faultlab_operator.judge.checks.contents import downgrade_if_client_is_suspect
+from faultlab_operator.judge.checks.general import CHECKS, CheckContext, collect_system_checks
+from faultlab_operator.judge.declared import (
+    ANOMALIES,
+    SYSTEM_MEASURES,
+    find_check_for_anomaly,
+    get_declaration,
+)
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import is_leak_check
-from faultlab_operator.judge.prevention import prevented, was_never_tested
-from faultlab_operator.judge.steady.requests import printable
+from faultlab_operator.judge.prevention import mark_prevented, was_never_tested
+from faultlab_operator.judge.steady.requests import make_printable
 from faultlab_operator.runs.errors import SpecError
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
@@ -30,7 +35,7 @@ ANOMALY_OCCURRED = "the expected anomaly occurred: "
 """The start of the message of a check that passed because it found its anomaly."""
 
 
-def check_expectations(expect: Sequence[ExpectEntry], findings: Findings) -> list[CheckRecord]:
+def check_expectations(expect: Sequence[ExpectEntry], findings: CheckContext) -> list[CheckRecord]:
     """Returns a record for each entry of `spec.expect`, in order, and then for each invariant not listed
     there.
 
@@ -39,42 +44,53 @@ def check_expectations(expect: Sequence[ExpectEntry], findings: Findings) -> lis
     invariants = findings.invariants
     parts: set[str] = set()
     for invariant in invariants.values():
-        parts.update(scope.part for scope in invariant.found if scope.part)
-    if errors := _unknown(expect, invariants, findings.measured.numbers, sorted(parts)):
+        parts.update(scope.part for scope in invariant.by_scope if scope.part)
+    if errors := _find_unknown_names(
+        expect, invariants, findings.measured.system_measurements, sorted(parts)
+    ):
         raise SpecError(errors[0])
-    invariant_by_anomaly = _breakable(invariants)
+    invariant_by_anomaly = _map_anomalies_to_invariants(invariants)
     preventable = {invariant_by_anomaly.get(str(entry.anomaly)) for entry in expect if entry.prevented_by}
     records: list[CheckRecord] = []
     for entry in expect:
         record = _run_check(entry, findings)
         if record is not None:
-            records.append(_as_expected(entry, record, is_preventable=_check_name(entry) in preventable))
+            records.append(
+                _apply_expectation(entry, record, is_preventable=_get_check_name(entry) in preventable)
+            )
     for name, invariant in invariants.items():
         # An entry without `of` covers all components.
-        expected_parts = {entry.of for entry in expect if _check_name(entry) == name}
-        if None not in expected_parts and (unlisted := invariant.unasked(expected_parts)) is not None:
-            records.append(_labelled(unlisted, name, ExpectEntry(check=name)))
+        expected_parts = {entry.of for entry in expect if _get_check_name(entry) == name}
+        if None not in expected_parts and (unlisted := invariant.merge_unlisted(expected_parts)) is not None:
+            records.append(_label_record(unlisted, name, ExpectEntry(check=name)))
     return records
 
 
-def _check_name(entry: ExpectEntry) -> str:
-    return check_of_anomaly(entry.anomaly) if entry.anomaly else str(entry.check)
+def _get_check_name(entry: ExpectEntry) -> str:
+    return find_check_for_anomaly(entry.anomaly) if entry.anomaly else str(entry.check)
 
 
-def _run_check(entry: ExpectEntry, findings: Findings) -> CheckRecord | None:
+def _run_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord | None:
     """Returns the result of the entry's check, whatever the entry expects of it; None for ALWAYS_CHECKED."""
-    name = _check_name(entry)
+    name = _get_check_name(entry)
     if name in CHECKS:
-        return unless_the_client_is_suspect(CHECKS[name].by.run(entry, findings), name, findings.measured.run)
+        return downgrade_if_client_is_suspect(
+            CHECKS[name].by.run(entry, findings), name, findings.measured.run
+        )
     if name in findings.invariants:
         invariant = findings.invariants[name]
-        record = invariant.of_all() if entry.of is None else invariant.of(entry.of)
+        record = invariant.merge_all() if entry.of is None else invariant.merge_component(entry.of)
         assert record is not None, "an invariant is listed only if some system has it"
         return record
-    if name in findings.measured.numbers:
-        record = _number_at_most(entry, findings.measured.numbers[name])
+    if name in findings.measured.system_measurements:
+        record = _check_measure_limit(entry, findings.measured.system_measurements[name])
         operations = findings.measured.run.operations
-        if record.result == "fail" and operations and name in NUMBERS and NUMBERS[name].by.is_timed:
+        if (
+            record.result == "fail"
+            and operations
+            and name in SYSTEM_MEASURES
+            and SYSTEM_MEASURES[name].by.is_timed
+        ):
             under_load = [Window(operations[0].start, operations[-1].start)]
             if findings.starvation.disturbs(under_load):
                 return findings.starvation.excuse(record, under_load, "under load")
@@ -82,42 +98,42 @@ def _run_check(entry: ExpectEntry, findings: Findings) -> CheckRecord | None:
     return None
 
 
-def _as_expected(entry: ExpectEntry, found: CheckRecord, *, is_preventable: bool) -> CheckRecord:
+def _apply_expectation(entry: ExpectEntry, record: CheckRecord, *, is_preventable: bool) -> CheckRecord:
     """Turns the result of a check into that of the entry, which may expect the check to fail."""
-    name = _check_name(entry)
-    if entry.forbidden and (found.result == "fail" or not entry.prevented_by):
+    name = _get_check_name(entry)
+    if entry.forbidden and (record.result == "fail" or not entry.prevented_by):
         # No setting gets the credit for this anomaly's absence: its check is an ordinary one.
         entry = msgspec.structs.replace(entry, anomaly=None, check=name)
-    found = _labelled(found, name, entry)
+    record = _label_record(record, name, entry)
     if entry.anomaly:
-        return _opposite(entry, found)
-    if is_preventable and was_never_tested(found):
+        return _invert_result(entry, record)
+    if is_preventable and was_never_tested(record):
         # What prevents the anomaly in one component leaves the others nothing to defend against.
-        return msgspec.structs.replace(found, result="pass")
-    return found
+        return msgspec.structs.replace(record, result="pass")
+    return record
 
 
-def record_name(entry: ExpectEntry) -> str:
+def format_record_name(entry: ExpectEntry) -> str:
     """Returns the display name of an entry of `spec.expect`, such as `anomaly p99TooHigh of /cart during
     fault`.
     """
     name = f"anomaly {entry.anomaly}" if entry.anomaly else str(entry.check)
     if part := entry.part:
-        name += f" of {printable(part)}"
+        name += f" of {make_printable(part)}"
     return f"{name} during {entry.during}" if entry.during else name
 
 
-def _labelled(found: CheckRecord, check: str, entry: ExpectEntry) -> CheckRecord:
+def _label_record(record: CheckRecord, check: str, entry: ExpectEntry) -> CheckRecord:
     """Returns the record with its name, check, anomaly and component set.
 
     The result has a damage if and only if the check was violated.
     """
     damage = None
-    if found.result == "fail":
-        damage = found.damage or Damage(1, "count", declaration(check).violated)
+    if record.result == "fail":
+        damage = record.damage or Damage(1, "count", get_declaration(check).violated)
     return msgspec.structs.replace(
-        found,
-        name=record_name(entry),
+        record,
+        name=format_record_name(entry),
         check=check,
         anomaly=entry.anomaly,
         part=entry.part,
@@ -125,7 +141,7 @@ def _labelled(found: CheckRecord, check: str, entry: ExpectEntry) -> CheckRecord
     )
 
 
-def expectation_errors(
+def find_expectation_errors(
     expect: Sequence[ExpectEntry],
     kinds: Iterable[str],
     parts: Sequence[str] = (),
@@ -142,14 +158,14 @@ def expectation_errors(
         numbers.extend(system.checks.decided_by(Measure))
         history_checks.update(system.checks.decided_by(OfHistory))
     load_checks = (
-        *(CHECKS.keys() - own_checks().keys()),
-        *(name for name, check in NUMBERS.items() if check.by.of_load),
+        *(CHECKS.keys() - collect_system_checks().keys()),
+        *(name for name, check in SYSTEM_MEASURES.items() if check.by.of_load),
     )
     check_names = [ANOMALIES.get(str(entry.anomaly), entry.check) for entry in expect]
     foreign = [
         f"expect[{index}]: no system of this scenario has the check {name}"
         for index, name in enumerate(check_names)
-        if name in own_checks() and name not in history_checks
+        if name in collect_system_checks() and name not in history_checks
     ]
     without_load = [
         f"expect[{index}]: {entry.check or entry.anomaly} is judged from a load's history, and "
@@ -157,10 +173,10 @@ def expectation_errors(
         for index, entry in enumerate(expect)
         if not has_load and check_names[index] in load_checks
     ]
-    return foreign or without_load or _unknown(expect, invariants, numbers, parts)
+    return foreign or without_load or _find_unknown_names(expect, invariants, numbers, parts)
 
 
-def _unknown(
+def _find_unknown_names(
     expect: Sequence[ExpectEntry],
     invariants: Collection[str],
     numbers: Collection[str],
@@ -168,7 +184,7 @@ def _unknown(
 ) -> list[str]:
     """Returns a message for each entry that names an unknown check, anomaly or component, or misuses `of`."""
     checks = (*CHECKS, *invariants, *numbers, ALWAYS_CHECKED)
-    anomalies = (*ANOMALIES, *_breakable(invariants))
+    anomalies = (*ANOMALIES, *_map_anomalies_to_invariants(invariants))
     errors: list[str] = []
     for index, entry in enumerate(expect):
         name, anomaly, part = entry.check, entry.anomaly, entry.of
@@ -187,19 +203,19 @@ def _unknown(
     return errors
 
 
-def _breakable(invariants: Iterable[str]) -> dict[str, str]:
+def _map_anomalies_to_invariants(invariants: Iterable[str]) -> dict[str, str]:
     """Maps each anomaly to the invariant that it violates."""
     return {anomaly: name for name in invariants if (anomaly := INVARIANTS[name].anomaly) is not None}
 
 
-def names_of_checks() -> tuple[str, ...]:
+def list_check_names() -> tuple[str, ...]:
     """Returns all valid values of `check` in `spec.expect`, for any system."""
-    return (*CHECKS, *INVARIANTS, *NUMBERS, ALWAYS_CHECKED)
+    return (*CHECKS, *INVARIANTS, *SYSTEM_MEASURES, ALWAYS_CHECKED)
 
 
-def names_of_anomalies() -> tuple[str, ...]:
+def list_anomaly_names() -> tuple[str, ...]:
     """Returns all valid values of `anomaly` in `spec.expect`."""
-    return (*ANOMALIES, *_breakable(INVARIANTS))
+    return (*ANOMALIES, *_map_anomalies_to_invariants(INVARIANTS))
 
 
 def is_proof(record: CheckRecord) -> bool:
@@ -209,23 +225,23 @@ def is_proof(record: CheckRecord) -> bool:
     return record.check in INVARIANTS or (record.check in CHECKS and CHECKS[record.check].by.safety)
 
 
-def _opposite(entry: ExpectEntry, found: CheckRecord) -> CheckRecord:
+def _invert_result(entry: ExpectEntry, record: CheckRecord) -> CheckRecord:
     """Inverts the result of a check whose anomaly is expected.
 
     An anomaly that did not occur fails the entry, unless a setting was meant to prevent it.
     """
-    if entry.prevented_by and (found.result == "pass" or was_never_tested(found)):
-        return prevented(found, entry.prevented_by)
-    if found.result == "fail":
-        text = f"{ANOMALY_OCCURRED}{found.message}"
-        return msgspec.structs.replace(found, result="pass", message=text)
-    if found.result == "pass":
-        text = f"the anomaly was expected and did not occur: {found.message}"
-        return msgspec.structs.replace(found, result="fail", message=text)
-    return found
+    if entry.prevented_by and (record.result == "pass" or was_never_tested(record)):
+        return mark_prevented(record, entry.prevented_by)
+    if record.result == "fail":
+        text = f"{ANOMALY_OCCURRED}{record.message}"
+        return msgspec.structs.replace(record, result="pass", message=text)
+    if record.result == "pass":
+        text = f"the anomaly was expected and did not occur: {record.message}"
+        return msgspec.structs.replace(record, result="fail", message=text)
+    return record
 
 
-def _number_at_most(entry: ExpectEntry, stated: Sequence[Measurement]) -> CheckRecord:
+def _check_measure_limit(entry: ExpectEntry, measurements: Sequence[Measurement]) -> CheckRecord:
     """Checks the largest value over all systems against the entry's `atMost`.
 
     If some system has no value, the check can fail but cannot pass.
@@ -235,9 +251,9 @@ def _number_at_most(entry: ExpectEntry, stated: Sequence[Measurement]) -> CheckR
         at_most = float(limit)
     except ValueError as error:
         raise SpecError(f'expect {name} needs a number: write for example atMost: "1.25"') from error
-    worst = max(stated, key=lambda measurement: (measurement.number or 0.0, measurement.explanation))
+    worst = max(measurements, key=lambda measurement: (measurement.number or 0.0, measurement.explanation))
     greatest = worst.number or 0.0
-    missing = [measurement.explanation for measurement in stated if measurement.number is None]
+    missing = [measurement.explanation for measurement in measurements if measurement.number is None]
     if missing and greatest <= at_most:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {missing[0]}")
     # Rounding must not make an excess look like the limit itself.

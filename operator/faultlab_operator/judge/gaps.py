@@ -11,7 +11,7 @@ from faultlab.history.events import Event
 from faultlab_operator.runs.record import RunRecord
 
 
-def first_gap_ns(record: RunRecord, history: Iterable[Event]) -> int | None:
+def find_first_gap_ns(record: RunRecord, history: Iterable[Event]) -> int | None:
     """Returns the time from which operations may be missing between recorded ones; None if none can be."""
     workers = record.scenario_spec.load.workers
     if record.history_complete or workers == 1:

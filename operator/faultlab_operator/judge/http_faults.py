@@ -16,15 +16,17 @@ from faultlab_operator.runs.record import RunRecord
 SATURATED_PERCENT: Final = 85
 
 
-def affected_nothing(fault: FaultRecord) -> Reason | None:
+def find_no_request_doubt(fault: FaultRecord) -> Reason | None:
     """Returns a doubt if an HTTP fault was injected but affected no request, and None otherwise."""
     if fault.injected_at is None or fault.http is None or fault.http.affected or fault.http.lost:
         return None
     path = (fault.spec.get("match") or {}).get("path")
-    return doubts.NO_REQUEST_AFFECTED.about(fault=fault.name, why=explain_none_affected(fault.http, path))
+    return doubts.NO_REQUEST_AFFECTED.make_reason(
+        fault=fault.name, why=explain_none_affected(fault.http, path)
+    )
 
 
-def relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
+def find_relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
     """Yields a doubt for each relay that was lost, broke connections, was saturated or was bypassed."""
     counts = {fault.name: fault.http for fault in record.faults if fault.http is not None}
     lost: set[str] = set()
@@ -33,21 +35,23 @@ def relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
     for calls in record.calls:
         lost.update(calls.lost)
     if lost:
-        yield doubts.RELAY_LOST.about(pods=join_names(sorted(lost)))
+        yield doubts.RELAY_LOST.make_reason(pods=join_names(sorted(lost)))
         return
     # Faults and entries on one port report the same connections.
     broken = [fault_counts.ended_in_use + fault_counts.broken_connections for fault_counts in counts.values()]
-    broken += [_broken_under_load(calls, record, timeline) for calls in record.calls]
+    broken += [_count_broken_under_load(calls, record, timeline) for calls in record.calls]
     if any(broken):
-        yield doubts.RELAY_BROKE_CALLS.about(connections=format_count(max(broken), "connection"))
+        yield doubts.RELAY_BROKE_CALLS.make_reason(connections=format_count(max(broken), "connection"))
     for name, fault_counts in counts.items():
         if fault_counts.cpu_percent >= SATURATED_PERCENT:
-            yield doubts.RELAY_SATURATED.about(fault=name, percent=fault_counts.cpu_percent)
+            yield doubts.RELAY_SATURATED.make_reason(fault=name, percent=fault_counts.cpu_percent)
         if fault_counts.bypassed_bytes and fault_counts.affected:
-            yield doubts.RELAY_BYPASSED.about(fault=name, size=format_bytes(fault_counts.bypassed_bytes))
+            yield doubts.RELAY_BYPASSED.make_reason(
+                fault=name, size=format_bytes(fault_counts.bypassed_bytes)
+            )
 
 
-def _broken_under_load(calls: CallsRecord, record: RunRecord, timeline: Timeline) -> int:
+def _count_broken_under_load(calls: CallsRecord, record: RunRecord, timeline: Timeline) -> int:
     """Returns the number of connections that the relay broke while the load was being judged.
 
     Earlier ones do not count: relays are started early so that they end older connections before the load.

@@ -16,9 +16,9 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event
 from faultlab_operator.common.formatting import join_names
-from faultlab_operator.judge.checks.outcomes import as_record
+from faultlab_operator.judge.checks.outcomes import outcome_to_record
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.lost_writes import stale_reads
+from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
@@ -38,7 +38,7 @@ def _collect_invariants() -> dict[str, Check[Invariant]]:
 
 INVARIANTS: Final[Mapping[str, Check[Invariant]]] = _collect_invariants()
 """The invariants of all system kinds, by name."""
-_ORDER: Final = ("fail", "unknown", "pass")
+_RESULTS_WORST_FIRST: Final = ("fail", "unknown", "pass")
 """Results from worst to best; the worst counts if several systems share an invariant."""
 
 
@@ -57,27 +57,29 @@ class InvariantResult:
     """The results of one invariant, by scope."""
 
     name: str
-    found: Mapping[Scope, CheckRecord]
+    by_scope: Mapping[Scope, CheckRecord]
 
-    def of(self, part: str) -> CheckRecord:
+    def merge_component(self, part: str) -> CheckRecord:
         """Returns the result for one component."""
-        matching = {scope: record for scope, record in self.found.items() if scope.part == part}
-        return _of_all(matching)
+        matching = {scope: record for scope, record in self.by_scope.items() if scope.part == part}
+        return _merge_scopes(matching)
 
-    def of_all(self, but: Collection[str | None] = ()) -> CheckRecord | None:
+    def merge_all(self, excluded: Collection[str | None] = ()) -> CheckRecord | None:
         """Merges the results of all scopes except the excluded components.
 
         Returns None if no scope remains.
         """
-        remaining = {scope: record for scope, record in self.found.items() if scope.part not in (but or ())}
-        return _of_all(remaining) if remaining else None
+        remaining = {
+            scope: record for scope, record in self.by_scope.items() if scope.part not in (excluded or ())
+        }
+        return _merge_scopes(remaining) if remaining else None
 
-    def unasked(self, but: Collection[str | None]) -> CheckRecord | None:
+    def merge_unlisted(self, excluded: Collection[str | None]) -> CheckRecord | None:
         """Returns the result to report for the components that no expectation lists.
 
         Returns None if there are none, or if nothing could have violated the invariant.
         """
-        merged = self.of_all(but)
+        merged = self.merge_all(excluded)
         return None if merged is None or (INVARIANTS[self.name].by.idle and not merged.operations) else merged
 
 
@@ -91,11 +93,11 @@ def check_invariants(
         system = SYSTEMS.get(kind)
         if system is None:
             continue
-        system_events = _of_system(record, name, by_member)
+        system_events = _select_system_events(record, name, by_member)
         invariants = {
             check_name: check.by for check_name, check in system.checks.decided_by(Invariant).items()
         }
-        for part in _parts(record, name, system) or (None,):
+        for part in _list_components(record, name, system) or (None,):
             part_events = [event for event in system_events if system.checks.part(event) == part]
             needs_history = any(check.again is not None for check in invariants.values())
             part_history = (
@@ -104,26 +106,28 @@ def check_invariants(
             for invariant, check in invariants.items():
                 result = _check_events(invariant, check, part_events)
                 if check.again is not None:
-                    result = _both(result, check.again(part_history, judge), check)
+                    result = _combine_events_and_history(result, check.again(part_history, judge), check)
                 results.setdefault(invariant, {})[Scope(name, part)] = result
     return {name: InvariantResult(name, by_scope) for name, by_scope in results.items()}
 
 
-def accounts(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, ReportSection]:
+def collect_report_sections(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, ReportSection]:
     """Returns each system's section of the report, by the system's name."""
-    return {name: system.display.account(system_run) for name, system, system_run in system_runs(run, faults)}
+    return {
+        name: system.display.account(system_run) for name, system, system_run in iter_system_runs(run, faults)
+    }
 
 
-def numbers(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, list[Measurement]]:
+def collect_measurements(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, list[Measurement]]:
     """Collects the systems' own measurements, by name."""
     measurements: dict[str, list[Measurement]] = {}
-    for _, system, system_run in system_runs(run, faults):
+    for _, system, system_run in iter_system_runs(run, faults):
         for name, check in system.checks.decided_by(Measure).items():
             measurements.setdefault(name, []).append(Measurement(*check.by.take(system_run)))
     return measurements
 
 
-def system_runs(
+def iter_system_runs(
     run: RecordedRun, faults: Sequence[FaultWindow]
 ) -> Iterator[tuple[str, System[Any], SystemRun]]:
     """Yields the name, the definition and the view of the run of each system whose kind is known."""
@@ -135,14 +139,14 @@ def system_runs(
         if system is None:
             continue
         system_run = SystemRun(
-            record.settings_of(name),
-            _parts(record, name, system),
+            record.get_system_spec(name),
+            _list_components(record, name, system),
             record.spec.get("expect") or (),
             [(fault.window.start_ns, fault.window.end_ns) for fault in faults],
-            _of_system(record, name, by_member),
+            _select_system_events(record, name, by_member),
             run.operations,
             [targets[fault.name] for fault in faults],
-            lambda operations: stale_reads(operations)[1],
+            lambda operations: find_stale_reads(operations)[1],
             fault_records=[records[fault.name] for fault in faults],
         )
         yield name, system, system_run
@@ -156,7 +160,9 @@ def _group_by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
     return by_member
 
 
-def _of_system(record: RunRecord, name: str, by_member: Mapping[str, list[RunEvent]]) -> list[RunEvent]:
+def _select_system_events(
+    record: RunRecord, name: str, by_member: Mapping[str, list[RunEvent]]
+) -> list[RunEvent]:
     members = (*record.members.get(name, ()), *record.passing.get(name, ()))
     events: list[RunEvent] = []
     for member in members:
@@ -164,9 +170,9 @@ def _of_system(record: RunRecord, name: str, by_member: Mapping[str, list[RunEve
     return sorted(events, key=lambda event: event.id)
 
 
-def _parts(record: RunRecord, name: str, system: System[Any]) -> tuple[str, ...]:
+def _list_components(record: RunRecord, name: str, system: System[Any]) -> tuple[str, ...]:
     return system.topology.parts(
-        {"metadata": {"name": name.rpartition("/")[2]}, "spec": record.settings_of(name)}
+        {"metadata": {"name": name.rpartition("/")[2]}, "spec": record.get_system_spec(name)}
     )
 
 
@@ -175,10 +181,12 @@ def _check_events(name: str, check: Invariant, events: Sequence[RunEvent]) -> Ch
     outcome = to_check_outcome(check.run(events))
     elapsed_ms = (time.perf_counter() - started) * 1000
     proof = outcome.violation.proof[:MAX_OFFENDING_EVENTS] if outcome.violation else ()
-    return as_record(name, outcome, elapsed_ms, "event", {"events": msgspec.to_builtins(proof)})
+    return outcome_to_record(name, outcome, elapsed_ms, "event", {"events": msgspec.to_builtins(proof)})
 
 
-def _both(by_events: CheckRecord, by_history: CheckRecord, check: Invariant) -> CheckRecord:
+def _combine_events_and_history(
+    by_events: CheckRecord, by_history: CheckRecord, check: Invariant
+) -> CheckRecord:
     """Combines an invariant's result from the members' events with its result from the clients' history.
 
     Members only report violations, so their silence counts as a pass. If the two disagree, the result is
@@ -215,18 +223,18 @@ def _both(by_events: CheckRecord, by_history: CheckRecord, check: Invariant) -> 
     )
 
 
-def _of_all(found: Mapping[Scope, CheckRecord]) -> CheckRecord:
+def _merge_scopes(all_scopes: Mapping[Scope, CheckRecord]) -> CheckRecord:
     """Merges the records of several scopes into one, whose message names each scope.
 
     Scopes that had no opportunity for a violation are left out if another scope had one.
     """
-    by_scope = found
-    if all(INVARIANTS[record.name].by.idle for record in found.values()):
-        by_scope = {scope: record for scope, record in found.items() if record.operations} or found
+    by_scope = all_scopes
+    if all(INVARIANTS[record.name].by.idle for record in all_scopes.values()):
+        by_scope = {scope: record for scope, record in all_scopes.items() if record.operations} or all_scopes
     records = list(by_scope.values())
     if len(records) == 1:
         return records[0]
-    worst = min(records, key=lambda record: _ORDER.index(record.result))
+    worst = min(records, key=lambda record: _RESULTS_WORST_FIRST.index(record.result))
     deciding = {scope: record for scope, record in by_scope.items() if record.result == worst.result}
     by_message: dict[str, list[str]] = {}
     for scope, record in deciding.items():
@@ -237,14 +245,14 @@ def _of_all(found: Mapping[Scope, CheckRecord]) -> CheckRecord:
         time_ms=sum(record.time_ms for record in records),
         message="; ".join(f"{', '.join(scopes)}: {message}" for message, scopes in by_message.items()),
         exercised=any(record.exercised for record in deciding.values()),
-        damage=_total_damage(deciding),
-        figures=_total_figures(records),
+        damage=_sum_damage(deciding),
+        figures=_merge_figures(records),
     )
 
 
-def _total_damage(found: Mapping[Scope, CheckRecord]) -> Damage | None:
+def _sum_damage(by_scope: Mapping[Scope, CheckRecord]) -> Damage | None:
     """Adds up the damage of several scopes, naming each."""
-    damages = {scope: record.damage for scope, record in found.items() if record.damage is not None}
+    damages = {scope: record.damage for scope, record in by_scope.items() if record.damage is not None}
     if not damages:
         return None
     clauses: list[str] = []
@@ -261,7 +269,7 @@ def _total_damage(found: Mapping[Scope, CheckRecord]) -> Damage | None:
     )
 
 
-def _total_figures(records: Iterable[CheckRecord]) -> tuple[Figure, ...]:
+def _merge_figures(records: Iterable[CheckRecord]) -> tuple[Figure, ...]:
     """Merges the figures of several scopes.
 
     Amounts are added; for times, shares and rates the largest is kept.

@@ -23,7 +23,7 @@ class LeadershipPeriod:
         return self.start_ns <= time_ns and (self.end_ns is None or time_ns < self.end_ns)
 
 
-def leadership_periods(events: Iterable[RunEvent], members: Sequence[str]) -> list[LeadershipPeriod]:
+def find_leadership_periods(events: Iterable[RunEvent], members: Sequence[str]) -> list[LeadershipPeriod]:
     """Returns the members' leadership periods, ordered by start."""
     closed_periods: list[LeadershipPeriod] = []
     open_periods: dict[str, LeadershipPeriod] = {}
@@ -32,7 +32,7 @@ def leadership_periods(events: Iterable[RunEvent], members: Sequence[str]) -> li
         if event.time_ns is None or event.subject is None:
             continue
         period = open_periods.get(event.subject)
-        if period is not None and _ends(event):
+        if period is not None and _ends_leadership(event):
             del open_periods[event.subject]
             is_later_term = event.term is not None and period.term is not None and event.term > period.term
             ended_by = event.term if is_later_term else None
@@ -52,14 +52,14 @@ def is_election(event: RunEvent) -> bool:
     return event.type == "LeaderElected" and event.weight != "detail"
 
 
-def _ends(event: RunEvent) -> bool:
+def _ends_leadership(event: RunEvent) -> bool:
     """Returns whether a leader that emits this event no longer leads, or no longer in the same term."""
     if event.type == "RoleChanged":
         return event.role != "leader" and event.leader != event.subject
     return event.type in ("Started", "LeaderLost", "LeaderElected")
 
 
-def leading(periods: Sequence[LeadershipPeriod], time_ns: int) -> LeadershipPeriod | None:
+def find_leader_at(periods: Sequence[LeadershipPeriod], time_ns: int) -> LeadershipPeriod | None:
     """Returns the leader at that time: the claimant with the highest term, or else the last elected."""
     current = [period for period in periods if period.contains(time_ns)]
     return max(current, key=lambda period: (period.term or 0, period.start_ns), default=None)

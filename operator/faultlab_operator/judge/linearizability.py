@@ -35,7 +35,7 @@ Its result is `unknown` if it runs out of time or memory.
 """
 
 
-def faultlab_checker(events: Iterable[Event], model: str, time_limit_s: float) -> CheckResult:
+def run_faultlab_checker(events: Iterable[Event], model: str, time_limit_s: float) -> CheckResult:
     """Runs the project's own checker on all usable cores."""
     return check(events, model, time_limit_s=time_limit_s, cores=count_usable_cores())
 
@@ -59,10 +59,10 @@ class HistoryChecks:
     @cached_property
     def linearizable(self) -> CheckRecord:
         """The result of checking each key as a register with compare-and-set, a list or a counter."""
-        return self._ask("linearizable", MODEL, "")
+        return self._check_up_to_gap("linearizable", MODEL, "")
 
     @cached_property
-    def promised(self) -> CheckRecord:
+    def promised_consistency(self) -> CheckRecord:
         """The result of checking the consistency that the settings promise.
 
         That is `linearizable`. With weak reads, only the writes must be linearizable, and no read may return
@@ -70,13 +70,13 @@ class HistoryChecks:
         """
         if not self.weak_reads:
             return self.linearizable
-        return self._ask("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
+        return self._check_up_to_gap("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
 
     def check_part(self, events: Iterable[Event], model: str) -> CheckRecord:
         """Checks part of the history against another model."""
-        return replace(self, events=events)._ask(model, model, "")
+        return replace(self, events=events)._check_up_to_gap(model, model, "")
 
-    def _ask(self, name: str, model: str, note: str) -> CheckRecord:
+    def _check_up_to_gap(self, name: str, model: str, note: str) -> CheckRecord:
         """Checks the history up to `gap_ns`. If there is a gap, the result is `fail` or `unknown`."""
         if self.gap_ns is None:
             return self._check(name, model, note)
@@ -105,11 +105,17 @@ class HistoryChecks:
             result = "pass" if outcome.result == "valid" else "unknown"
             return CheckRecord(name, result, outcome.operations, elapsed_ms, message)  # type: ignore[arg-type]
         return CheckRecord(
-            name, "fail", outcome.operations, elapsed_ms, message, _window(outcome), damage=_damage(outcome)
+            name,
+            "fail",
+            outcome.operations,
+            elapsed_ms,
+            message,
+            _serialize_window(outcome),
+            damage=_estimate_damage(outcome),
         )
 
 
-def _damage(result: CheckResult) -> Damage:
+def _estimate_damage(result: CheckResult) -> Damage:
     """Returns a damage of "at least 1", because the search ends at the first key that has no valid order."""
     left_over = [operation for operation in result.window if operation.index not in result.order]
     onset_ns = max((operation.start for operation in left_over or result.window), default=None)
@@ -117,16 +123,16 @@ def _damage(result: CheckResult) -> Damage:
     return counted_damage(1, clause, clause, [onset_ns], at_least=True)
 
 
-def _window(result: CheckResult) -> dict[str, Any]:
+def _serialize_window(result: CheckResult) -> dict[str, Any]:
     return {
         "key": result.key,
-        "window": [as_evidence(operation) for operation in result.window[:MAX_EVIDENCE]],
+        "window": [serialize_operation(operation) for operation in result.window[:MAX_EVIDENCE]],
         "fromStart": result.window_from_start,
         "longestOrder": list(result.order),
     }
 
 
-def as_evidence(operation: Operation) -> dict[str, Any]:
+def serialize_operation(operation: Operation) -> dict[str, Any]:
     """Serializes an operation for a check's evidence."""
     return {
         "index": operation.index,

@@ -11,34 +11,34 @@ from faultlab.history.operations import Operation
 from faultlab.history.table import select_active_between
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import doubts
-from faultlab_operator.judge.activity import LATENCY_STEP_NS, Activity, activity
-from faultlab_operator.judge.availability import Window, due_within, offered_writes_per_s
+from faultlab_operator.judge.activity import LATENCY_STEP_NS, Activity, count_activity
+from faultlab_operator.judge.availability import Window, measure_offered_writes_per_s, select_due_within
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.served_ratio import share_served
+from faultlab_operator.judge.served_ratio import compute_served_share
 from faultlab_operator.systems.contract import DEFAULT_PROFILE
 
 LATE_MS: Final = DEFAULT_PROFILE.late_ms
 """A higher median latency means that the machine is behind, unless the system sets its own limit."""
-TOO_LATE: Final = 2
+TOO_LATE_FACTOR: Final = 2
 """At this multiple of the limit, an outage cannot be distinguished from ordinary latency."""
-MET: Final = 0.9
+MIN_RATE_SHARE: Final = 0.9
 """The fraction of the requested rate that counts as keeping up."""
 
 
-def too_slow(
+def find_slow_machine_doubt(
     arrival: Arrival, operations: Sequence[Operation], steady: Window, limit_ms: float
 ) -> Reason | None:
     """Returns why the machine was too slow for a valid run, or None.
 
     In a closed loop many users make long queues by themselves; that is no sign of a slow machine.
     """
-    late_ms = _median_ms(Activity(due_within(operations, steady)).latencies)
-    if arrival.mode != "constantRate" or late_ms is None or late_ms < TOO_LATE * limit_ms:
+    late_ms = _median_ms(Activity(select_due_within(operations, steady)).latencies)
+    if arrival.mode != "constantRate" or late_ms is None or late_ms < TOO_LATE_FACTOR * limit_ms:
         return None
-    return doubts.MACHINE_TOO_SLOW.about(late_ms=late_ms)
+    return doubts.MACHINE_TOO_SLOW.make_reason(late_ms=late_ms)
 
 
-def calibration_notes(
+def build_calibration_notes(
     arrival: Arrival,
     operations: Sequence[Operation],
     steady: Window,
@@ -51,16 +51,18 @@ def calibration_notes(
     """
     remarks: list[str] = []
     target_rate = arrival.operations_per_second
-    due = sum(1 for _ in due_within(operations, steady))
-    if target_rate and due and due / steady.seconds < MET * target_rate:
-        writes = offered_writes_per_s(operations, steady)
+    due = sum(1 for _ in select_due_within(operations, steady))
+    if target_rate and due and due / steady.seconds < MIN_RATE_SHARE * target_rate:
+        writes = measure_offered_writes_per_s(operations, steady)
         remarks.append(
             f"This machine managed {due / steady.seconds:,.0f} of the {target_rate:,.0f} operations/s "
             f"that were wanted ({writes:,.0f} writes/s), and was given no more."
         )
-    late_ms = _median_ms(activity(operations).latencies - Activity(_during(operations, faults)).latencies)
+    late_ms = _median_ms(
+        count_activity(operations).latencies - Activity(_select_due_during(operations, faults)).latencies
+    )
     # Where a system refuses what it has no capacity for, others wait for it, on any machine.
-    if late_ms is not None and late_ms > limit_ms and share_served(operations) is None:
+    if late_ms is not None and late_ms > limit_ms and compute_served_share(operations) is None:
         remarks.append(
             f"Half of the answers took longer than {late_ms:,.0f} ms, even while nothing was cut off: "
             + (
@@ -72,7 +74,7 @@ def calibration_notes(
     return tuple(remarks)
 
 
-def _during(operations: Sequence[Operation], faults: Sequence[Window]) -> Iterator[Operation]:
+def _select_due_during(operations: Sequence[Operation], faults: Sequence[Window]) -> Iterator[Operation]:
     """Yields the operations that were due while a fault was active."""
     starts, ends = sorted(fault.start_ns for fault in faults), sorted(fault.end_ns for fault in faults)
     near = select_active_between(operations, starts[0], ends[-1]) if faults else ()

@@ -8,21 +8,21 @@ from faultlab_operator.common.formatting import format_duration, format_history_
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.steady.requests import printable
+from faultlab_operator.judge.steady.requests import make_printable
 
-MOST_LINES: Final = 3
-_FOR_LIBRARIES: Final = {
+MAX_LINES: Final = 3
+_ADVICE_BY_LIBRARY: Final = {
     "grpc": "gRPC waits without letting the others run: call `grpc.experimental.gevent.init_gevent()` "
     "at the top of the Locust file",
     "psycopg2": "psycopg2 waits without letting the others run: give it a wait callback with "
     "`psycogreen.gevent.patch_psycopg()`, or use psycopg 3",
     "MySQLdb": "mysqlclient waits without letting the others run: use PyMySQL",
 }
-_WAITS: Final = (
+_ADVICE_FOR_WAITING: Final = (
     "this call waits without letting the others run: use a client that works with gevent, or run the "
     "call in a thread pool, with `gevent.get_hub().threadpool.apply(function, arguments)`"
 )
-_COMPUTES: Final = (
+_ADVICE_FOR_COMPUTING: Final = (
     "this line computes without letting the others run: do the work once, when the file is imported, or call "
     "`gevent.sleep(0)` between its steps, or raise `load.workers`"
 )
@@ -35,11 +35,11 @@ def explain_stalls(stalls: Sequence[LoadChange]) -> list[Reason]:
     by_line: dict[tuple[str, int], Reason] = {}
     for stall in sorted(stalls, key=lambda change: -_blocked_ns(change)):
         if (blocker := stall.blocker) is not None:
-            by_line.setdefault((blocker.file, blocker.line), _blocked(stall, blocker))
-    reasons = list(by_line.values())[:MOST_LINES]
-    if (starved := next(filter(_is_by_machine, stalls), None)) is not None:
+            by_line.setdefault((blocker.file, blocker.line), _make_blocked_reason(stall, blocker))
+    reasons = list(by_line.values())[:MAX_LINES]
+    if (starved := next(filter(_is_caused_by_machine, stalls), None)) is not None:
         length, time = format_duration(starved.lasted_ns), format_history_time(starved.time_ns)
-        reasons.append(doubts.LOAD_STOOD_STILL.about(length=length, time=time))
+        reasons.append(doubts.LOAD_STOOD_STILL.make_reason(length=length, time=time))
     return reasons
 
 
@@ -47,20 +47,22 @@ def _blocked_ns(stall: LoadChange) -> int:
     return 0 if stall.blocker is None else stall.blocker.blocked_ns
 
 
-def _is_by_machine(stall: LoadChange) -> bool:
+def _is_caused_by_machine(stall: LoadChange) -> bool:
     """Returns whether most of the stall, and at least a second, was not caused by the user's code."""
     if stall.blocker is not None and stall.blocker.repeated:
         return False
     return stall.lasted_ns - _blocked_ns(stall) >= max(NS_PER_S, _blocked_ns(stall))
 
 
-def _blocked(stall: LoadChange, blocker: Blocker) -> Reason:
+def _make_blocked_reason(stall: LoadChange, blocker: Blocker) -> Reason:
     length, time = format_duration(blocker.blocked_ns), format_history_time(stall.time_ns)
     how_long = f"for {length} at {time}"
     if blocker.repeated:
         how_long = f"again and again, for {length} of the {format_duration(stall.lasted_ns)} from {time} on"
-    return doubts.LOAD_BLOCKED.about(
-        place=f"{printable(blocker.file)}, line {blocker.line}",
+    return doubts.LOAD_BLOCKED.make_reason(
+        place=f"{make_printable(blocker.file)}, line {blocker.line}",
         how_long=how_long,
-        advice=_COMPUTES if blocker.computed else _FOR_LIBRARIES.get(blocker.library, _WAITS),
+        advice=_ADVICE_FOR_COMPUTING
+        if blocker.computed
+        else _ADVICE_BY_LIBRARY.get(blocker.library, _ADVICE_FOR_WAITING),
     )

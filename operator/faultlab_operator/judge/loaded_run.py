@@ -18,13 +18,20 @@ from faultlab.history.table import (
 from faultlab.history.totals import Totals, compute_totals
 from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
-from faultlab_operator.judge.activity import Activity, activity
-from faultlab_operator.judge.leadership import leadership_periods
-from faultlab_operator.judge.lost_writes import Covered, Kept, Moment, Staleness, check_durability, staleness
-from faultlab_operator.judge.own_client.contents import Contents
-from faultlab_operator.judge.own_client.ending import Notes, notes_in
-from faultlab_operator.judge.own_client.workloads import contents_of
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.activity import Activity, count_activity
+from faultlab_operator.judge.leadership import find_leadership_periods
+from faultlab_operator.judge.lost_writes import (
+    DurabilityResult,
+    LossPoint,
+    OverwrittenMiss,
+    Staleness,
+    check_durability,
+    measure_staleness,
+)
+from faultlab_operator.judge.own_client.contents import StoreContents
+from faultlab_operator.judge.own_client.ending import ClientNotes, read_client_notes
+from faultlab_operator.judge.own_client.workloads import analyze_contents
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import is_long
 from faultlab_operator.runs.record import (
@@ -32,14 +39,14 @@ from faultlab_operator.runs.record import (
     HISTORY_FILE,
     RunRecord,
     history_bytes,
+    mask_secrets,
     read_record,
     read_run_events,
-    without_secrets,
 )
 from faultlab_operator.runs.resource_usage import UsageRecord, read_usage_record
 from faultlab_operator.systems import SYSTEMS
 
-LAG_NS = 2 * NS_PER_S
+MAX_REPLICA_LAG_NS = 2 * NS_PER_S
 """How far a member that serves reads by itself may lag, once all faults are healed and it has settled."""
 
 
@@ -59,50 +66,54 @@ class RecordedRun:
     resource_usage: UsageRecord = field(default_factory=UsageRecord)
 
     @cached_property
-    def rivals(self) -> tuple[str, ...]:
+    def rival_leaders(self) -> tuple[str, ...]:
         """The members that all claim leadership at the end, with no terms to rank them; usually empty."""
         if not self.operations:
             return ()
         end_ns = self.operations[-1].start
-        members = self.record.members.get(self.record.under_load, ())
-        leading = [period for period in leadership_periods(self.events, members) if period.contains(end_ns)]
+        members = self.record.members.get(self.record.system_under_load, ())
+        leading = [
+            period for period in find_leadership_periods(self.events, members) if period.contains(end_ns)
+        ]
         without_terms = {period.leader for period in leading if period.term is None}
         return tuple(sorted(without_terms)) if len(without_terms) > 1 else ()
 
     @cached_property
-    def client_notes(self) -> Notes:
+    def client_notes(self) -> ClientNotes:
         """The load's notes on the user's own client."""
-        return notes_in(self.history)
+        return read_client_notes(self.history)
 
     @cached_property
-    def contents(self) -> Contents | None:
+    def contents(self) -> StoreContents | None:
         """What the user's own client found in the store; None for other loads."""
         if not self.record.workload:
             return None
-        return contents_of(self.record.workload, self.operations, self.client_notes.final_reads, self.moments)
+        return analyze_contents(
+            self.record.workload, self.operations, self.client_notes.final_reads, self.loss_points
+        )
 
     @cached_property
-    def kept(self) -> Kept:
+    def durability(self) -> DurabilityResult:
         """What became of the acknowledged writes.
 
         Nothing is judged if there are rival leaders, no load, or a load of requests to a service.
         """
-        if self.rivals or not self.record.has_load or self.record.of_requests:
-            return Kept(0, [], 0, 0)
+        if self.rival_leaders or not self.record.has_load or self.record.is_request_load:
+            return DurabilityResult(0, [], 0, 0)
         if self.contents is not None:
-            return self.contents.kept
-        lag_ns = LAG_NS if self.record.weak_reads else 0
-        return check_durability(self.operations, lag_ns, list(self.moments.values()))
+            return self.contents.durability
+        lag_ns = MAX_REPLICA_LAG_NS if self.record.weak_reads else 0
+        return check_durability(self.operations, lag_ns, list(self.loss_points.values()))
 
     @property
     def staleness(self) -> Staleness:
         """The reads that missed an acknowledged write."""
         if self.contents is not None:
-            return self.contents.kept.staleness or Staleness(0, 0, [], set(), None)
-        return self.kept.staleness or staleness(self.operations)
+            return self.contents.durability.staleness or Staleness(0, 0, [], set(), None)
+        return self.durability.staleness or measure_staleness(self.operations)
 
     @cached_property
-    def moments(self) -> dict[str, Moment]:
+    def loss_points(self) -> dict[str, LossPoint]:
         """The point at which each fault may have lost writes, by the fault's name.
 
         A kill loses what was written before it, and has certainly happened once it is confirmed. The same
@@ -110,34 +121,38 @@ class RecordedRun:
         it lasts.
         """
         record = self.record
-        points: dict[str, Moment] = {}
+        points: dict[str, LossPoint] = {}
         for fault in record.faults if record.load_started_at else ():
             if fault.onset and fault.injected_at:
-                onset_ns = history_ns(record, fault.onset)
+                onset_ns = to_history_ns(record, fault.onset)
                 removed = fault.replacement.removed if fault.replacement else ()
-                gone_times_ns = [history_ns(record, pod.gone_at) for pod in removed if pod.gone_at]
+                gone_times_ns = [to_history_ns(record, pod.gone_at) for pod in removed if pod.gone_at]
                 if gone_ns := max(gone_times_ns, default=0):
-                    points[fault.name] = Moment(gone_ns, gone_ns)
+                    points[fault.name] = LossPoint(gone_ns, gone_ns)
                 elif fault.action == "kill":
-                    killed_ns = max(onset_ns, history_ns(record, fault.injected_at))
-                    points[fault.name] = Moment(killed_ns, killed_ns)
+                    killed_ns = max(onset_ns, to_history_ns(record, fault.injected_at))
+                    points[fault.name] = LossPoint(killed_ns, killed_ns)
                 elif fault.healed_at:
-                    points[fault.name] = Moment(history_ns(record, fault.healed_at), onset_ns)
+                    points[fault.name] = LossPoint(to_history_ns(record, fault.healed_at), onset_ns)
         return points
 
     @cached_property
-    def covered_losses(self) -> list[Covered]:
+    def covered_losses(self) -> list[OverwrittenMiss]:
         """The acknowledged writes that were certainly lost, although later writes then replaced them."""
-        return [] if self.record.copies_may_lag else [loss for loss in self.kept.covered if loss.conclusive]
+        return (
+            []
+            if self.record.copies_may_lag
+            else [loss for loss in self.durability.overwritten_misses if loss.conclusive]
+        )
 
     @cached_property
-    def dropped(self) -> list[Operation]:
+    def dropped_writes(self) -> list[Operation]:
         """Further acknowledged writes that never took effect, as far as the system can tell.
 
         Empty unless some writes are missing in the end.
         """
-        missing = {write.index for write in self.kept.gone}
-        system = SYSTEMS.get(self.record.kinds_of_systems.get(self.record.under_load, ""))
+        missing = {write.index for write in self.durability.lost}
+        system = SYSTEMS.get(self.record.kinds_of_systems.get(self.record.system_under_load, ""))
         if system is None or not missing:
             return []
         return [
@@ -145,9 +160,9 @@ class RecordedRun:
         ]
 
     @cached_property
-    def gone(self) -> dict[int, Operation]:
+    def missing_writes(self) -> dict[int, Operation]:
         """The acknowledged writes that are missing in the end or were dropped on arrival, by index."""
-        return {write.index: write for write in (*self.kept.gone, *self.dropped)}
+        return {write.index: write for write in (*self.durability.lost, *self.dropped_writes)}
 
     def require_well_formed(self) -> None:
         """Raises HistoryError if `operations` end early, at a malformed event."""
@@ -164,32 +179,32 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     too.
     """
     record, events = read_record(directory), read_run_events(directory)
-    record = _noting_truncation(_masked(record), history_bytes(directory), len(events))
-    path, events = directory / HISTORY_FILE, _until_done(events)
+    record = _note_truncation(_mask_stored_secrets(record), history_bytes(directory), len(events))
+    path, events = directory / HISTORY_FILE, _drop_teardown_events(events)
     usage = read_usage_record(directory)
     try:
         if is_long(path):
-            stored = _stored(path, long_history)
+            stored = _store_history(path, long_history)
             return RecordedRun(record, stored, stored.operations, events, resource_usage=usage)
         history = list(read_events(path)) if path.exists() else []
     except HistoryError as error:
         raise RecordError(str(error)) from error
-    return RecordedRun(record, history, paired(history), events, resource_usage=usage)
+    return RecordedRun(record, history, pair_operations(history), events, resource_usage=usage)
 
 
-def _masked(record: RunRecord) -> RunRecord:
+def _mask_stored_secrets(record: RunRecord) -> RunRecord:
     """Returns the record with its secrets masked. An earlier release stored them, and a report must not show
     them.
 
     The expectations stay as they are, since they name requests as the history has them.
     """
-    masked = without_secrets(record, ManifestSecrets(record.spec, declared=()))
+    masked = mask_secrets(record, ManifestSecrets(record.spec, declared=()))
     if "expect" not in record.spec:
         return masked
     return replace(masked, spec=masked.spec | {"expect": record.spec["expect"]})
 
 
-def _noting_truncation(record: RunRecord, size: int, event_count: int) -> RunRecord:
+def _note_truncation(record: RunRecord, size: int, event_count: int) -> RunRecord:
     """Returns the record with a reason added if the history or the events are shorter than recorded.
 
     A file that was cut at the end of a line is well formed, but may lack what decides the verdict.
@@ -204,7 +219,7 @@ def _noting_truncation(record: RunRecord, size: int, event_count: int) -> RunRec
     return record
 
 
-def _stored(path: Path, events: Iterable[Event] | None) -> StoredHistory:
+def _store_history(path: Path, events: Iterable[Event] | None) -> StoredHistory:
     """Returns the history as an on-disk table. Counts the operations meanwhile, which saves a second pass."""
     whole, over_time = Totals(), Activity()
 
@@ -213,11 +228,11 @@ def _stored(path: Path, events: Iterable[Event] | None) -> StoredHistory:
         over_time.add(batch)
 
     stored = StoredHistory(path, count, events)
-    stored.operations.summaries.update({compute_totals: whole, activity: over_time})
+    stored.operations.summaries.update({compute_totals: whole, count_activity: over_time})
     return stored
 
 
-def _until_done(events: list[RunEvent]) -> list[RunEvent]:
+def _drop_teardown_events(events: list[RunEvent]) -> list[RunEvent]:
     """Drops the events of the teardown, during which members hand leadership on."""
     ends = [event for event in events if event.type == "PhaseChanged" and event.subject == "Done"]
     if not ends:
@@ -226,7 +241,7 @@ def _until_done(events: list[RunEvent]) -> list[RunEvent]:
     return [event for event in events if parse_wall_ns(event.wall_time) <= done_ns]
 
 
-def paired(history: list[Event]) -> list[Operation]:
+def pair_operations(history: list[Event]) -> list[Operation]:
     """Returns the clients' operations up to the first malformed event, which is enough to draw them."""
     try:
         operations = pair_events(history)

@@ -10,17 +10,17 @@ from faultlab.history.table import exclude_operations
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.durability import DurabilityChecks
-from faultlab_operator.judge.gaps import first_gap_ns
-from faultlab_operator.judge.invariants import accounts, numbers
+from faultlab_operator.judge.gaps import find_first_gap_ns
+from faultlab_operator.judge.invariants import collect_measurements, collect_report_sections
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.windows import (
     FaultWindow,
-    deferred_writes,
-    fault_windows,
-    first_system_change_ns,
-    load_changes,
-    steady_window,
+    find_deferred_writes,
+    find_fault_windows,
+    find_first_system_change_ns,
+    find_steady_window,
+    read_load_changes,
 )
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.checks import Measurement
@@ -69,15 +69,15 @@ class Measurements:
     """The last seconds in which the load ran undisturbed."""
     gap_ns: int | None
     """The time from which the history may lack operations. None if it is complete."""
-    lasting: Sequence[Operation]
+    useful_operations: Sequence[Operation]
     """The operations without the writes that helped nobody: lost ones, and those refused on purpose."""
     durability: DurabilityChecks
     elections: Elections
     own_failover: tuple[float | None, str] | None
     """See `ReportSection.failover`: a system with several leaders measures their failovers itself."""
-    accounts: Mapping[str, ReportSection]
+    report_sections: Mapping[str, ReportSection]
     """Each system's section of the report, by the system's name."""
-    numbers: Mapping[str, Sequence[Measurement]]
+    system_measurements: Mapping[str, Sequence[Measurement]]
     """The systems' own measurements, by the names of their checks."""
 
     @property
@@ -88,32 +88,36 @@ class Measurements:
 def measure(run: RecordedRun) -> Measurements:
     """Measures a run. The `durability` checks are computed only when they are first used."""
     record = run.record
-    faults, changes = fault_windows(record), load_changes(run.history)
-    useless_writes = [*run.kept.gone, *run.dropped, *deferred_writes(record, run.operations)]
-    by_system = accounts(run, faults)
-    under_load = by_system.get(record.under_load, ReportSection())
+    faults, changes = find_fault_windows(record), read_load_changes(run.history)
+    useless_writes = [
+        *run.durability.lost,
+        *run.dropped_writes,
+        *find_deferred_writes(record, run.operations),
+    ]
+    by_system = collect_report_sections(run, faults)
+    under_load = by_system.get(record.system_under_load, ReportSection())
     return Measurements(
         run=run,
         faults=faults,
         injected_ns=min((parse_wall_ns(fault.onset) for fault in record.faults if fault.onset), default=None),
         load_changes=changes,
-        baseline=steady_window(faults, run.operations, changes, first_system_change_ns(record)),
-        gap_ns=first_gap_ns(record, run.history),
-        lasting=exclude_operations(run.operations, useless_writes),
+        baseline=find_steady_window(faults, run.operations, changes, find_first_system_change_ns(record)),
+        gap_ns=find_first_gap_ns(record, run.history),
+        useful_operations=exclude_operations(run.operations, useless_writes),
         durability=DurabilityChecks(run, [fault.window for fault in faults]),
-        elections=_elections(run, under_load),
+        elections=_collect_elections(run, under_load),
         own_failover=under_load.failover,
-        accounts=by_system,
-        numbers=numbers(run, faults),
+        report_sections=by_system,
+        system_measurements=collect_measurements(run, faults),
     )
 
 
-def _elections(run: RecordedRun, section: ReportSection) -> Elections:
+def _collect_elections(run: RecordedRun, section: ReportSection) -> Elections:
     """Returns the elections of the system under load, including those of pods that were later replaced."""
     if section.elections:
         return Elections(section.elections, several_leaders=True)
     record = run.record
-    replaced = [pod for pod in record.passing.get(record.under_load, ()) if pod in record.workloads]
-    members = {*record.members.get(record.under_load, ()), *replaced}
+    replaced = [pod for pod in record.passing.get(record.system_under_load, ()) if pod in record.workloads]
+    members = {*record.members.get(record.system_under_load, ()), *replaced}
     events = tuple(event for event in run.events if is_election(event) and event.subject in members)
     return Elections(events, several_leaders=False)

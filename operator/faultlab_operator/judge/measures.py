@@ -14,57 +14,59 @@ from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import availability
-from faultlab_operator.judge.availability import Measure, Window
-from faultlab_operator.judge.reachability import reachability_during
-from faultlab_operator.judge.windows import FaultWindow, fault_windows
+from faultlab_operator.judge.availability import MeasuredDuration, Window
+from faultlab_operator.judge.reachability import compute_reachability
+from faultlab_operator.judge.windows import FaultWindow, find_fault_windows
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.checks import Check
 
 
 @dataclass(frozen=True)
-class Measured:
+class MeasureInputs:
     """The inputs of a measure."""
 
     record: RunRecord
     operations: Sequence[Operation]
     """The operations, without acknowledged writes that were lost: those helped nobody."""
-    leaders: bool
+    has_leaders: bool
     """Whether anybody was elected."""
     own_failover: tuple[float | None, str] | None = None
     """See `ReportSection.failover`: the terms of different leaders cannot be compared."""
     elections: Sequence[RunEvent] = ()
 
 
-class Timed(NamedTuple):
+class DurationMeasure(NamedTuple):
     """Decides a check by a duration that is measured for each fault. The longest counts."""
 
-    take: Callable[[Measured, FaultWindow], Measure]
-    lasted: str
+    take: Callable[[MeasureInputs, FaultWindow], MeasuredDuration]
+    clause_prefix: str
     """The text that precedes the duration in a sentence, such as "the longest outage lasted"."""
 
 
-def take_all(run: Measured, windows: Sequence[FaultWindow], steady: Window) -> dict[str, Measure]:
+def measure_durations(
+    run: MeasureInputs, windows: Sequence[FaultWindow], steady: Window
+) -> dict[str, MeasuredDuration]:
     """Returns the longest value of each measure over the faults, by the measure's name.
 
     `steady` is the time before the first fault. If its writes were too sparse, the results have only bounds.
     """
     if not windows:
-        return not_measurable("no fault was injected and healed while the load ran")
-    sparse = availability.offered_enough(run.operations, steady)
-    durations: dict[str, Measure] = {}
+        return mark_all_unmeasurable("no fault was injected and healed while the load ran")
+    sparse = availability.explain_sparse_writes(run.operations, steady)
+    durations: dict[str, MeasuredDuration] = {}
     for name, check in MEASURES.items():
         by_fault = [replace(check.by.take(run, fault), fault_ns=fault.window.start_ns) for fault in windows]
-        durations[name] = _longest(by_fault)
+        durations[name] = _select_longest(by_fault)
     if sparse is None:
         return durations
-    resolution_ms = availability.resolution_ms(run.operations, steady)
-    return {name: _as_range(measure, sparse, resolution_ms) for name, measure in durations.items()}
+    resolution_ms = availability.estimate_resolution_ms(run.operations, steady)
+    return {name: _to_bounds(measure, sparse, resolution_ms) for name, measure in durations.items()}
 
 
-def _as_range(measure: Measure, reason: str, resolution_ms: float | None) -> Measure:
+def _to_bounds(measure: MeasuredDuration, reason: str, resolution_ms: float | None) -> MeasuredDuration:
     """Replaces the value of a measure from sparse writes by the bounds that they still prove."""
     at_least_ms = None if measure.ms is None or resolution_ms is None else measure.ms - resolution_ms
-    return Measure(
+    return MeasuredDuration(
         None,
         reason,
         at_most_ms=measure.ms,
@@ -74,24 +76,24 @@ def _as_range(measure: Measure, reason: str, resolution_ms: float | None) -> Mea
     )
 
 
-def not_measurable(reason: str) -> dict[str, Measure]:
+def mark_all_unmeasurable(reason: str) -> dict[str, MeasuredDuration]:
     """Returns each measure by its name, all without a value for this reason."""
-    return dict.fromkeys(MEASURES, Measure(None, reason))
+    return dict.fromkeys(MEASURES, MeasuredDuration(None, reason))
 
 
-def _failover(run: Measured, fault: FaultWindow) -> Measure:
+def _measure_failover(run: MeasureInputs, fault: FaultWindow) -> MeasuredDuration:
     """Measures the failover during one fault.
 
     An outage in which no member was electable is not a failover.
     """
     if run.own_failover is not None:
-        return Measure(*run.own_failover)
+        return MeasuredDuration(*run.own_failover)
     fault_record = next(record for record in run.record.faults if record.name == fault.name)
-    if not run.leaders:
-        return Measure(None, "nobody was elected leader in this run")
+    if not run.has_leaders:
+        return MeasuredDuration(None, "nobody was elected leader in this run")
     if run.record.workload:
-        return _failover_without_terms(run, fault.window)
-    reachability = reachability_during(fault_record, run.record)
+        return _measure_failover_without_terms(run, fault.window)
+    reachability = compute_reachability(fault_record, run.record)
     members = reachability.members
     if (
         members
@@ -103,11 +105,11 @@ def _failover(run: Measured, fault: FaultWindow) -> Measure:
         lasted_ms = (fault.window.end_ns - fault.window.start_ns) / NS_PER_MS
         needed = f"{reachability.quorum} of {len(reachability.voters)} members"
         reason = f"nobody could take over for {format_milliseconds(lasted_ms)}: {who} {needed}"
-        return Measure(None, reason, longer_than_ms=lasted_ms)
-    return availability.failover(run.operations, fault.window.start_ns)
+        return MeasuredDuration(None, reason, longer_than_ms=lasted_ms)
+    return availability.measure_failover(run.operations, fault.window.start_ns)
 
 
-def _failover_without_terms(run: Measured, fault: Window) -> Measure:
+def _measure_failover_without_terms(run: MeasureInputs, fault: Window) -> MeasuredDuration:
     """Measures a failover for the user's own client, whose writes do not say which leader took them.
 
     The result is the longest gap between lasting writes, from the fault's start until the client named
@@ -116,27 +118,27 @@ def _failover_without_terms(run: Measured, fault: Window) -> Measure:
     elected = sorted((event.time_ns, event.subject) for event in run.elections if event.time_ns is not None)
     old = next((name for at_ns, name in reversed(elected) if at_ns < fault.start_ns), None)
     if old is None:
-        return Measure(None, "no leader is known from before the fault")
-    faults_ns = [other.window.start_ns for other in fault_windows(run.record)]
+        return MeasuredDuration(None, "no leader is known from before the fault")
+    faults_ns = [other.window.start_ns for other in find_fault_windows(run.record)]
     until_ns = min((at_ns for at_ns in faults_ns if at_ns >= fault.end_ns), default=math.inf)
     later = ((at_ns, name) for at_ns, name in elected if fault.start_ns <= at_ns < until_ns and name != old)
     at_ns, new = next(later, (0, None))
-    gap = availability.longest_write_gap(run.operations, Window(fault.start_ns, at_ns + 1))
+    gap = availability.find_longest_write_gap(run.operations, Window(fault.start_ns, at_ns + 1))
     if new is None or gap is None:
-        return Measure(None, f"nobody took over from {old}")
+        return MeasuredDuration(None, f"nobody took over from {old}")
     length_ms = gap.length_ns / NS_PER_MS
     if gap.end_ns > max(compute_totals(run.operations).acknowledged[-1:], default=0):
-        return Measure(None, f"no write succeeded after {new} took over", longer_than_ms=length_ms)
+        return MeasuredDuration(None, f"no write succeeded after {new} took over", longer_than_ms=length_ms)
     return availability.measure_outage(
         gap, f"the longest time without a lasting write until {new} took over from {old}"
     )
 
 
-def _unavailability(run: Measured, fault: FaultWindow) -> Measure:
-    return availability.unavailability(run.operations, fault.window)
+def _measure_unavailability(run: MeasureInputs, fault: FaultWindow) -> MeasuredDuration:
+    return availability.measure_unavailability(run.operations, fault.window)
 
 
-def _longest(measures: Sequence[Measure]) -> Measure:
+def _select_longest(measures: Sequence[MeasuredDuration]) -> MeasuredDuration:
     """Returns the longest duration. One that never ended counts as longer than any that did."""
     unfinished = [measure for measure in measures if measure.longer_than_ms is not None]
     if unfinished:
@@ -145,7 +147,7 @@ def _longest(measures: Sequence[Measure]) -> Measure:
     return max(finished, key=lambda pair: pair[0])[1] if finished else measures[0]
 
 
-_DECLARED: Final[Sequence[Check[Timed]]] = (
+_DECLARED: Final[Sequence[Check[DurationMeasure]]] = (
     Check(
         name="failover",
         question="Was the takeover fast enough?",
@@ -154,7 +156,7 @@ _DECLARED: Final[Sequence[Check[Timed]]] = (
         measures="the time from the old leader's last successful write to a new leader's first",
         held="the takeover was fast",
         violated="the takeover was too slow",
-        by=Timed(_failover, "the failover stopped writes for"),
+        by=DurationMeasure(_measure_failover, "the failover stopped writes for"),
     ),
     Check(
         name="unavailability",
@@ -163,7 +165,7 @@ _DECLARED: Final[Sequence[Check[Timed]]] = (
         measures="the longest time without a successful write that overlaps a fault",
         held="the outage was short",
         violated="the outage was too long",
-        by=Timed(_unavailability, "the longest outage lasted"),
+        by=DurationMeasure(_measure_unavailability, "the longest outage lasted"),
     ),
 )
-MEASURES: Final[Mapping[str, Check[Timed]]] = {check.name: check for check in _DECLARED}
+MEASURES: Final[Mapping[str, Check[DurationMeasure]]] = {check.name: check for check in _DECLARED}

@@ -10,28 +10,30 @@ from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.steady.catalog import STEADY
+from faultlab_operator.judge.steady.catalog import STEADY_CHECKS
 from faultlab_operator.runs.record import RunRecord
 
-MOST_IN_A_REASON: Final = 3
-MOST_UNFOLDED: Final = 12
-_WHY: Final = {
+MAX_NAMES_IN_REASON: Final = 3
+MAX_UNFOLDED_ROWS: Final = 12
+_UNFOLLOWED_REASONS: Final = {
     "mapped": "mapped into memory",
     "ioUring": "may be written or synced through io_uring",
     "unreadable": "the agent may not read it",
 }
 
 
-def unfollowed_writes(record: RunRecord, checks: Sequence[CheckRecord]) -> list[Reason]:
+def find_unfollowed_write_doubts(record: RunRecord, checks: Sequence[CheckRecord]) -> list[Reason]:
     """Returns a reason for each fault that could follow no file of some pod, unless damage was shown."""
     if any(map(_shows_damage, checks)):
         return []
     reasons: list[Reason] = []
     for fault in record.faults:
         if missed := [failure for failure in fault.power_failures if failure.followed_none]:
-            pods = _some([failure.pod for failure in missed])
+            pods = _format_first_few([failure.pod for failure in missed])
             reasons.append(
-                doubts.WRITES_NOT_FOLLOWED.about(fault=fault.name, pods=pods, files=_files(missed))
+                doubts.WRITES_NOT_FOLLOWED.make_reason(
+                    fault=fault.name, pods=pods, files=_format_files(missed)
+                )
             )
     return reasons
 
@@ -41,25 +43,25 @@ def _shows_damage(check: CheckRecord) -> bool:
 
     Errors and delays that the scenario expects come from the crash alone, and say nothing about data.
     """
-    return check.damage is not None and (check.result == "fail" or check.check not in STEADY)
+    return check.damage is not None and (check.result == "fail" or check.check not in STEADY_CHECKS)
 
 
-def _files(failures: Sequence[PowerFailure]) -> str:
+def _format_files(failures: Sequence[PowerFailure]) -> str:
     files: list[str] = []
     for failure in failures:
-        files += [f"{file.path} ({_why(file.reason)})" for file in failure.unfollowed]
-    return _some(list(dict.fromkeys(files))) if files else "its files"
+        files += [f"{file.path} ({_explain_unfollowed(file.reason)})" for file in failure.unfollowed]
+    return _format_first_few(list(dict.fromkeys(files))) if files else "its files"
 
 
-def _some(items: Sequence[str]) -> str:
-    return join_names([*items[:MOST_IN_A_REASON], "others"] if len(items) > MOST_IN_A_REASON else items)
+def _format_first_few(items: Sequence[str]) -> str:
+    return join_names([*items[:MAX_NAMES_IN_REASON], "others"] if len(items) > MAX_NAMES_IN_REASON else items)
 
 
-def _why(reason: str) -> str:
-    return _WHY.get(reason, reason)
+def _explain_unfollowed(reason: str) -> str:
+    return _UNFOLLOWED_REASONS.get(reason, reason)
 
 
-def power_failure_tables(record: RunRecord) -> Iterator[TableRecord]:
+def build_power_failure_tables(record: RunRecord) -> Iterator[TableRecord]:
     """Yields tables for each fault with a power failure: what each pod lost, and the files that were not
     followed.
     """
@@ -75,14 +77,16 @@ def power_failure_tables(record: RunRecord) -> Iterator[TableRecord]:
 
         files: list[tuple[str, str, str]] = []
         for failure in fault.power_failures:
-            files += _file_rows(failure)
+            files += _iter_file_rows(failure)
         if files:
             title = f"Files whose writes the lab could not follow{under}"
-            yield TableRecord(title, ("pod", "file", "why"), tuple(files), folded=len(files) > MOST_UNFOLDED)
+            yield TableRecord(
+                title, ("pod", "file", "why"), tuple(files), folded=len(files) > MAX_UNFOLDED_ROWS
+            )
 
 
-def _file_rows(failure: PowerFailure) -> Iterator[tuple[str, str, str]]:
+def _iter_file_rows(failure: PowerFailure) -> Iterator[tuple[str, str, str]]:
     for file in failure.unfollowed:
-        yield failure.pod, file.path, _why(file.reason)
+        yield failure.pod, file.path, _explain_unfollowed(file.reason)
     if len(failure.unfollowed) >= MAX_UNFOLLOWED:
         yield failure.pod, "perhaps others", f"only the first {MAX_UNFOLLOWED} are listed"

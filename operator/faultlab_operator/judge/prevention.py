@@ -8,22 +8,22 @@ from faultlab.contract.run import CheckRecord
 from faultlab_operator.judge.invariants import INVARIANTS
 
 
-def was_never_tested(found: CheckRecord) -> bool:
+def was_never_tested(record: CheckRecord) -> bool:
     """Returns whether an invariant is unknown only because nothing happened that could have violated it."""
-    check = INVARIANTS.get(found.check)
+    check = INVARIANTS.get(record.check)
     # Members that are merely silent do not show that: it takes their history too.
     if check is None or not check.by.idle or check.by.again is None:
         return False
-    return found.result == "unknown" and not found.exercised
+    return record.result == "unknown" and not record.exercised
 
 
-def prevented(found: CheckRecord, settings: str) -> CheckRecord:
+def mark_prevented(record: CheckRecord, settings: str) -> CheckRecord:
     """Returns the passing record of an anomaly that did not occur under these settings."""
-    message = f"prevented by {settings} - {found.message}"
-    return msgspec.structs.replace(found, result="pass", message=message, prevented_by=settings)
+    message = f"prevented by {settings} - {record.message}"
+    return msgspec.structs.replace(record, result="pass", message=message, prevented_by=settings)
 
 
-def prevention_notes(checks: Iterable[CheckRecord]) -> list[str]:
+def build_prevention_notes(checks: Iterable[CheckRecord]) -> list[str]:
     """Returns a sentence for each set of settings that prevented anomalies."""
     anomalies: dict[str, list[str]] = {}
     for check in checks:

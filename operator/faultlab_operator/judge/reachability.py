@@ -9,7 +9,7 @@ from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
 
 
-def system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
+def find_system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
     """Returns the system with the most members among the pods that the fault affected."""
     touched = {*fault.cut_off, *fault.onsets}
     for edge in fault.cut_edges:
@@ -17,7 +17,7 @@ def system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
     return max(record.members, key=lambda system: len(touched & set(record.members[system])), default="")
 
 
-def leader_title(record: RunRecord, name: str) -> str:
+def get_leader_title(record: RunRecord, name: str) -> str:
     """Returns the system's word for its leader (`System.leader_title`)."""
     system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
     return "leader" if system is None else system.display.leader_title
@@ -29,7 +29,7 @@ def decides_by_majority(record: RunRecord, name: str) -> bool:
     return system is None or system.topology.decides_by_majority
 
 
-def _created_after(fault: FaultRecord, record: RunRecord) -> set[str]:
+def _find_pods_created_after(fault: FaultRecord, record: RunRecord) -> set[str]:
     """Returns the names of the successor pods that were first seen after this fault began, and were not
     removed.
     """
@@ -42,24 +42,24 @@ def _created_after(fault: FaultRecord, record: RunRecord) -> set[str]:
     return later
 
 
-def reachability_during(
+def compute_reachability(
     fault: FaultRecord, record: RunRecord, others: Sequence[FaultRecord] = ()
 ) -> Reachability:
     """Returns which members could reach each other in the system that the fault affected.
 
     `others` are the faults that were active at the same time. Their cuts are included.
     """
-    name = system_hit_by(fault, record)
+    name = find_system_hit_by(fault, record)
     cut = list(fault.cut_edges)
     for other in others:
         cut += other.cut_edges
     ends = {edge.source for edge in cut} | {edge.target for edge in cut}
-    later = _created_after(fault, record) if cut else set()
+    later = _find_pods_created_after(fault, record) if cut else set()
     # A member that left later in the run was still on one side of the partition.
     members = (
         *(member for member in record.members.get(name, ()) if member in ends or member not in later),
         *(member for member in record.passing.get(name, ()) if member in ends),
     )
     system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
-    voters = None if system is None else system.topology.voters(members, record.settings_of(name))
+    voters = None if system is None else system.topology.voters(members, record.get_system_spec(name))
     return Reachability(members, cut, voters)

@@ -10,7 +10,7 @@ import msgspec
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord, VerdictDocument
-from faultlab_operator.judge.declared import check_of_anomaly, declaration
+from faultlab_operator.judge.declared import find_check_for_anomaly, get_declaration
 
 _NAME: Final = re.compile(
     r"(?P<anomaly>anomaly )?(?P<what>\S+)(?: of (?P<part>.+?))?(?: during \S+)?", re.DOTALL
@@ -24,24 +24,24 @@ _NOT_EXERCISED: Final = (
 )
 
 
-def upgraded(verdict: VerdictDocument) -> VerdictDocument:
+def upgrade_verdict(verdict: VerdictDocument) -> VerdictDocument:
     """Fills in the fields that the records of an earlier release lack.
 
     Returns a current verdict unchanged.
     """
     if all(record.check for record in verdict.checks):
         return verdict
-    return msgspec.structs.replace(verdict, checks=tuple(map(_upgraded, verdict.checks)))
+    return msgspec.structs.replace(verdict, checks=tuple(map(_upgrade_record, verdict.checks)))
 
 
-def _upgraded(record: CheckRecord) -> CheckRecord:
+def _upgrade_record(record: CheckRecord) -> CheckRecord:
     if record.check:
         return record
     name = _NAME.fullmatch(record.name)
     if name is None:
         return msgspec.structs.replace(record, check=record.name)
     anomaly = name["what"] if name["anomaly"] else None
-    check = check_of_anomaly(anomaly) if anomaly else name["what"]
+    check = find_check_for_anomaly(anomaly) if anomaly else name["what"]
     prevented = _PREVENTED.match(record.message) if anomaly else None
     violated = (record.result == "pass" and not prevented) if anomaly else record.result == "fail"
     return msgspec.structs.replace(
@@ -52,5 +52,5 @@ def _upgraded(record: CheckRecord) -> CheckRecord:
         # A record about several components has a clause for each different result.
         exercised=not all(clause.endswith(_NOT_EXERCISED) for clause in record.message.split("; ")),
         prevented_by=prevented["settings"] if prevented else None,
-        damage=Damage(1, "count", declaration(check).violated) if violated else None,
+        damage=Damage(1, "count", get_declaration(check).violated) if violated else None,
     )

@@ -10,11 +10,11 @@ from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.starvation import MAX_BUSY_SHARE, Starvation
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
 
-MOST_DESCRIBED: Final = 3
-BROKEN: Final = frozenset(
+MAX_DESCRIBED: Final = 3
+BROKEN_POD_REASONS: Final = frozenset(
     {
         "CrashLoopBackOff",
         "CreateContainerConfigError",
@@ -39,7 +39,7 @@ def never_recovered(record: RunRecord, fault: FaultRecord) -> bool:
     return bool(is_dated and fault.replacement and fault.replacement.unready)
 
 
-def unrecovered(record: RunRecord) -> list[FaultRecord]:
+def find_unrecovered_faults(record: RunRecord) -> list[FaultRecord]:
     """Returns the faults whose successor pods were given their full time, and did not become Ready."""
     return [fault for fault in record.faults if never_recovered(record, fault)]
 
@@ -50,24 +50,29 @@ def check_successors(name: str, record: RunRecord, starvation: Starvation) -> Ch
 
     Returns None if all became Ready. A `fail` takes precedence over an `unknown`.
     """
-    results = [_unready(name, record, fault, starvation) for fault in unrecovered(record)]
+    results = [
+        _check_unready_successors(name, record, fault, starvation)
+        for fault in find_unrecovered_faults(record)
+    ]
     return min(results, key=lambda result: result.result != "fail", default=None)
 
 
-def _unready(name: str, record: RunRecord, fault: FaultRecord, starvation: Starvation) -> CheckRecord:
+def _check_unready_successors(
+    name: str, record: RunRecord, fault: FaultRecord, starvation: Starvation
+) -> CheckRecord:
     assert fault.replacement is not None
     assert fault.onset is not None
     assert fault.healed_at is not None
     unready = fault.replacement.unready
     clause = describe_unready(unready)
     message = f"{clause}; {fault.name} allows {fault.spec['duration']}"
-    window = Window(history_ns(record, fault.onset), history_ns(record, fault.healed_at))
+    window = Window(to_history_ns(record, fault.onset), to_history_ns(record, fault.healed_at))
     damage = Damage(len(unready), "count", clause, (window.start_ns,))
     failed = CheckRecord(name, "fail", 0, 0.0, message, damage=damage)
     # In a rollout, the earlier successors' slow starts use up the time of the last one.
     pods = {workload.pod for workload in unready} | {pod.name for pod in fault.replacement.successors}
     delay_ns = starvation.pod_delay_ns(pods, window, assume_cpu_bound=True)
-    is_broken = any(workload.reason in BROKEN for workload in unready)
+    is_broken = any(workload.reason in BROKEN_POD_REASONS for workload in unready)
     if is_broken or delay_ns <= MAX_BUSY_SHARE * window.length_ns:
         return failed
     return starvation.excuse(failed, [window], "during the fault")
@@ -76,27 +81,27 @@ def _unready(name: str, record: RunRecord, fault: FaultRecord, starvation: Starv
 def describe_unready(unready: Sequence[UnreadyWorkload]) -> str:
     """Returns a clause such as `the successor web-x did not become Ready (CrashLoopBackOff)`."""
     clauses: list[str] = []
-    for workload in unready[:MOST_DESCRIBED]:
+    for workload in unready[:MAX_DESCRIBED]:
         if workload.pod:
             clause = f"the successor {workload.pod} did not become Ready"
         else:
             clause = f"the workload {workload.workload} did not replace its pods"
         clauses.append(f"{clause} ({workload.reason})" if workload.reason else clause)
-    return ", and ".join(clauses) + (", among others" if len(unready) > MOST_DESCRIBED else "")
+    return ", and ".join(clauses) + (", among others" if len(unready) > MAX_DESCRIBED else "")
 
 
-def replacement_tables(record: RunRecord) -> Iterator[TableRecord]:
+def build_replacement_tables(record: RunRecord) -> Iterator[TableRecord]:
     """Yields a table for each fault that replaced pods: which pods were removed, which followed, and when."""
     for fault in record.faults if record.load_started_at else ():
-        if fault.replacement is not None and (rows := tuple(_rows(record, fault.replacement))):
+        if fault.replacement is not None and (rows := tuple(_iter_rows(record, fault.replacement))):
             title = "Pods" if len(record.faults) == 1 else f"Pods under {fault.name}"
             heads = ("pod", "workload", "what happened", "at", "outcome")
             yield TableRecord(title, heads, rows, folded=len(rows) > MAX_NAMED)
 
 
-def _rows(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, ...]]:
+def _iter_rows(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, ...]]:
     def format_at(wall_time: str) -> str:
-        return format_history_time(history_ns(record, wall_time))
+        return format_history_time(to_history_ns(record, wall_time))
 
     workloads = record.workloads | {pod.name: pod.workload for pod in replacement.removed}
     for refusal in replacement.refused:

@@ -10,7 +10,7 @@ NO_CAPACITY: Final = "BUSY"
 """The error code for a request rejected because of overload."""
 
 
-def share_served(operations: Sequence[Operation], missed: int = 0) -> float | None:
+def compute_served_share(operations: Sequence[Operation], missed: int = 0) -> float | None:
     """Returns the share of the offered operations that were served, or None if none was refused for overload.
 
     `missed` is the number of operations that were due but never began. Reads after the last write are not

@@ -81,7 +81,7 @@ class Starvation:
         """Returns for how long other programs kept a machine busy in the windows."""
         longest_ns = 0
         for busy in self._busy:
-            longest_ns = max(longest_ns, sum(overlap_ns for overlap_ns, _ in _overlap(busy, windows)))
+            longest_ns = max(longest_ns, sum(overlap_ns for overlap_ns, _ in _iter_overlaps(busy, windows)))
         return longest_ns
 
     def disturbs(self, windows: Sequence[Window]) -> bool:
@@ -101,7 +101,7 @@ class Starvation:
         """
         steps_ms: list[float] = []
         for busy in self._busy:
-            if overlaps := list(_overlap(busy, [window])):
+            if overlaps := list(_iter_overlaps(busy, [window])):
                 weighted_ms = sum(ns * interval.scheduling_delay_ms for ns, interval in overlaps)
                 steps_ms.append(weighted_ms / sum(ns for ns, _ in overlaps))
         limit_ns = MAX_SCHEDULING_STEPS * max(steps_ms, default=0) * NS_PER_MS + MAX_SLOWDOWN * usual_ns
@@ -153,10 +153,10 @@ class Starvation:
         return total_ns
 
 
-def busy_machine_doubts(checks: Sequence[CheckRecord]) -> list[Reason]:
+def find_busy_machine_doubts(checks: Sequence[CheckRecord]) -> list[Reason]:
     """Returns a doubt for each check that a busy machine left undecided."""
     undecided = (check for check in checks if check.busy_machine)
-    return [doubts.MACHINE_BUSY.about(check=check.name, message=check.message) for check in undecided]
+    return [doubts.MACHINE_BUSY.make_reason(check=check.name, message=check.message) for check in undecided]
 
 
 def _read_intervals(machine: MachineCpu, zero_ns: int) -> Iterator[_Interval]:
@@ -194,7 +194,9 @@ def _select_busy(intervals: Sequence[_Interval], cores: int, onset_ns: int | Non
         was_busy = is_busy
 
 
-def _overlap(intervals: Sequence[_Interval], windows: Iterable[Window]) -> Iterator[tuple[int, _Interval]]:
+def _iter_overlaps(
+    intervals: Sequence[_Interval], windows: Iterable[Window]
+) -> Iterator[tuple[int, _Interval]]:
     """Yields the length of each overlap of an interval and a window, with the interval."""
     for window in windows:
         first = bisect_right(intervals, window.start_ns, key=lambda interval: interval.window.end_ns)
@@ -206,7 +208,7 @@ def _overlap(intervals: Sequence[_Interval], windows: Iterable[Window]) -> Itera
 
 def _sum_waits_ns(intervals: Sequence[_Interval], window: Window) -> int:
     """Returns the longest possible wait in the window: all waiting of an interval may have fallen into it."""
-    overlaps = _overlap(intervals, [window])
+    overlaps = _iter_overlaps(intervals, [window])
     return sum(
         min(ns, round(interval.waiting_share * interval.window.length_ns)) for ns, interval in overlaps
     )
@@ -215,7 +217,7 @@ def _sum_waits_ns(intervals: Sequence[_Interval], window: Window) -> int:
 def _average(intervals: Sequence[_Interval], windows: Sequence[Window]) -> tuple[float, float, float] | None:
     """Returns the mean pressure, the run's cores and those of others."""
     total_ns, pressure, own, outside = 0, 0.0, 0.0, 0.0
-    for overlap_ns, interval in _overlap(intervals, windows):
+    for overlap_ns, interval in _iter_overlaps(intervals, windows):
         total_ns += overlap_ns
         pressure += overlap_ns * interval.pressure
         own += overlap_ns * interval.own_cores

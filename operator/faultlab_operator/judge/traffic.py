@@ -11,14 +11,14 @@ from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.http_faults import affected_nothing
+from faultlab_operator.judge.http_faults import find_no_request_doubt
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.runs.record import RunRecord
 
-FEWEST_FAILURES: Final = 5
+MIN_FAILURES: Final = 5
 MAX_NAMED: Final = 4
-MOST_NOTES: Final = 2
+MAX_NOTES: Final = 2
 
 
 def is_measured(record: RunRecord, fault: str) -> bool:
@@ -29,43 +29,46 @@ def is_measured(record: RunRecord, fault: str) -> bool:
     return any(traffic.fault == fault and traffic.met != "unmeasured" for traffic in record.traffic)
 
 
-def idle_target_doubts(record: RunRecord, steady: SteadyState) -> list[Reason]:
+def find_idle_target_doubts(record: RunRecord, steady: SteadyState) -> list[Reason]:
     """Returns a reason for each entry of the timeline whose faults affected no work.
 
     Repeated faults and a nemesis choose their targets at random, so it is enough that one of them affected
     work.
     """
     unmatched = {fault.name for fault in record.faults if fault.matched_traffic is False}
-    unmatched |= {fault.name for fault in record.faults if affected_nothing(fault)}
+    unmatched |= {fault.name for fault in record.faults if find_no_request_doubt(fault)}
     reasons: list[Reason] = []
-    for rounds in _by_entry(record):
+    for rounds in _group_by_entry(record):
         was_idle = all(traffic.met in ("nothing", "startUp") for traffic in rounds)
         first = rounds[0]
         # Another doubt says that a fault matched no packet or request at all.
-        if was_idle and first.fault not in unmatched and not _chatter_mattered(first, steady):
-            reasons.append(_reason(first))
+        if was_idle and first.fault not in unmatched and not _did_background_traffic_matter(first, steady):
+            reasons.append(_make_idle_reason(first))
     return reasons
 
 
-def _chatter_mattered(traffic: FaultTraffic, steady: SteadyState) -> bool:
+def _did_background_traffic_matter(traffic: FaultTraffic, steady: SteadyState) -> bool:
     """Returns whether requests failed during a fault that affected only background traffic.
 
     That happens if a health check decides whether they succeed.
     """
     windows = [fault.window for fault in steady.timeline.faults if fault.name == traffic.fault]
-    if not windows or not _has_chatter([pod for pod in traffic.pods if pod.is_target]):
+    if not windows or not _has_background_traffic([pod for pod in traffic.pods if pod.is_target]):
         return False
     with suppress(Unmeasurable):
-        period = steady.timeline.under(windows)
-        during, usual = Tally(period, steady.requests.of(period)), steady.tally("before").error_rate or 0.0
-        return during.failed >= FEWEST_FAILURES + 2 * usual * during.total
+        period = steady.timeline.merge_fault_windows(windows)
+        during, usual = (
+            Tally(period, steady.requests.select(period)),
+            steady.tally("before").error_rate or 0.0,
+        )
+        return during.failed >= MIN_FAILURES + 2 * usual * during.total
     return False
 
 
-def traffic_notes(record: RunRecord) -> list[str]:
+def build_traffic_notes(record: RunRecord) -> list[str]:
     """Returns sentences about the faults for which it is unknown whether they affected any work."""
     notes: list[str] = []
-    for rounds in _by_entry(record):
+    for rounds in _group_by_entry(record):
         if any(traffic.met == "work" for traffic in rounds):
             continue
         for traffic in rounds:
@@ -78,10 +81,10 @@ def traffic_notes(record: RunRecord) -> list[str]:
                 notes.append(
                     f"The traffic that {traffic.fault} met could not be measured: {traffic.problem}."
                 )
-    return notes[:MOST_NOTES]
+    return notes[:MAX_NOTES]
 
 
-def _by_entry(record: RunRecord) -> list[list[FaultTraffic]]:
+def _group_by_entry(record: RunRecord) -> list[list[FaultTraffic]]:
     """Groups the faults' traffic by timeline entry, except entries whose targets are idle on purpose."""
     idle = {index for index, entry in enumerate(record.scenario_spec.timeline) if entry.idle_target}
     by_entry: dict[int | None, list[FaultTraffic]] = {}
@@ -91,45 +94,48 @@ def _by_entry(record: RunRecord) -> list[list[FaultTraffic]]:
     return list(by_entry.values())
 
 
-def _reason(traffic: FaultTraffic) -> Reason:
+def _make_idle_reason(traffic: FaultTraffic) -> Reason:
     if traffic.met == "startUp":
-        return doubts.ONLY_AT_START.about(fault=traffic.fault)
-    return _idle_links(traffic) if traffic.on_links else _idle_pods(traffic)
+        return doubts.ONLY_AT_START.make_reason(fault=traffic.fault)
+    return _make_idle_links_reason(traffic) if traffic.on_links else _make_idle_pods_reason(traffic)
 
 
-def _idle_pods(traffic: FaultTraffic) -> Reason:
+def _make_idle_pods_reason(traffic: FaultTraffic) -> Reason:
     targets = [pod for pod in traffic.pods if pod.is_target]
     groups = {pod.group for pod in targets}
     replicas = [pod for pod in traffic.pods if pod.group in groups and pod.share]
     if replicas:
         busiest = sorted(replicas, key=lambda pod: pod.share or 0, reverse=True)
-        busy_pods = _some([f"{pod.pod} ({format_percent(pod.share or 0)})" for pod in busiest])
+        busy_pods = _format_first_few([f"{pod.pod} ({format_percent(pod.share or 0)})" for pod in busiest])
         change = "Write `mode: busiest` in the target, or give the load more connections"
     else:
-        busy_pods = _pods_with_work(traffic)
+        busy_pods = _format_pods_with_work(traffic)
         change = "Send requests that need the target, or choose another one"
-    carried = "only keep-alives or scrapes" if _has_chatter(targets) else "no traffic"
+    carried = "only keep-alives or scrapes" if _has_background_traffic(targets) else "no traffic"
     pods = join_names(abbreviate_names([pod.pod for pod in targets]))
-    return doubts.IDLE_TARGET.about(
+    return doubts.IDLE_TARGET.make_reason(
         fault=traffic.fault, pods=pods, carried=carried, went=busy_pods, change=change
     )
 
 
-def _idle_links(traffic: FaultTraffic) -> Reason:
-    return doubts.IDLE_LINKS.about(fault=traffic.fault, went=_pods_with_work(traffic))
+def _make_idle_links_reason(traffic: FaultTraffic) -> Reason:
+    return doubts.IDLE_LINKS.make_reason(fault=traffic.fault, went=_format_pods_with_work(traffic))
 
 
-def _pods_with_work(traffic: FaultTraffic) -> str:
+def _format_pods_with_work(traffic: FaultTraffic) -> str:
     """Lists the pods that had work in a phrase, the busiest first."""
     work = Counter({pod.pod: pod.work_before + pod.work_during for pod in traffic.pods})
-    return _some([name for name, count in work.most_common() if count]) or "none of the system's pods"
+    return (
+        _format_first_few([name for name, count in work.most_common() if count])
+        or "none of the system's pods"
+    )
 
 
-def _has_chatter(pods: Sequence[PodTraffic]) -> bool:
+def _has_background_traffic(pods: Sequence[PodTraffic]) -> bool:
     return any(pod.chatter for pod in pods)
 
 
-def _some(texts: list[str]) -> str:
+def _format_first_few(texts: list[str]) -> str:
     if len(texts) > MAX_NAMED:
         texts = [*texts[: MAX_NAMED - 1], f"{len(texts) - MAX_NAMED + 1} more"]
     return join_names(texts) if texts else ""

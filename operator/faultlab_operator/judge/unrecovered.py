@@ -35,7 +35,7 @@ def describe_members(problems: Mapping[str, str]) -> str:
 def find_recovery_doubts(record: RunRecord) -> list[Reason]:
     """Returns a reason against a Pass if a member had to serve again and did not."""
     required = select_required(record.not_serving, record.scenario_spec.expect, record.corrupted)
-    return [doubts.MEMBER_NOT_SERVING.about(members=describe_members(required))] if required else []
+    return [doubts.MEMBER_NOT_SERVING.make_reason(members=describe_members(required))] if required else []
 
 
 def describe_excused_members(record: RunRecord) -> list[str]:

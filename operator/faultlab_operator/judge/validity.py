@@ -9,71 +9,71 @@ from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge import doubts
-from faultlab_operator.judge.availability import Window, invoked_within
+from faultlab_operator.judge.availability import Window, select_invoked_within
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.http_faults import affected_nothing
+from faultlab_operator.judge.http_faults import find_no_request_doubt
 from faultlab_operator.judge.load_stalls import explain_stalls
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.replaced_pods import never_recovered
 from faultlab_operator.judge.subjects.contract import Subject
-from faultlab_operator.judge.windows import history_ns, load_end
+from faultlab_operator.judge.windows import find_load_end, to_history_ns
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord, describe_refused_fault
 
 
-def invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]:
+def find_invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]:
     """Returns the reasons why the run is invalid that apply to any kind of system, in order of occurrence."""
     record = measured.record
-    reasons = _seen_by_the_operator(measured)
+    reasons = _convert_operator_reasons(measured)
     if failed_to_start(record):
-        return [*reasons, _how_to_retry(record)]
+        return [*reasons, _make_not_started_reason(record)]
     from_outside = [change.message for change in measured.load_changes if change.from_outside]
-    reasons += [doubts.LOAD_CHANGED.about(message=message) for message in from_outside]
+    reasons += [doubts.LOAD_CHANGED.make_reason(message=message) for message in from_outside]
     if not measured.run.operations:
-        reasons.append(doubts.NO_OPERATIONS.about())
+        reasons.append(doubts.NO_OPERATIONS.make_reason())
     elif not record.history_complete:
-        reasons.append(doubts.HISTORY_INCOMPLETE.about())
+        reasons.append(doubts.HISTORY_INCOMPLETE.make_reason())
     refusals: list[Reason] = []
     for fault in record.faults:
         refusal = describe_refused_fault(fault.name, fault.message)
         if fault.injected_at is None and refusal in record.reasons:
             refusals.append(Reason(doubts.NOT_INJECTED, refusal))
         # An abort also ends the faults that were about to begin.
-        elif (fault.injected_at or not record.aborted) and not never_recovered(record, fault):
-            reasons += _unproven(record, fault)
-        reasons += _wrong_container(record, fault, measured.run.operations)
-        reasons += _touched_nothing(record, fault)
-    if record.aborted:
-        reasons += load_stood_still(measured)
+        elif (fault.injected_at or not record.abort_reason) and not never_recovered(record, fault):
+            reasons += _find_unproven_fault_doubts(record, fault)
+        reasons += _find_wrong_container_doubts(record, fault, measured.run.operations)
+        reasons += _find_no_packet_doubts(record, fault)
+    if record.abort_reason:
+        reasons += find_load_stall_doubts(measured)
     else:
-        reasons += subject.load_shortfalls()
+        reasons += subject.find_load_doubts()
         if not refusals:  # A refusal ends the timeline.
-            reasons += _faults_never_started(measured)
+            reasons += _find_unstarted_fault_doubts(measured)
     # The operator and the history may both report a change of the load.
     distinct = {reason.text: reason for reason in reasons}
     # A refusal is two doubts with one text: it also interrupts the run, which audits have to know.
     return [*distinct.values(), *refusals]
 
 
-def _seen_by_the_operator(measured: Measurements) -> list[Reason]:
+def _convert_operator_reasons(measured: Measurements) -> list[Reason]:
     reasons: list[Reason] = []
     for message in measured.record.reasons:
-        doubt = doubts.ABORTED if message == measured.record.aborted else doubts.INTERRUPTED
-        reasons.append(doubt.about(message=message))
+        doubt = doubts.ABORTED if message == measured.record.abort_reason else doubts.INTERRUPTED
+        reasons.append(doubt.make_reason(message=message))
     return reasons
 
 
-def _faults_never_started(measured: Measurements) -> list[Reason]:
+def _find_unstarted_fault_doubts(measured: Measurements) -> list[Reason]:
     record, spec = measured.record, measured.record.scenario_spec
     planned = len(spec.timeline) or bool(spec.nemesis)
     missing = planned - len(record.faults)
     if missing <= 0:
         return []
-    if ended := load_end(measured.load_changes):
-        return [] if record.faults else [doubts.LOAD_ENDED_FIRST.about(end=ended.message)]
+    if ended := find_load_end(measured.load_changes):
+        return [] if record.faults else [doubts.LOAD_ENDED_FIRST.make_reason(end=ended.message)]
     if spec.timeline:
-        return [doubts.FAULTS_NOT_STARTED.about(count=missing)]
-    return [doubts.NEMESIS_IDLE.about()]
+        return [doubts.FAULTS_NOT_STARTED.make_reason(count=missing)]
+    return [doubts.NEMESIS_IDLE.make_reason()]
 
 
 def failed_to_start(record: RunRecord) -> bool:
@@ -81,37 +81,39 @@ def failed_to_start(record: RunRecord) -> bool:
 
     Everything else it lacks follows from that.
     """
-    return bool(record.reasons) and _phase(record.phases, "Fault") is None
+    return bool(record.reasons) and _find_phase(record.phases, "Fault") is None
 
 
-def _how_to_retry(record: RunRecord) -> Reason:
+def _make_not_started_reason(record: RunRecord) -> Reason:
     timed_out = any("timeout of" in reason for reason in record.reasons)
     more_time = doubts.LONGER_TIMEOUT if timed_out else ""
-    return doubts.NOT_STARTED.about(more_time=more_time, scenario=record.scenario, namespace=record.namespace)
+    return doubts.NOT_STARTED.make_reason(
+        more_time=more_time, scenario=record.scenario, namespace=record.namespace
+    )
 
 
-def load_stood_still(measured: Measurements) -> list[Reason]:
+def find_load_stall_doubts(measured: Measurements) -> list[Reason]:
     """Returns the reasons if the load's own process stalled, in which case requests only seem to hang."""
     record, operations = measured.record, measured.run.operations
     if not operations or record.load_started_at is None:
         return []
-    ends = [history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
+    ends = [to_history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
     judged = Window(operations[0].start + NS_PER_S, min(ends, default=operations[-1].start))
     stalls = [change for change in measured.load_changes if change.lasted_ns >= NS_PER_S]
     return explain_stalls([stall for stall in stalls if judged.contains(stall.time_ns)])
 
 
-def warm_up_shortfalls(measured: Measurements) -> list[Reason]:
+def find_warm_up_doubts(measured: Measurements) -> list[Reason]:
     """Returns a reason if the load never warmed up, or stayed below the scenario's minimum rate."""
     record, operations = measured.record, measured.run.operations
     warm_up = record.scenario_spec.warm_up
     minimum = warm_up.minimum_operations_per_second
-    phase = _phase(record.phases, "WarmUp")
+    phase = _find_phase(record.phases, "WarmUp")
     if phase is None or phase.ended_at is None or record.load_started_at is None:
-        return [doubts.NO_WARM_UP.about()]
+        return [doubts.NO_WARM_UP.make_reason()]
     if not minimum:
         return []
-    end = history_ns(record, phase.ended_at)
+    end = to_history_ns(record, phase.ended_at)
     length = int(Duration(warm_up.duration).ms * NS_PER_MS)
     window = Window(max(0, end - length), end)
     succeeded = sum(
@@ -122,31 +124,31 @@ def warm_up_shortfalls(measured: Measurements) -> list[Reason]:
     rate = succeeded / window.seconds if window.end_ns > window.start_ns else 0.0
     if rate >= minimum:
         return []
-    return [doubts.SLOW_WARM_UP.about(rate=rate, minimum=minimum)]
+    return [doubts.SLOW_WARM_UP.make_reason(rate=rate, minimum=minimum)]
 
 
-def _unproven(record: RunRecord, fault: FaultRecord) -> list[Reason]:
+def _find_unproven_fault_doubts(record: RunRecord, fault: FaultRecord) -> list[Reason]:
     """Returns a reason if the fault was not injected, had no measured effect, or was not seen to heal."""
     because = f": {fault.message}" if fault.message else ""
     if fault.injected_at is None:
-        return [doubts.NOT_INJECTED.about(fault=fault.name, because=because)]
-    if not record.aborted and (reason := affected_nothing(fault)):
+        return [doubts.NOT_INJECTED.make_reason(fault=fault.name, because=because)]
+    if not record.abort_reason and (reason := find_no_request_doubt(fault)):
         return [reason]
     # Outside hosts are not probed, and `_find_no_packet_doubts` says why there is no proof.
     if fault.observed_at is None and not (fault.external_networks and fault.matched_traffic is False):
-        return [doubts.NO_EFFECT.about(fault=fault.name, because=because)]
+        return [doubts.NO_EFFECT.make_reason(fault=fault.name, because=because)]
     if fault.healed_at is None or fault.heal_verified_at is None:
-        return [doubts.HEAL_UNVERIFIED.about(fault=fault.name, because=because)]
+        return [doubts.HEAL_UNVERIFIED.make_reason(fault=fault.name, because=because)]
     return []
 
 
-def _touched_nothing(record: RunRecord, fault: FaultRecord) -> list[Reason]:
+def _find_no_packet_doubts(record: RunRecord, fault: FaultRecord) -> list[Reason]:
     """Returns a reason if a network fault matched no packet.
 
     Runs with a nemesis are exempt, because it also draws idle links. So are aborted runs, because an abort
     may end a fault before its first packet.
     """
-    if fault.matched_traffic is not False or record.scenario_spec.nemesis or record.aborted:
+    if fault.matched_traffic is not False or record.scenario_spec.nemesis or record.abort_reason:
         return []
     advice = "choose links that the load's requests use, or a load that uses these"
     if fault.spec.get("dns"):
@@ -160,10 +162,12 @@ def _touched_nothing(record: RunRecord, fault: FaultRecord) -> list[Reason]:
         )
     elif fault.spec.get("ports"):
         advice = "`ports` are the pods' ports, so list a Service's targetPort as well as its port"
-    return [doubts.NO_PACKET_MATCHED.about(fault=fault.name, advice=advice)]
+    return [doubts.NO_PACKET_MATCHED.make_reason(fault=fault.name, advice=advice)]
 
 
-def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence[Operation]) -> list[Reason]:
+def _find_wrong_container_doubts(
+    record: RunRecord, fault: FaultRecord, operations: Sequence[Operation]
+) -> list[Reason]:
     """Returns a reason for each member that kept serving while the container that the lab chose was down.
 
     The fault's own probe checks this too, but on a busy machine it can mistake a slow response for none.
@@ -174,15 +178,15 @@ def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence
         return []
     if not (fault.injected_at and fault.observed_at and fault.healed_at):
         return []
-    injected_ns = history_ns(record, fault.injected_at)
+    injected_ns = to_history_ns(record, fault.injected_at)
     down_duration = Duration(fault.spec.get("restartAfter") or fault.spec["duration"])
-    end_ns = min(history_ns(record, fault.healed_at), injected_ns + int(down_duration.ms * NS_PER_MS))
+    end_ns = min(to_history_ns(record, fault.healed_at), injected_ns + int(down_duration.ms * NS_PER_MS))
     reasons: list[Reason] = []
     for pod in sorted(fault.spared_containers.keys() & fault.onsets.keys()):
-        down = Window(max(injected_ns, history_ns(record, fault.onsets[pod])), end_ns)
+        down = Window(max(injected_ns, to_history_ns(record, fault.onsets[pod])), end_ns)
         if _served_throughout(operations, pod, down):
             reasons.append(
-                doubts.WRONG_CONTAINER.about(
+                doubts.WRONG_CONTAINER.make_reason(
                     fault=fault.name,
                     pod=pod,
                     container=fault.containers[pod],
@@ -206,12 +210,12 @@ def _served_throughout(operations: Sequence[Operation], member: str, window: Win
         quarter = Window(window.start_ns + index * quarter_ns, window.start_ns + (index + 1) * quarter_ns)
         has_served = any(
             op.outcome == "ok" and (op.last_member or op.member) == member and quarter.contains(op.end or 0)
-            for op in invoked_within(operations, quarter)
+            for op in select_invoked_within(operations, quarter)
         )
         if not has_served:
             return False
     return True
 
 
-def _phase(phases: Sequence[PhaseRecord], name: str) -> PhaseRecord | None:
+def _find_phase(phases: Sequence[PhaseRecord], name: str) -> PhaseRecord | None:
     return next((phase for phase in phases if phase.name == name), None)

@@ -11,7 +11,7 @@ from faultlab_operator.judge.description import describe
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.measurements import measure
-from faultlab_operator.judge.subjects import subject_of
+from faultlab_operator.judge.subjects import create_subject
 
 
 def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocument:
@@ -21,6 +21,6 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
     unknown expectation.
     """
     measured = measure(run)
-    subject = subject_of(measured)
+    subject = create_subject(measured)
     decision = decide(measured, subject, checker, deadline)
     return describe(measured, subject, decision)

@@ -10,7 +10,7 @@ from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab.history.table import StoredHistory
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
-from faultlab_operator.judge.availability import Window, invoked_within
+from faultlab_operator.judge.availability import Window, select_invoked_within
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
 
@@ -26,13 +26,13 @@ class FaultWindow:
     window: Window
 
 
-def history_ns(record: RunRecord, wall_time: str) -> int:
+def to_history_ns(record: RunRecord, wall_time: str) -> int:
     """Converts a wall time to the history's clock. The load must have started."""
     assert record.load_started_at is not None
     return parse_wall_ns(wall_time) - parse_wall_ns(record.load_started_at)
 
 
-def fault_windows(record: RunRecord) -> list[FaultWindow]:
+def find_fault_windows(record: RunRecord) -> list[FaultWindow]:
     """Returns the windows of the faults that were injected and healed, ordered by start.
 
     Returns an empty list if no load ran, because then the history has no clock.
@@ -42,22 +42,22 @@ def fault_windows(record: RunRecord) -> list[FaultWindow]:
     windows: list[FaultWindow] = []
     for fault in record.faults:
         if fault.onset is not None and fault.healed_at is not None:
-            start, end = history_ns(record, fault.onset), history_ns(record, fault.healed_at)
+            start, end = to_history_ns(record, fault.onset), to_history_ns(record, fault.healed_at)
             windows.append(FaultWindow(fault.name, Window(start, end)))
     return sorted(windows, key=lambda fault: fault.window.start_ns)
 
 
-def deferred_writes(record: RunRecord, operations: Sequence[Operation]) -> list[Operation]:
+def find_deferred_writes(record: RunRecord, operations: Sequence[Operation]) -> list[Operation]:
     """Returns the writes that a system refused on purpose until the first fault. They are not an outage."""
     onsets = [fault.onset for fault in record.faults if fault.onset]
     if not (onsets and record.load_started_at and record.load_profile.defers_writes):
         return []
-    onsets_ns = [history_ns(record, onset) for onset in onsets]
-    earlier = invoked_within(operations, Window(0, min(onsets_ns)))
+    onsets_ns = [to_history_ns(record, onset) for onset in onsets]
+    earlier = select_invoked_within(operations, Window(0, min(onsets_ns)))
     return [operation for operation in earlier if operation.is_write and operation.outcome != "ok"]
 
 
-def load_changes(history: Iterable[Event]) -> tuple[LoadChange, ...]:
+def read_load_changes(history: Iterable[Event]) -> tuple[LoadChange, ...]:
     """Extracts the load changes that the load pod recorded in the history."""
     return tuple(
         msgspec.convert(event.value, LoadChange)
@@ -66,21 +66,21 @@ def load_changes(history: Iterable[Event]) -> tuple[LoadChange, ...]:
     )
 
 
-def load_end(changes: Iterable[LoadChange]) -> LoadChange | None:
+def find_load_end(changes: Iterable[LoadChange]) -> LoadChange | None:
     """Returns the change by which the load ended before the scenario stopped it, if there is one."""
     return next((change for change in changes if change.what == "ended"), None)
 
 
-def first_system_change_ns(record: RunRecord) -> int | None:
+def find_first_system_change_ns(record: RunRecord) -> int | None:
     """Returns when the first of the scenario's `changes` was due, or None if the run did not get that far."""
     delays_ms = [Duration(change.at).ms for change in record.scenario_spec.changes]
     timeline = next((phase for phase in record.phases if phase.name == "Fault"), None)
     if not delays_ms or timeline is None or record.load_started_at is None:
         return None
-    return history_ns(record, timeline.started_at) + round(min(delays_ms) * NS_PER_MS)
+    return to_history_ns(record, timeline.started_at) + round(min(delays_ms) * NS_PER_MS)
 
 
-def steady_window(
+def find_steady_window(
     windows: Sequence[FaultWindow],
     operations: Sequence[Operation],
     changes: Sequence[LoadChange] = (),

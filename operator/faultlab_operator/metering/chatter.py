@@ -14,17 +14,17 @@ from faultlab_chaos.contract.metering import CONNECT
 from faultlab_operator.metering.series import Series, Span
 from faultlab_operator.metering.traces import Flow, Shape
 
-Nature: TypeAlias = Literal["work", "chatter", "unclear", "pending"]
+TrafficClass: TypeAlias = Literal["work", "chatter", "unclear", "pending"]
 """The class of a stream of messages. `chatter` is background traffic.
 
 `pending` is unclear so far, and may turn out to be background traffic if the measurement goes on.
 """
 
-SHORTEST_S: Final = 0.9
+MIN_SPAN_S: Final = 0.9
 """The shortest time over which a rate is computed. Messages that are closer together may have one cause."""
-AT_ONCE_S: Final = 2.0
+FIRST_EFFECT_S: Final = 2.0
 """How soon after the start of `RunSpans.loaded` the load's first request has its effects."""
-FASTEST_PER_S: Final = 3.0
+MAX_KEEP_ALIVES_PER_S: Final = 3.0
 """The highest rate of a keep-alive on one connection.
 
 A worker that takes another program's jobs may be faster.
@@ -33,7 +33,7 @@ PROBES_PER_S: Final = 2.0
 """The combined rate of probes with a period of several seconds. A few quiet seconds may miss them."""
 
 
-class Times(NamedTuple):
+class RunSpans(NamedTuple):
     """The periods of a run, limited to the time in which one pod was measured."""
 
     before: Span
@@ -54,23 +54,23 @@ class Times(NamedTuple):
 
         The time before the load is preferred, since a fault may leave a keep-alive dead.
         """
-        return next((span for span in (self.before, self.after) if span.length_s >= SHORTEST_S), None)
+        return next((span for span in (self.before, self.after) if span.length_s >= MIN_SPAN_S), None)
 
     @property
     def under_load(self) -> list[Span]:
-        return [span for span in (self.calm, self.loaded) if span.length_s >= SHORTEST_S]
+        return [span for span in (self.calm, self.loaded) if span.length_s >= MIN_SPAN_S]
 
 
 class Witness(NamedTuple):
     """Messages of the same shape, at the same pod or at one of its replicas: the pod itself may be gone."""
 
     series: Series
-    times: Times
+    times: RunSpans
 
 
-def nature_of(
-    series: Series, times: Times, replicas: Sequence[Witness], *, is_client: bool, connections: int
-) -> Nature:
+def classify(
+    series: Series, times: RunSpans, replicas: Sequence[Witness], *, is_client: bool, connections: int
+) -> TrafficClass:
     """Classifies a series of messages as work or background traffic, if the measurements allow it.
 
     `is_client` says whether the pod is the flow's client. `connections` is the number of connections that the
@@ -78,39 +78,41 @@ def nature_of(
     """
     if grew_with_the_load(series, times) or _began_with_the_load(series, times):
         return "work"
-    if any(series.count(span) > FASTEST_PER_S * connections * span.length_s for span in times.under_load):
-        return "pending" if times.after.length_s < SHORTEST_S else "unclear"
+    if any(
+        series.count(span) > MAX_KEEP_ALIVES_PER_S * connections * span.length_s for span in times.under_load
+    ):
+        return "pending" if times.after.length_s < MIN_SPAN_S else "unclear"
     # A slow worker takes its first job at once, and works off its backlog after the load at the same pace.
-    if is_client and times.loaded.start_s < series.times_s[0] <= times.loaded.start_s + AT_ONCE_S:
+    if is_client and times.loaded.start_s < series.times_s[0] <= times.loaded.start_s + FIRST_EFFECT_S:
         return "unclear"
     witnesses = [Witness(series, times), *replicas]
-    if any(_goes_on_without_the_load(series, times, witness) for witness in witnesses):
+    if any(_continues_without_load(series, times, witness) for witness in witnesses):
         return "chatter"
     return "pending" if _may_yet_recur(series, times, witnesses) else "unclear"
 
 
-def grew_with_the_load(series: Series, times: Times) -> bool:
+def grew_with_the_load(series: Series, times: RunSpans) -> bool:
     """Returns whether the messages were several times as frequent under load as without it."""
     if times.quiet is None:
         return False
     # A short quiet time can fall between two bursts.
-    gap_s = _usual_gap_s(series)
-    missed = series.largest(times.loaded) if gap_s is None or gap_s > times.quiet.length_s / 2 else 1
+    gap_s = _median_gap_s(series)
+    missed = series.max_increment(times.loaded) if gap_s is None or gap_s > times.quiet.length_s / 2 else 1
     max_quiet_rate = max((series.count(times.quiet) + missed) / times.quiet.length_s, 1)
     return any(series.count(span) > 3 * max_quiet_rate * span.length_s for span in times.under_load)
 
 
-def exceeds_probes(all_series: Sequence[Series], times: Times) -> bool:
+def exceeds_probes(all_series: Sequence[Series], times: RunSpans) -> bool:
     """Returns whether more came from a pod's node than the kubelet's and the operator's probes explain."""
 
     def rate(span: Span) -> float:
         return sum(series.count(span) for series in all_series) / span.length_s
 
-    quiet_rates = [rate(span) for span in (times.before, times.after) if span.length_s >= SHORTEST_S]
+    quiet_rates = [rate(span) for span in (times.before, times.after) if span.length_s >= MIN_SPAN_S]
     return any(rate(span) > 2 * max(quiet_rates, default=0.0) + PROBES_PER_S for span in times.under_load)
 
 
-def has_events(flow: Flow, times: Times) -> bool:
+def has_one_way_messages(flow: Flow, times: RunSpans) -> bool:
     """Returns whether some of the flow's messages go one way only, as those of a feed do.
 
     Such work does not depend on the load, and the load's users may still receive it. Background traffic
@@ -124,32 +126,34 @@ def has_events(flow: Flow, times: Times) -> bool:
     return max(counts.values()) > 1.4 * min(counts.values()) + 1
 
 
-def handshakes(flow: Flow, natures: Mapping[Shape, Nature], times: Times, connections: int) -> list[Shape]:
+def find_handshakes(
+    flow: Flow, classes: Mapping[Shape, TrafficClass], times: RunSpans, connections: int
+) -> list[Shape]:
     """Returns the shapes that appear only because a fault makes a keep-alive time out and reconnect.
 
     Such shapes are new, and occur once with each connection.
     """
-    keep_alives = [flow[shape] for shape, nature in natures.items() if nature in ("chatter", "pending")]
+    keep_alives = [flow[shape] for shape, nature in classes.items() if nature in ("chatter", "pending")]
     keep_alives = [
         series for series in keep_alives if series.count(Span(times.before.start_s, times.calm.end_s))
     ]
     disturbed = Span(times.calm.end_s, times.loaded.end_s)
-    opened = connections_opened(flow, disturbed)
+    opened = count_opened_connections(flow, disturbed)
     if not keep_alives or not opened:
         return []
-    per_s = max(series.count(times.calm) for series in keep_alives) / max(times.calm.length_s, SHORTEST_S)
+    per_s = max(series.count(times.calm) for series in keep_alives) / max(times.calm.length_s, MIN_SPAN_S)
     if opened > 2 * (per_s * disturbed.length_s + connections):
         return []  # Something more than the keep-alive wants to get in.
-    new_shapes = [shape for shape in natures if shape.size > 0 and not flow[shape].count(times.calm)]
+    new_shapes = [shape for shape in classes if shape.size > 0 and not flow[shape].count(times.calm)]
     return [shape for shape in new_shapes if opened / 2 <= flow[shape].count(disturbed) <= opened]
 
 
-def greetings(flow: Flow, shapes: Iterable[Shape], times: Times, *, is_client: bool) -> list[Shape]:
+def find_greetings(flow: Flow, shapes: Iterable[Shape], times: RunSpans, *, is_client: bool) -> list[Shape]:
     """Returns the shapes that a connection causes by itself: its opening, and the server's greeting.
 
     Returns an empty list if the client sent anything.
     """
-    opened = connections_opened(flow, times.loaded)
+    opened = count_opened_connections(flow, times.loaded)
     if any(
         shape.sent == is_client and shape.size != CONNECT and flow[shape].count(times.loaded)
         for shape in flow
@@ -158,19 +162,19 @@ def greetings(flow: Flow, shapes: Iterable[Shape], times: Times, *, is_client: b
     return [shape for shape in shapes if flow[shape].count(times.loaded) <= opened]
 
 
-def connections_opened(flow: Flow, span: Span) -> int:
+def count_opened_connections(flow: Flow, span: Span) -> int:
     return sum(series.count(span) for shape, series in flow.items() if shape.size == CONNECT)
 
 
-def _began_with_the_load(series: Series, times: Times) -> bool:
+def _began_with_the_load(series: Series, times: RunSpans) -> bool:
     """Returns whether the first message came too late for a series that had been running all along."""
-    gap_s, first_s = _usual_gap_s(series), series.times_s[0]
+    gap_s, first_s = _median_gap_s(series), series.times_s[0]
     if gap_s is None or first_s <= times.loaded.start_s or len(series.times(times.loaded)) < 3:
         return False
     return first_s - times.before.start_s > 1.5 * gap_s + 0.5
 
 
-def _goes_on_without_the_load(series: Series, times: Times, witness: Witness) -> bool:
+def _continues_without_load(series: Series, times: RunSpans, witness: Witness) -> bool:
     """Returns whether the witness saw about the same rate without the load as `series` has under load."""
     before, after = witness.times.before, witness.times.after
     for quiet in ([before], [after], [before, after]):
@@ -178,10 +182,10 @@ def _goes_on_without_the_load(series: Series, times: Times, witness: Witness) ->
         for span in quiet:
             message_times_s += witness.series.times(span)
         # A single burst after the load may be the last flush of a buffer.
-        if not message_times_s or message_times_s[-1] - message_times_s[0] < SHORTEST_S:
+        if not message_times_s or message_times_s[-1] - message_times_s[0] < MIN_SPAN_S:
             continue
         rate = sum(map(witness.series.count, quiet)) / sum(span.length_s for span in quiet)
-        burst = max(map(witness.series.largest, quiet))
+        burst = max(map(witness.series.max_increment, quiet))
         loaded = [(series.count(span), rate * span.length_s) for span in times.under_load]
         is_not_more = all(count <= 1.3 * expected + burst for count, expected in loaded)
         # Far more traffic without the load is a start-up or a backlog, and says nothing about the rest.
@@ -191,10 +195,10 @@ def _goes_on_without_the_load(series: Series, times: Times, witness: Witness) ->
     return False
 
 
-def _may_yet_recur(series: Series, times: Times, witnesses: Sequence[Witness]) -> bool:
+def _may_yet_recur(series: Series, times: RunSpans, witnesses: Sequence[Witness]) -> bool:
     """Returns whether it is too soon after the load to conclude that the messages have stopped."""
     # Of a single message it is only known that the next one took longer than the load.
-    gap_s = _usual_gap_s(series) or times.after.start_s - times.loaded.start_s
+    gap_s = _median_gap_s(series) or times.after.start_s - times.loaded.start_s
     message_times_s: list[float] = []
     for witness in witnesses:
         message_times_s += witness.series.times(witness.times.after)
@@ -203,6 +207,6 @@ def _may_yet_recur(series: Series, times: Times, witnesses: Sequence[Witness]) -
     return silent_s < 1.5 * gap_s + 1.5 and now_s - times.after.start_s < 4 * gap_s + 2
 
 
-def _usual_gap_s(series: Series) -> float | None:
+def _median_gap_s(series: Series) -> float | None:
     gaps = [later - earlier for earlier, later in pairwise(series.times_s)]
     return statistics.median_high(gaps) if gaps else None

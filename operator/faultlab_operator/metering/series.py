@@ -40,19 +40,19 @@ class Series:
 
     def count(self, span: Span) -> int:
         """Returns how much the counter grew within the span."""
-        first, last = self._within(span)
+        first, last = self._index_range(span)
         return self._totals[last] - self._totals[first]
 
     def times(self, span: Span) -> list[float]:
         """Returns the times within the span at which the counter grew."""
-        first, last = self._within(span)
+        first, last = self._index_range(span)
         return self.times_s[first:last].tolist()
 
-    def largest(self, span: Span) -> int:
+    def max_increment(self, span: Span) -> int:
         """Returns the most that the counter grew from one reading to the next within the span."""
-        growth = (self._totals[index + 1] - self._totals[index] for index in range(*self._within(span)))
+        growth = (self._totals[index + 1] - self._totals[index] for index in range(*self._index_range(span)))
         return max(growth, default=0)
 
-    def _within(self, span: Span) -> tuple[int, int]:
+    def _index_range(self, span: Span) -> tuple[int, int]:
         first = bisect_right(self.times_s, span.start_s)
         return first, max(bisect_right(self.times_s, span.end_s), first)

@@ -6,17 +6,17 @@ from typing import Final, NamedTuple
 
 from faultlab_chaos.contract.metering import CONNECT, OTHER_SIZE, SCRAPE
 from faultlab_operator.metering import chatter
-from faultlab_operator.metering.chatter import Nature, Times, Witness
+from faultlab_operator.metering.chatter import RunSpans, TrafficClass, Witness
 from faultlab_operator.metering.series import Series, Span
 from faultlab_operator.metering.traces import NODE, Flow, FlowKey, Shape, Trace, Traces
 
-LAST_ANSWERS_S: Final = 1.0
+LAST_EFFECT_S: Final = 1.0
 """How long the load's last requests may still have consequences."""
 START_UP_S: Final = 2.5
 """The time after the load's first message in which its users log in, and caches fill."""
-FEWEST_AT_START: Final = 3
+MIN_START_UP_MESSAGES: Final = 3
 """The smallest start-up burst. Fewer messages may be a rare task, which could have come at any time."""
-MOST_WITNESSES: Final = 8
+MAX_WITNESSES: Final = 8
 
 
 class Stream(NamedTuple):
@@ -24,7 +24,7 @@ class Stream(NamedTuple):
 
     flow: FlowKey
     series: Series
-    nature: Nature
+    traffic_class: TrafficClass
 
 
 class Streams:
@@ -38,7 +38,7 @@ class Streams:
         self._faults = faults
         self._probes_per_s = probes_per_s
         self.members = [trace for trace in traces.by_uid.values() if not trace.pod.is_load]
-        self.load = self._span_of_the_load()
+        self.load = self._find_load_span()
         """The time from the first reading with a message of the load to the last.
 
         None if there is no such reading.
@@ -48,25 +48,25 @@ class Streams:
             # Meters are read one after the other, so an effect of the load may show one reading before it.
             self._quiet_until_s = traces.readings.times(Span(-math.inf, self.load.start_s))[-3:][0]
         # Behind an ingress in the node's network, or with masquerading, requests come from the node too.
-        self._node_relays = self.load is not None and not any(self._flows_with_a_load())
+        self._node_relays = self.load is not None and not any(self._iter_load_flows())
 
-    def of(self, trace: Trace, fault: Span) -> Iterator[Stream]:
+    def iter_streams(self, trace: Trace, fault: Span) -> Iterator[Stream]:
         """Yields the pod's streams that had a message between the load's start and the fault's end, except
         probes.
         """
-        only_probes = self._node_only_probes(trace, self.times(trace, fault))
+        only_probes = self._has_only_probes_from_node(trace, self.compute_spans(trace, fault))
         for key, flow in trace.flows.items():
             if key.address != NODE or not only_probes:
-                for shape, traffic_class in self._natures(trace, key, fault).items():
+                for shape, traffic_class in self._classify_flow(trace, key, fault).items():
                     yield Stream(key, flow[shape], traffic_class)
 
-    def times(self, trace: Trace, fault: Span) -> Times:
+    def compute_spans(self, trace: Trace, fault: Span) -> RunSpans:
         """Returns the periods of the run in which this pod was measured, for the fault with this span."""
         now_s = self._traces.now_s
         began_s = max(self._quiet_until_s, trace.since_s)
-        ended_s = now_s if self.load is None else self.load.end_s + LAST_ANSWERS_S
+        ended_s = now_s if self.load is None else self.load.end_s + LAST_EFFECT_S
         ended_s = max([ended_s, trace.since_s, *(span.end_s for span in self._faults)])
-        return Times(
+        return RunSpans(
             before=Span(trace.since_s, began_s),
             calm=Span(began_s, min((span.start_s for span in self._faults), default=now_s)),
             loaded=Span(began_s, min(fault.end_s, trace.until_s)),
@@ -79,8 +79,8 @@ class Streams:
             return False
         return series.times_s[-1] <= self.load.start_s + START_UP_S
 
-    def _span_of_the_load(self) -> Span | None:
-        flows = list(self._flows_with_a_load())
+    def _find_load_span(self) -> Span | None:
+        flows = list(self._iter_load_flows())
         for trace in self._traces.by_uid.values():
             if trace.pod.is_load:
                 flows += [flow for key, flow in trace.flows.items() if key.address != NODE or key.is_client]
@@ -94,13 +94,13 @@ class Streams:
             return None
         return Span(min(first_times_s), max(last_times_s))
 
-    def _flows_with_a_load(self) -> Iterator[Flow]:
+    def _iter_load_flows(self) -> Iterator[Flow]:
         for trace in self.members:
             for key, flow in trace.flows.items():
                 if (peer := self._traces.pod_at(key.address)) is not None and peer.is_load:
                     yield flow
 
-    def _node_only_probes(self, trace: Trace, times: Times) -> bool:
+    def _has_only_probes_from_node(self, trace: Trace, times: RunSpans) -> bool:
         """Returns whether all traffic from the pod's node is the kubelet's or the operator's."""
         if self.load is None or trace.pod.is_polled:
             return True
@@ -110,37 +110,37 @@ class Streams:
                 from_node += flow.values()
         return not (self._node_relays or chatter.exceeds_probes(from_node, times))
 
-    def _natures(self, trace: Trace, key: FlowKey, fault: Span) -> dict[Shape, Nature]:
-        flow, times = trace.flows[key], self.times(trace, fault)
+    def _classify_flow(self, trace: Trace, key: FlowKey, fault: Span) -> dict[Shape, TrafficClass]:
+        flow, times = trace.flows[key], self.compute_spans(trace, fault)
         # Attempts to connect only say something if nothing else passed: a dead pod gets many.
         has_payload = any(shape.size != CONNECT and flow[shape].times_s[0] <= fault.end_s for shape in flow)
         shapes = [shape for shape in flow if flow[shape].count(times.loaded)]
         shapes = [shape for shape in shapes if not (shape.size == CONNECT and has_payload)]
         if self._traces.are_partners(trace.pod, key.address):
             return dict.fromkeys(shapes, "work")
-        classes = {shape: self._nature(trace, key, shape, fault) for shape in shapes}
-        by_products = chatter.handshakes(flow, classes, times, trace.connections[key])
-        if chatter.has_events(flow, times):
+        classes = {shape: self._classify_shape(trace, key, shape, fault) for shape in shapes}
+        by_products = chatter.find_handshakes(flow, classes, times, trace.connections[key])
+        if chatter.has_one_way_messages(flow, times):
             classes |= {shape: "unclear" for shape in shapes if shape.size > 0 and classes[shape] != "work"}
-        greetings = chatter.greetings(flow, shapes, times, is_client=key.is_client)
+        greetings = chatter.find_greetings(flow, shapes, times, is_client=key.is_client)
         if greetings and self._forwards_the_probe(trace, key, times):
             by_products += greetings
         return classes | dict.fromkeys(by_products, "chatter")
 
-    def _nature(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Nature:
-        series, times = trace.flows[key][shape], self.times(trace, fault)
+    def _classify_shape(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> TrafficClass:
+        series, times = trace.flows[key][shape], self.compute_spans(trace, fault)
         if shape.size == OTHER_SIZE:  # Background traffic repeats itself, and has few sizes.
             return "unclear" if key.address == NODE else "work"
         if shape.size == SCRAPE:  # Their period may be longer than the run.
             return "work" if chatter.grew_with_the_load(series, times) else "chatter"
-        if self.ended_with_the_start_up(series) and series.count(times.loaded) >= FEWEST_AT_START:
+        if self.ended_with_the_start_up(series) and series.count(times.loaded) >= MIN_START_UP_MESSAGES:
             return "work"
-        replicas = list(self._witnesses(trace, key, shape, fault))[:MOST_WITNESSES]
-        return chatter.nature_of(
+        replicas = list(self._find_witnesses(trace, key, shape, fault))[:MAX_WITNESSES]
+        return chatter.classify(
             series, times, replicas, is_client=key.is_client, connections=trace.connections[key]
         )
 
-    def _forwards_the_probe(self, trace: Trace, key: FlowKey, times: Times) -> bool:
+    def _forwards_the_probe(self, trace: Trace, key: FlowKey, times: RunSpans) -> bool:
         """Returns whether the flow's client opens about as many connections to this port as the load's probe
         does.
 
@@ -148,33 +148,37 @@ class Streams:
         """
         if not self._probes_per_s or self.load is None:
             return False
-        span, client, opened = Span(self.load.start_s, times.calm.end_s), self._client_of(trace, key), 0
+        span, client, opened = (
+            Span(self.load.start_s, times.calm.end_s),
+            self._get_client_group(trace, key),
+            0,
+        )
         for other in self.members:
             for other_key, flow in other.flows.items():
                 if (
                     other_key._replace(address=key.address) == key
-                    and self._client_of(other, other_key) == client
+                    and self._get_client_group(other, other_key) == client
                 ):
-                    opened += chatter.connections_opened(flow, span)
+                    opened += chatter.count_opened_connections(flow, span)
         return 0.5 <= opened / max(self._probes_per_s * span.length_s, 1) <= 1.5
 
-    def _client_of(self, trace: Trace, key: FlowKey) -> str:
-        return trace.pod.group if key.is_client else self._between_groups(key).address
+    def _get_client_group(self, trace: Trace, key: FlowKey) -> str:
+        return trace.pod.group if key.is_client else self._to_group_key(key).address
 
-    def _witnesses(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Iterator[Witness]:
+    def _find_witnesses(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Iterator[Witness]:
         """Yields the messages of the same shape and flow at the pod's replicas."""
-        group_key = self._between_groups(key)
+        group_key = self._to_group_key(key)
         for other in self.members:
             if other is trace or other.pod.group != trace.pod.group:
                 continue
             for other_key, flow in other.flows.items():
-                if self._between_groups(other_key) != group_key:
+                if self._to_group_key(other_key) != group_key:
                     continue
                 for other_shape, series in flow.items():
                     if other_shape.resembles(shape):
-                        yield Witness(series, self.times(other, fault))
+                        yield Witness(series, self.compute_spans(other, fault))
 
-    def _between_groups(self, key: FlowKey) -> FlowKey:
+    def _to_group_key(self, key: FlowKey) -> FlowKey:
         """Returns the key with the peer's address replaced by its group, if the peer is a known pod."""
         peer = self._traces.pod_at(key.address)
         return key if peer is None else key._replace(address=peer.group)

@@ -11,7 +11,7 @@ from faultlab.contract.run import FaultRecord
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.metering.series import Span
-from faultlab_operator.metering.streams import FEWEST_AT_START, Stream, Streams
+from faultlab_operator.metering.streams import MIN_START_UP_MESSAGES, Stream, Streams
 from faultlab_operator.metering.traces import NODE, Trace, Traces
 
 RECENT_S: Final = (2.0, 10.0, math.inf)
@@ -23,7 +23,7 @@ SILENT_S: Final = 3.0
 """After this long without a message, the load's start-up is over for a pod."""
 
 
-class Survey:
+class TrafficAnalysis:
     """Analyses the current traces.
 
     Faults that were never injected are ignored. `probes_per_s` is the rate of the load's connection probe.
@@ -31,23 +31,33 @@ class Survey:
 
     def __init__(self, traces: Traces, faults: Iterable[FaultRecord] = (), probes_per_s: float = 0) -> None:
         self._traces = traces
-        self._spans = {fault.name: self._span_of(fault) for fault in faults if fault.onset}
+        self._spans = {fault.name: self._compute_fault_span(fault) for fault in faults if fault.onset}
         self._streams = Streams(traces, self._spans.values(), probes_per_s)
 
-    def of_fault(self, fault: FaultRecord, entry: int | None) -> FaultTraffic:
+    def analyze_fault(self, fault: FaultRecord, entry: int | None) -> FaultTraffic:
         """Returns the traffic that the fault affected. `entry` is the index of its timeline entry, if any."""
-        problems = [self._traces.problems[pod] for pod in _targets(fault) if pod in self._traces.problems]
-        pods = self._pod_figures(fault)
-        on_links = bool(_links(fault) or fault.external_networks)
-        return FaultTraffic(fault.name, self._met(fault), on_links, pods, entry, "".join(problems[:1]))
+        problems = [
+            self._traces.problems[pod] for pod in _get_target_pods(fault) if pod in self._traces.problems
+        ]
+        pods = self._count_pod_traffic(fault)
+        on_links = bool(_get_links(fault) or fault.external_networks)
+        return FaultTraffic(
+            fault.name, self._classify_affected_traffic(fault), on_links, pods, entry, "".join(problems[:1])
+        )
 
     def is_pending(self, fault: FaultRecord) -> bool:
         """Returns whether more time without the load may show that the fault affected only background
         traffic.
         """
-        if self._streams.load is None or fault.name not in self._spans or self._met(fault) != "unclear":
+        if (
+            self._streams.load is None
+            or fault.name not in self._spans
+            or self._classify_affected_traffic(fault) != "unclear"
+        ):
             return False
-        return all(stream.nature in ("chatter", "pending") for stream in self._disturbed(fault))
+        return all(
+            stream.traffic_class in ("chatter", "pending") for stream in self._iter_disturbed_streams(fault)
+        )
 
     def rank_by_traffic(self) -> list[str]:
         """Returns the members that carried more than background traffic, the most recently busy first."""
@@ -55,9 +65,9 @@ class Survey:
         now = Span(now_s, now_s)
         spans = [Span(now_s - length_s, now_s) for length_s in RECENT_S]
         counts: dict[str, list[int]] = {}
-        for name, trace in self._present(now).items():
-            streams = self._streams.of(trace, now)
-            useful = [stream.series for stream in streams if stream.nature != "chatter"]
+        for name, trace in self._find_measured_members(now).items():
+            streams = self._streams.iter_streams(trace, now)
+            useful = [stream.series for stream in streams if stream.traffic_class != "chatter"]
             if not useful:
                 continue
             counts[name] = []
@@ -65,17 +75,19 @@ class Survey:
                 counts[name].append(sum(series.count(span) for series in useful))
         return sorted(counts, key=counts.__getitem__, reverse=True)
 
-    def _span_of(self, fault: FaultRecord) -> Span:
+    def _compute_fault_span(self, fault: FaultRecord) -> Span:
         assert fault.onset is not None
         end_s = parse_wall_ns(fault.healed_at) / NS_PER_S if fault.healed_at else self._traces.now_s
         return Span(parse_wall_ns(fault.onset) / NS_PER_S, end_s)
 
-    def _met(self, fault: FaultRecord) -> TrafficKind:
-        useful = [stream for stream in self._disturbed(fault) if stream.nature != "chatter"]
+    def _classify_affected_traffic(self, fault: FaultRecord) -> TrafficKind:
+        useful = [
+            stream for stream in self._iter_disturbed_streams(fault) if stream.traffic_class != "chatter"
+        ]
         was_measured = self._was_measured(fault)
         if was_measured and self._are_only_a_start_up(useful, self._spans[fault.name]):
             return "startUp"
-        if any(stream.nature == "work" for stream in useful):
+        if any(stream.traffic_class == "work" for stream in useful):
             return "work"
         if not was_measured:
             return "unmeasured"
@@ -92,9 +104,9 @@ class Survey:
         if any(series.times_s[-1] > before.end_s for series in all_series):
             return False
         # One request of the load is an attempt to connect, a message and a response.
-        return sum(series.count(before) for series in all_series) >= 3 * FEWEST_AT_START
+        return sum(series.count(before) for series in all_series) >= 3 * MIN_START_UP_MESSAGES
 
-    def _present(self, fault: Span) -> dict[str, Trace]:
+    def _find_measured_members(self, fault: Span) -> dict[str, Trace]:
         """Returns the traces of the members that were being measured when the fault began, by name.
 
         If a pod has a successor of the same name, the successor's trace wins.
@@ -110,25 +122,25 @@ class Survey:
         That is false for a pod that has replaced another.
         """
         span = self._spans[fault.name]
-        present = self._present(span)
+        present = self._find_measured_members(span)
         loads = {trace.pod.name for trace in self._traces.by_uid.values() if trace.pod.is_load}
         began_s = (self._streams.load or span).start_s
-        members = _targets(fault) - loads
+        members = _get_target_pods(fault) - loads
         for name in members:
             trace = present.get(name)
             if trace is None or trace.since_s >= began_s:
                 return False
-            if trace.gaps.count(self._streams.times(trace, span).loaded):
+            if trace.gaps.count(self._streams.compute_spans(trace, span).loaded):
                 return False
         return bool(members)
 
-    def _disturbed(self, fault: FaultRecord) -> Iterator[Stream]:
+    def _iter_disturbed_streams(self, fault: FaultRecord) -> Iterator[Stream]:
         """Yields all streams that the fault can have disturbed."""
-        span, links, ports = self._spans[fault.name], _links(fault), _ports(fault)
-        present = self._present(span)
+        span, links, ports = self._spans[fault.name], _get_links(fault), _get_ports(fault)
+        present = self._find_measured_members(span)
         external = AddressSet.of(fault.external_networks) - AddressSet.of(fault.exempt_networks)
-        for name in _targets(fault) & present.keys():
-            for stream in self._streams.of(present[name], span):
+        for name in _get_target_pods(fault) & present.keys():
+            for stream in self._streams.iter_streams(present[name], span):
                 if ports and stream.flow.port and stream.flow.port not in ports:
                     continue
                 peer = self._traces.pod_at(stream.flow.address)
@@ -137,14 +149,18 @@ class Survey:
                         yield stream
                 elif not links or (peer is not None and frozenset((name, peer.name)) in links):
                     yield stream
-                elif stream.flow.address == NODE and stream.nature != "chatter":
-                    yield stream._replace(nature="unclear")  # The node may hide the other end of the link.
+                elif stream.flow.address == NODE and stream.traffic_class != "chatter":
+                    yield stream._replace(
+                        traffic_class="unclear"
+                    )  # The node may hide the other end of the link.
 
-    def _pod_figures(self, fault: FaultRecord) -> tuple[PodTraffic, ...]:
+    def _count_pod_traffic(self, fault: FaultRecord) -> tuple[PodTraffic, ...]:
         span = self._spans[fault.name]
-        present, targets = self._present(span), _targets(fault)
+        present, targets = self._find_measured_members(span), _get_target_pods(fault)
         counts = {
-            name: _counts(self._streams.of(trace, span), self._streams.times(trace, span).loaded, span)
+            name: _count_messages(
+                self._streams.iter_streams(trace, span), self._streams.compute_spans(trace, span).loaded, span
+            )
             for name, trace in present.items()
         }
         useful = {name: pod_counts.total() - pod_counts["chatter"] for name, pod_counts in counts.items()}
@@ -164,16 +180,16 @@ class Survey:
         return tuple(figures)
 
 
-def _counts(streams: Iterable[Stream], loaded: Span, fault: Span) -> Counter[str]:
+def _count_messages(streams: Iterable[Stream], loaded: Span, fault: Span) -> Counter[str]:
     """Counts the messages under load: work `before` and `during` the fault, `chatter` and `unclear`."""
     counts: Counter[str] = Counter()
     for stream in streams:
         total = stream.series.count(loaded)
-        if stream.nature == "work":
+        if stream.traffic_class == "work":
             during = stream.series.count(fault)
             counts.update(before=total - during, during=during)
         else:
-            counts["chatter" if stream.nature == "chatter" else "unclear"] += total
+            counts["chatter" if stream.traffic_class == "chatter" else "unclear"] += total
     return counts
 
 
@@ -184,7 +200,7 @@ def _may_be_among(address: str, addresses: AddressSet) -> bool:
         return address != NODE
 
 
-def _targets(fault: FaultRecord) -> set[str]:
+def _get_target_pods(fault: FaultRecord) -> set[str]:
     """Returns the pods that the fault acted on, without the successors of pods that it removed."""
     if fault.replacement is None:
         return set(fault.pods or ())
@@ -192,7 +208,7 @@ def _targets(fault: FaultRecord) -> set[str]:
     return removed or set(fault.pods or ())
 
 
-def _ports(fault: FaultRecord) -> Sequence[int]:
+def _get_ports(fault: FaultRecord) -> Sequence[int]:
     """Returns the ports to which the fault was limited, if any.
 
     The ports of a local HTTP fault do not count, because what a sidecar passes on has come in on another
@@ -203,7 +219,7 @@ def _ports(fault: FaultRecord) -> Sequence[int]:
     return fault.spec.get("ports") or ()
 
 
-def _links(fault: FaultRecord) -> set[frozenset[str]]:
+def _get_links(fault: FaultRecord) -> set[frozenset[str]]:
     """Returns the pairs of pods between which the fault acted.
 
     They are unordered, as TCP needs both directions.

@@ -59,7 +59,7 @@ class Shape(NamedTuple):
 
 
 Flow = dict[Shape, Series]
-_FURTHER_FLOWS: Final = FlowKey("others", 0, False)
+_OVERFLOW_KEY: Final = FlowKey("others", 0, False)
 
 
 @dataclass
@@ -128,17 +128,17 @@ class Traces:
                 continue  # A network fault sends the pod's incoming packets out again, on their detour.
             key = FlowKey(reported_flow.peer, reported_flow.port, reported_flow.is_client)
             if key not in trace.flows and len(trace.flows) >= MAX_FLOWS:
-                key = _FURTHER_FLOWS
+                key = _OVERFLOW_KEY
                 trace.gaps.add(time_s, 1)
             flow = trace.flows.setdefault(key, {})
             trace.connections[key] = max(trace.connections.get(key, 1), reported_flow.connections)
-            by_size = key != _FURTHER_FLOWS and not self.are_partners(trace.pod, key.address)
+            by_size = key != _OVERFLOW_KEY and not self.are_partners(trace.pod, key.address)
             for count in reported_flow.counts:
                 shape = Shape(count.sent, count.size) if by_size else Shape(False, OTHER_SIZE)
-                _series_of(flow, shape).add(time_s, count.messages)
+                _get_or_add_series(flow, shape).add(time_s, count.messages)
 
 
-def _series_of(flow: Flow, shape: Shape) -> Series:
+def _get_or_add_series(flow: Flow, shape: Shape) -> Series:
     similar = next((candidate for candidate in flow if candidate.resembles(shape)), None)
     if similar is None:
         similar = shape if len(flow) < MAX_SIZES or shape.size <= 0 else Shape(False, OTHER_SIZE)

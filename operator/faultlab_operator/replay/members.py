@@ -158,7 +158,7 @@ def _rebuild_manifest(record: RunRecord, name: str) -> dict[str, Any]:
     return {
         "kind": record.kinds_of_systems.get(name, ""),
         "metadata": {"name": name.rpartition("/")[2]},
-        "spec": record.settings_of(name),
+        "spec": record.get_system_spec(name),
     }
 
 

@@ -17,7 +17,7 @@ from faultlab.history.operations import NEMESIS
 from faultlab.history.progress import report_progress
 from faultlab.history.reading import read_events
 from faultlab.history.source import DECOMPRESSION_ERRORS
-from faultlab_operator.judge.steady.requests import Requests
+from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.limits import is_long
 from faultlab_operator.runs.record import replace_file
@@ -55,7 +55,7 @@ class _TickCache(msgspec.Struct):
 
 
 def load_ticks(
-    path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
+    path: Path, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
 ) -> Iterable[Tick | Holds]:
     """Returns the result of `compute_ticks`.
 
@@ -74,7 +74,7 @@ def load_ticks(
 
 
 def read_events_and_cache_ticks(
-    path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
+    path: Path, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
 ) -> Iterator[Event]:
     """Yields a history's events. Once all are consumed, it saves their ticks for `load_ticks`."""
     source, ticker = (
@@ -104,7 +104,7 @@ def _save_cache(file: Path, cache: _TickCache) -> None:
 
 
 def compute_ticks(
-    path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
+    path: Path, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
 ) -> Iterator[Tick | Holds]:
     """Yields a history's ticks and the changes of its locks' holders. Raises HistoryError.
 
@@ -123,7 +123,9 @@ def compute_ticks(
 class _TickBuilder:
     """Turns events into ticks, one batch at a time. See `compute_ticks` for the arguments."""
 
-    def __init__(self, since_ms: int, load: str, system: str | None, requests: Requests | None) -> None:
+    def __init__(
+        self, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None
+    ) -> None:
         self._since_ms, self._load, self._system, self._requests = since_ms, load, system, requests
         self._due: dict[int | str, int] = {}
         self._held: dict[tuple[str, str], Hold] = {}
@@ -146,7 +148,7 @@ class _TickBuilder:
                 due[process] = now if event.intended is None or now < event.intended else event.intended
             elif process in due:
                 latency_ns = now - due.pop(process)
-                outcome = event.type if requests is None else requests.outcome(event, latency_ns)
+                outcome = event.type if requests is None else requests.classify_completion(event, latency_ns)
                 self._counts.ended[outcome] += 1
                 if outcome == "ok":
                     self._counts.latencies_ms.append(latency_ns / _NS_PER_MS)

@@ -30,7 +30,7 @@ from faultlab.history.reading import read_events
 from faultlab_operator.common.formatting import describe_failpoint
 from faultlab_operator.core import Key
 from faultlab_operator.faults.resource import FaultResource
-from faultlab_operator.judge.steady.requests import Requests
+from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.replay.operations import load_ticks, read_events_and_cache_ticks
@@ -59,7 +59,7 @@ from faultlab_operator.runs.record import (
     read_verdict,
 )
 from faultlab_operator.scenario.collection.run_events import POD_EVENTS
-from faultlab_operator.scenario.manifests import fault_name
+from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.systems import SYSTEMS
 
 
@@ -184,7 +184,7 @@ def _iter_load_documents(run: RecordedRun) -> Iterator[Load]:
     spec: dict[str, Any] = record.spec.get("load") or {}
     if spec:
         pods: tuple[str, ...] = (get_load_pod_name(spec["system"]["name"]),)
-        system: str | None = run.get_system_id(record.under_load)
+        system: str | None = run.get_system_id(record.system_under_load)
     else:
         pods, system = _find_history_writers(run)
     load = Load(since_ms, _get_load_id(run), system, pods, "running", spec.get("users") or 0)
@@ -204,7 +204,7 @@ def _find_history_writers(run: RecordedRun) -> tuple[tuple[str, ...], str | None
         histories = SYSTEMS[kind].clients.histories if kind in SYSTEMS else None
         if histories is not None:
             short = name.rpartition("/")[2]
-            manifest = {"kind": kind, "metadata": {"name": short}, "spec": run.record.settings_of(name)}
+            manifest = {"kind": kind, "metadata": {"name": short}, "spec": run.record.get_system_spec(name)}
             return histories(manifest), run.get_system_id(name)
     return (), None
 
@@ -246,7 +246,7 @@ def _rebuild_fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, 
     """Returns the fault's manifest, with the spec from the scenario's timeline if it comes from there."""
     spec = fault.spec
     for index, entry in enumerate(record.spec.get("timeline", ())):
-        if fault_name(record.scenario, index) == fault.name:
+        if format_fault_name(record.scenario, index) == fault.name:
             spec = entry["fault"]["spec"]
             if entry.get("extendUpTo") and "duration" in fault.spec:
                 spec = {**spec, "duration": fault.spec["duration"]}
@@ -267,7 +267,7 @@ def _build_base_fault_document(run: RecordedRun, fault: FaultRecord, parsed: Fau
         kind=fault.kind,
         phase="refused",
         does=fault.does,
-        system=run.get_system_id(touched[0][0] if touched else record.under_load),
+        system=run.get_system_id(touched[0][0] if touched else record.system_under_load),
         members=fault.cut_off or tuple(member for _, member in touched),
         makes=None if parsed is None else get_fault_effect(parsed),
         edges=build_edge_documents(fault.cut_edges, fault.degraded_edges),
@@ -338,8 +338,8 @@ def read_history_for_replay(directory: Path) -> Iterator[Event]:
     )
 
 
-def _create_request_classifier(run: RecordedRun) -> Requests | None:
-    return Requests((), run.record.scenario_spec) if run.record.of_requests else None
+def _create_request_classifier(run: RecordedRun) -> RequestClassifier | None:
+    return RequestClassifier((), run.record.scenario_spec) if run.record.is_request_load else None
 
 
 def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator[Change]:

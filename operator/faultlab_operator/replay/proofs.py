@@ -18,7 +18,7 @@ from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count, format_duration
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.linearizability import MODEL, STALE_MODEL
-from faultlab_operator.judge.steady.evidence import what_happened
+from faultlab_operator.judge.steady.evidence import describe_request_failure
 from faultlab_operator.replay.values import format_value
 from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.runs.record import read_record, read_verdict
@@ -127,7 +127,7 @@ def _prove_with_requests(check: CheckRecord, evidence: Mapping[str, Any], since_
         Mark(
             since_ms + request["startNs"] // NS_PER_MS,
             "Request",
-            f"{request['endpoint']}: {what_happened(request)}, {format_duration(request['latencyNs'])}",
+            f"{request['endpoint']}: {describe_request_failure(request)}, {format_duration(request['latencyNs'])}",
             "alarm",
         )
         for request in evidence["requests"][:MAX_EXAMPLES]

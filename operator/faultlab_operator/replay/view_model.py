@@ -17,11 +17,11 @@ from faultlab_operator.common.times import NS_PER_MS, parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
-from faultlab_operator.judge.declared import EXPECTED_ANOMALY, check_of_anomaly, declaration
-from faultlab_operator.judge.expectations import record_name
+from faultlab_operator.judge.declared import EXPECTED_ANOMALY, find_check_for_anomaly, get_declaration
+from faultlab_operator.judge.expectations import format_record_name
 from faultlab_operator.judge.figures.bounds import describe_bounds
-from faultlab_operator.judge.lesson.stored import lesson_of
-from faultlab_operator.judge.released import upgraded
+from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.released import upgrade_verdict
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS, Place
@@ -169,14 +169,14 @@ def get_fault_effect(fault: FaultResource) -> str | None:
 
 def add_verdict(run: Run, verdict: VerdictDocument) -> Run:
     """Returns a run's document with the verdict's summary, figures, checks and story added."""
-    summary = lesson_of(verdict)
+    summary = get_summary(verdict)
     tiles = tuple(
         Tile(figure.label, format_quantity(figure.value, figure.unit), figure.harm and figure.value > 0)
         for figure in summary.figures
     )
     checks = tuple(
         CheckResult(check.name, check.result, check.message, shown=get_check_state(check) == "shown")
-        for check in upgraded(verdict).checks
+        for check in upgrade_verdict(verdict).checks
     )
     return msgspec.structs.replace(
         run, checks=checks, lesson=summary, tiles=tiles, story=verdict.story, headline=verdict.headline
@@ -187,10 +187,10 @@ def describe_expectations(expect: Sequence[ExpectEntry], checks: Iterable[str]) 
     """Maps expectations and checks to their descriptions, for `Run.meanings`."""
     descriptions: dict[str, str] = {}
     for entry in expect:
-        meaning = EXPECTED_ANOMALY if entry.anomaly else declaration(entry.check or "").question
-        descriptions[format_expectation(entry)] = descriptions[record_name(entry)] = meaning
+        meaning = EXPECTED_ANOMALY if entry.anomaly else get_declaration(entry.check or "").question
+        descriptions[format_expectation(entry)] = descriptions[format_record_name(entry)] = meaning
     # The rest are invariants that nobody asked for, which are shown by their declared names.
-    return {name: declaration(name).question for name in checks} | descriptions
+    return {name: get_declaration(name).question for name in checks} | descriptions
 
 
 def describe_intended_anomalies(expect: Sequence[ExpectEntry]) -> dict[str, str]:
@@ -198,10 +198,10 @@ def describe_intended_anomalies(expect: Sequence[ExpectEntry]) -> dict[str, str]
     descriptions: dict[str, str] = {}
     for entry in expect:
         if entry.anomaly:
-            clause = declaration(check_of_anomaly(entry.anomaly)).violated
+            clause = get_declaration(find_check_for_anomaly(entry.anomaly)).violated
             scope = [entry.part, entry.during]
             description = f"{clause} ({', '.join(filter(None, scope))})" if any(scope) else clause
-            descriptions[format_expectation(entry)] = descriptions[record_name(entry)] = description
+            descriptions[format_expectation(entry)] = descriptions[format_record_name(entry)] = description
     return descriptions
 
 

@@ -11,13 +11,13 @@ from faultlab.history.table import select_started_between
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report.series import MAX_BUCKETS
-from faultlab_operator.report.svg import Linear, area, compute_ticks, polyline
+from faultlab_operator.report.svg import LinearScale, area, compute_ticks, polyline
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
+from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
 
 HEIGHT: Final = 200
-MOST_CHARTS: Final = 4
-SHORTEST_COLUMN_S: Final = 0.9
+MAX_CHARTS: Final = 4
+MIN_COLUMN_S: Final = 0.9
 """The width of the narrowest column, which spans two readings."""
 
 
@@ -28,21 +28,21 @@ class _Column(NamedTuple):
     requests_per_s: float
 
 
-def call_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
+def render_call_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     """Renders a chart with a heading for each HTTP fault. Empty for a run without one."""
     charts: dict[str, Markup] = {}
     for calls in run.record.calls:
-        if columns := list(_columns(calls, run, time_axis)):
-            charts[calls.calls] = _chart(time_axis, columns)
-    return render("calls.html", charts=list(charts.items())[:MOST_CHARTS])
+        if columns := list(_build_columns(calls, run, time_axis)):
+            charts[calls.calls] = _draw_calls(time_axis, columns)
+    return render("calls.html", charts=list(charts.items())[:MAX_CHARTS])
 
 
-def _columns(calls: CallsRecord, run: RecordedRun, time_axis: TimeAxis) -> Iterator[_Column]:
+def _build_columns(calls: CallsRecord, run: RecordedRun, time_axis: TimeAxis) -> Iterator[_Column]:
     """Yields the chart's columns. Each runs between two readings, so both rates cover the same time."""
     if run.record.load_started_at is None:
         return
     zero_ns = parse_wall_ns(run.record.load_started_at)
-    width_ns = max(SHORTEST_COLUMN_S, (time_axis.end_s - time_axis.start_s) / MAX_BUCKETS) * NS_PER_S
+    width_ns = max(MIN_COLUMN_S, (time_axis.end_s - time_axis.start_s) / MAX_BUCKETS) * NS_PER_S
     edges: list[CallReading] = []
     for reading in calls.readings:
         is_shown = time_axis.start_s <= (reading.time_ns - zero_ns) / NS_PER_S <= time_axis.end_s
@@ -56,9 +56,9 @@ def _columns(calls: CallsRecord, run: RecordedRun, time_axis: TimeAxis) -> Itera
         yield _Column(start_ns / NS_PER_S, end_ns / NS_PER_S, *rates)
 
 
-def _chart(time_axis: TimeAxis, columns: list[_Column]) -> Markup:
+def _draw_calls(time_axis: TimeAxis, columns: list[_Column]) -> Markup:
     highest = max(max(column.calls_per_s, column.requests_per_s) for column in columns)
-    y = Linear(0, max(5.0, highest * 1.2), HEIGHT - BOTTOM, TOP)
+    y = LinearScale(0, max(5.0, highest * 1.2), HEIGHT - BOTTOM, TOP)
     calls: list[tuple[float, float]] = []
     requests: list[tuple[float, float]] = []
     for column in columns:
@@ -69,7 +69,9 @@ def _chart(time_axis: TimeAxis, columns: list[_Column]) -> Markup:
         area(requests, [(requests[0][0], y(0)), (requests[-1][0], y(0))], "reads"),
         polyline(calls, "refused"),
     ]
-    axis = value_axis(
+    axis = draw_value_axis(
         time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 4)], "per second"
     )
-    return chart(time_axis, HEIGHT, "Calls and requests per second over time", axis, body, named=False)
+    return draw_chart(
+        time_axis, HEIGHT, "Calls and requests per second over time", axis, body, with_labels=False
+    )

@@ -5,20 +5,20 @@ from itertools import chain
 
 from markupsafe import Markup
 
-from faultlab_operator.report.series import Bucket, Buckets, Stretch
-from faultlab_operator.report.svg import Linear, area, compute_ticks, element, polyline
+from faultlab_operator.report.series import Bucket, Buckets, RoleSpan
+from faultlab_operator.report.svg import LinearScale, area, compute_ticks, element, polyline
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
+from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
 
 HEIGHT = 260
 LANE_HEIGHT = 26
-NARROWEST_LABELLED = 80
+MIN_LABELLED_WIDTH = 80
 """The minimum width of a labelled segment, in pixels."""
-MEANINGS = {"preCandidate": "asks whether it could win (pre-vote)"}
+ROLE_DESCRIPTIONS = {"preCandidate": "asks whether it could win (pre-vote)"}
 """Descriptions of roles whose names are unclear."""
 
 
-def highest_rate(buckets: Buckets) -> float:
+def find_peak_rate(buckets: Buckets) -> float:
     """Returns the load's peak rate in operations per second, for the axis of the throughput chart.
 
     The final reads after the last write are left out: they come as fast as they can, and are cut off at the
@@ -26,17 +26,17 @@ def highest_rate(buckets: Buckets) -> float:
     """
     writing = [index for index, bucket in enumerate(buckets.buckets) if bucket.writes]
     load = buckets.buckets[: writing[-1]] if len(writing) > 1 else buckets.buckets
-    return max(map(_top, load), default=0) * buckets.per_second
+    return max(map(_get_bucket_height, load), default=0) * buckets.per_second
 
 
-def throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None = None) -> Markup:
+def draw_throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None = None) -> Markup:
     """Draws the throughput: successful reads and writes stacked, with the lost writes marked.
 
     Refused and unknown operations are lines. `highest` sets the axis, so that several charts can share a
     scale.
     """
     bottom = HEIGHT - BOTTOM
-    y = Linear(0, max(10.0, (highest or highest_rate(buckets)) * 1.2), bottom, TOP)
+    y = LinearScale(0, max(10.0, (highest or find_peak_rate(buckets)) * 1.2), bottom, TOP)
     times = [time_axis.x(buckets.middle_s(index)) for index in range(len(buckets.buckets))]
 
     def line(counts: Sequence[int]) -> list[tuple[float, float]]:
@@ -47,7 +47,7 @@ def throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None = No
     ground = line([0] * len(columns))
     reads = line([bucket.reads for bucket in columns])
     both = line([bucket.reads + bucket.writes for bucket in columns])
-    axis = value_axis(
+    axis = draw_value_axis(
         time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 5)], "operations/s"
     )
     body = [
@@ -57,41 +57,41 @@ def throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None = No
         polyline(line([bucket.refused for bucket in columns]), "refused"),
         polyline(line([bucket.unknown for bucket in columns]), "unknown"),
     ]
-    return chart(time_axis, HEIGHT, "Operations per second over time", axis, body, named=True)
+    return draw_chart(time_axis, HEIGHT, "Operations per second over time", axis, body, with_labels=True)
 
 
-def lanes(
+def draw_lanes(
     time_axis: TimeAxis,
-    roles: Mapping[str, Sequence[Stretch]],
+    roles: Mapping[str, Sequence[RoleSpan]],
     cut_off: Mapping[str, Sequence[tuple[float, float]]],
 ) -> Markup:
     """Draws one lane for each member, coloured by its role, with a legend.
 
     `cut_off` has the (start, end) times in which each member was on the cut-off side.
     """
-    colours = _colours(roles)
+    colours = _assign_colours(roles)
     height = TOP + LANE_HEIGHT * len(roles) + BOTTOM
     body: list[str] = []
     for row, (member, stretches) in enumerate(roles.items()):
         y = TOP + row * LANE_HEIGHT
         body.append(element("text", member, class_="tick", x=time_axis.left - 8, y=y + 17, text_anchor="end"))
-        body += _lane(time_axis, stretches, y, colours)
+        body += _draw_lane(time_axis, stretches, y, colours)
         for start_s, end_s in cut_off.get(member, ()):
             x1, x2 = time_axis.x(max(start_s, time_axis.start_s)), time_axis.x(min(end_s, time_axis.end_s))
             if x2 > x1:
                 body.append(
                     element("rect", class_="cut-off", x=x1, y=y + 3, width=x2 - x1, height=LANE_HEIGHT - 6)
                 )
-    drawn = chart(time_axis, height, "Each member's role over time", [], body, named=False)
+    drawn = draw_chart(time_axis, height, "Each member's role over time", [], body, with_labels=False)
     all_spans = chain.from_iterable(roles.values())
     leading = dict.fromkeys(stretch.role for stretch in all_spans if stretch.leads)
     keys = [*((role, "leader") for role in leading), *colours.items()]
     return render(
-        "lanes.html", keys=[(MEANINGS.get(role, role), colour) for role, colour in keys], chart=drawn
+        "lanes.html", keys=[(ROLE_DESCRIPTIONS.get(role, role), colour) for role, colour in keys], chart=drawn
     )
 
 
-def _colours(roles: Mapping[str, Sequence[Stretch]]) -> dict[str, str]:
+def _assign_colours(roles: Mapping[str, Sequence[RoleSpan]]) -> dict[str, str]:
     """Assigns colours to non-leader roles; the most common role gets the most muted one."""
     spent_s: dict[str, float] = {}
     for stretch in chain.from_iterable(roles.values()):
@@ -101,8 +101,8 @@ def _colours(roles: Mapping[str, Sequence[Stretch]]) -> dict[str, str]:
     return {role: f"role-{min(rank, 2)}" for rank, role in enumerate(by_time)}
 
 
-def _lane(
-    time_axis: TimeAxis, stretches: Sequence[Stretch], y: float, colours: Mapping[str, str]
+def _draw_lane(
+    time_axis: TimeAxis, stretches: Sequence[RoleSpan], y: float, colours: Mapping[str, str]
 ) -> Iterator[str]:
     """Yields one shape for each colour of a lane, and then its labels.
 
@@ -120,12 +120,12 @@ def _lane(
         colour = "leader" if stretch.leads else colours[stretch.role]
         outline = f"M{x1:.1f} {y + 3:g}H{max(x1 + 1, x2):.1f}v{LANE_HEIGHT - 6}H{x1:.1f}z"
         shapes.setdefault(colour, []).append(outline)
-        if stretch.leads and x2 - x1 > NARROWEST_LABELLED:
+        if stretch.leads and x2 - x1 > MIN_LABELLED_WIDTH:
             term = "" if stretch.term is None else f" term {stretch.term}"
             labels.append(element("text", f"leads{term}", class_="lane-label", x=x1 + 6, y=y + 17))
     yield from (element("path", class_=colour, d="".join(outlines)) for colour, outlines in shapes.items())
     yield from labels
 
 
-def _top(bucket: Bucket) -> int:
+def _get_bucket_height(bucket: Bucket) -> int:
     return max(bucket.reads + bucket.writes, bucket.refused, bucket.unknown)

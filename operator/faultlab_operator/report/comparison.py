@@ -18,19 +18,19 @@ from faultlab_operator.common.formatting import (
 )
 from faultlab_operator.common.presentation import format_recovery
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.judge.availability import write_gaps
-from faultlab_operator.judge.lesson.stored import lesson_of
+from faultlab_operator.judge.availability import iter_write_gaps
+from faultlab_operator.judge.lesson.stored import get_summary
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report import charts, heat, side_by_side
 from faultlab_operator.report.embedded_replay import embed_replay
-from faultlab_operator.report.page import MAX_BYTES, lanes_of, page, time_axis_of
-from faultlab_operator.report.series import Buckets, bucketed
+from faultlab_operator.report.page import MAX_BYTES, build_time_axis, draw_role_lanes, render_page
+from faultlab_operator.report.series import Buckets, bucket_operations
 from faultlab_operator.report.service import RequestCharts
-from faultlab_operator.report.side_by_side import Row, rows_of
+from faultlab_operator.report.side_by_side import Row, build_rows
 from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.systems.contract import OUTAGE_MS
 
-LABELS: Final = ("before", "after")
+DEFAULT_LABELS: Final = ("before", "after")
 """The labels of two runs that have none of their own."""
 
 
@@ -42,7 +42,7 @@ class Difference(NamedTuple):
     after: str
 
 
-class Judged(NamedTuple):
+class JudgedRun(NamedTuple):
     """A run with its verdict."""
 
     run: RecordedRun
@@ -56,7 +56,7 @@ class Judged(NamedTuple):
 
     @property
     def lesson(self) -> Summary:
-        return lesson_of(self.verdict)
+        return get_summary(self.verdict)
 
     @property
     def called(self) -> str:
@@ -65,58 +65,60 @@ class Judged(NamedTuple):
         return f"{self.verdict.scenario}, {began} UTC, seed {self.verdict.seed}"
 
 
-def changed_surroundings(before: VerdictDocument, after: VerdictDocument) -> list[Difference]:
+def compare_surroundings(before: VerdictDocument, after: VerdictDocument) -> list[Difference]:
     """Returns the differences in scenario, world and versions."""
-    return _pairs(side_by_side.surrounding_rows([before, after]))
+    return _to_differences(side_by_side.build_surrounding_rows([before, after]))
 
 
-def changed_settings(before: Any, after: Any) -> list[Difference]:
+def compare_settings(before: Any, after: Any) -> list[Difference]:
     """Returns the fields in which two scenarios' specs differ, by path. Systems are matched by name."""
-    return _pairs(side_by_side.setting_rows([before, after]))
+    return _to_differences(side_by_side.build_setting_rows([before, after]))
 
 
-def numbers(before: Judged, after: Judged) -> list[Difference]:
+def compare_numbers(before: JudgedRun, after: JudgedRun) -> list[Difference]:
     """Compares the verdicts, the general numbers that either run has, and the checks whose results differ."""
     verdicts = [before.verdict, after.verdict]
-    verdict_rows = rows_of([{"verdict": verdict.verdict} for verdict in verdicts])
-    check_rows = rows_of([_list_check_results(verdict) for verdict in verdicts])
-    return _pairs([*verdict_rows, *_measured([before, after]), *(row for row in check_rows if row.differs)])
+    verdict_rows = build_rows([{"verdict": verdict.verdict} for verdict in verdicts])
+    check_rows = build_rows([_list_check_results(verdict) for verdict in verdicts])
+    return _to_differences(
+        [*verdict_rows, *_build_measured_rows([before, after]), *(row for row in check_rows if row.differs)]
+    )
 
 
 def _list_check_results(verdict: VerdictDocument) -> dict[str, str]:
     return {f"check {check.name}": check.result for check in verdict.checks}
 
 
-def _pairs(rows: Sequence[Row]) -> list[Difference]:
+def _to_differences(rows: Sequence[Row]) -> list[Difference]:
     return [Difference(row.name, *row.texts) for row in rows]
 
 
-def further_numbers(runs: Sequence[Judged]) -> list[Row]:
+def build_further_rows(runs: Sequence[JudgedRun]) -> list[Row]:
     """Returns the rows of the runs' general numbers, except those that are figures of their summaries."""
     figures: set[str] = set()
     for judged in runs:
         figures.update(figure.name for figure in judged.lesson.figures)
-    return [row for row in _measured(runs) if _FIGURE_NAMES.get(row.name, row.name) not in figures]
+    return [row for row in _build_measured_rows(runs) if _FIGURE_NAMES.get(row.name, row.name) not in figures]
 
 
 _FIGURE_NAMES: Final = {"acknowledged writes lost": "writesLost", "unavailability": "longestOutage"}
 """The figures that state a general number under another name."""
 
 
-def _measured(runs: Sequence[Judged]) -> list[Row]:
+def _build_measured_rows(runs: Sequence[JudgedRun]) -> list[Row]:
     verdicts = [judged.verdict for judged in runs]
-    rows = rows_of([_general_numbers(judged) for judged in runs])
+    rows = build_rows([_format_general_numbers(judged) for judged in runs])
     if any(verdict.served is not None for verdict in verdicts):
-        rows += rows_of([{"load served": _served(verdict.served)} for verdict in verdicts])
-    rows += rows_of([_list_component_outcomes(verdict) for verdict in verdicts])
-    return rows + _table_cells(verdicts)
+        rows += build_rows([{"load served": _format_served(verdict.served)} for verdict in verdicts])
+    rows += build_rows([_list_component_outcomes(verdict) for verdict in verdicts])
+    return rows + _match_table_cells(verdicts)
 
 
 def _list_component_outcomes(verdict: VerdictDocument) -> dict[str, str]:
     return {part.name: part.happened for part in verdict.parts}
 
 
-def _general_numbers(judged: Judged) -> dict[str, str]:
+def _format_general_numbers(judged: JudgedRun) -> dict[str, str]:
     """Returns the run's general numbers as text, by label. Those that were not measured are left out."""
     verdict, operations = judged.verdict, judged.verdict.operations
     if verdict.service is not None:
@@ -126,7 +128,7 @@ def _general_numbers(judged: Judged) -> dict[str, str]:
         texts["failover"] = format_milliseconds(verdict.failover_ms)
     if verdict.unavailability_ms is not None:
         texts["unavailability"] = format_milliseconds(verdict.unavailability_ms)
-    lengths = (gap.length_ns for gap in write_gaps(judged.run.operations))
+    lengths = (gap.length_ns for gap in iter_write_gaps(judged.run.operations))
     stalled_ns = sum(length for length in lengths if length >= OUTAGE_MS * NS_PER_MS)
     texts["total time without a successful write"] = format_duration(stalled_ns)
     texts["acknowledged writes lost"] = format_number(verdict.lost_writes)
@@ -140,11 +142,11 @@ def _general_numbers(judged: Judged) -> dict[str, str]:
     return texts
 
 
-def _served(share: float | None) -> str:
+def _format_served(share: float | None) -> str:
     return "there was capacity for all" if share is None else format_percent(share)
 
 
-def _table_cells(verdicts: Sequence[VerdictDocument]) -> list[Row]:
+def _match_table_cells(verdicts: Sequence[VerdictDocument]) -> list[Row]:
     """Matches the cells of the systems' first tables, if they have equal columns and uniquely named rows."""
     tables = [verdict.tables[0] for verdict in verdicts if verdict.tables]
     if len(tables) < len(verdicts) or any(table.heads != tables[0].heads for table in tables):
@@ -158,64 +160,66 @@ def _table_cells(verdicts: Sequence[VerdictDocument]) -> list[Row]:
             for head, cell in zip(table.heads[1:], cells, strict=False):
                 column[f"{head} ({name})"] = cell
     common_names = set(columns[0]).intersection(*columns) if columns else set()
-    return [row for row in rows_of(columns) if row.name in common_names]
+    return [row for row in build_rows(columns) if row.name in common_names]
 
 
-def render_comparison(before: Judged, after: Judged) -> str:
+def render_comparison(before: JudgedRun, after: JudgedRun) -> str:
     """Renders the page that compares two runs."""
-    labelled = zip((before, after), LABELS, strict=True)
+    labelled = zip((before, after), DEFAULT_LABELS, strict=True)
     return render_runs([judged._replace(label=judged.label or label) for judged, label in labelled])
 
 
-def render_runs(runs: Sequence[Judged], warnings: Sequence[str] = ()) -> str:
+def render_runs(runs: Sequence[JudgedRun], warnings: Sequence[str] = ()) -> str:
     """Renders the page that compares any number of labelled runs. Two with `changes` are played together."""
     verdicts = [judged.verdict for judged in runs]
-    buckets = [bucketed(judged.run.operations, judged.run.gone.values()) for judged in runs]
-    axes = _on_one_axis(
-        [time_axis_of(judged.run, counts) for judged, counts in zip(runs, buckets, strict=True)]
+    buckets = [
+        bucket_operations(judged.run.operations, judged.run.missing_writes.values()) for judged in runs
+    ]
+    axes = _align_axes(
+        [build_time_axis(judged.run, counts) for judged, counts in zip(runs, buckets, strict=True)]
     )
-    settings, brief_settings = side_by_side.differences(verdicts)
+    settings, brief_settings = side_by_side.find_differences(verdicts)
     maps = [(judged.label, judged.verdict.heat_maps, axis) for judged, axis in zip(runs, axes, strict=True)]
     values: dict[str, object] = {
         "runs": runs,
         "warnings": warnings,
-        "figures": side_by_side.figure_rows([judged.lesson for judged in runs]),
+        "figures": side_by_side.build_figure_rows([judged.lesson for judged in runs]),
         "settings": settings,
         "brief_settings": brief_settings,
-        **_charts([judged.run for judged in runs], buckets, axes),
-        "heat_maps": heat.compared(maps),
-        "further": [*further_numbers(runs), *side_by_side.check_rows(verdicts)],
+        **_draw_charts([judged.run for judged in runs], buckets, axes),
+        "heat_maps": heat.render_compared_maps(maps),
+        "further": [*build_further_rows(runs), *side_by_side.build_check_rows(verdicts)],
     }
-    without_replays = page("comparison.html", **values, replays=())
-    replays = _replays(runs, MAX_BYTES - len(without_replays.encode()))
-    return page("comparison.html", **values, replays=replays) if replays else without_replays
+    without_replays = render_page("comparison.html", **values, replays=())
+    replays = _embed_replays(runs, MAX_BYTES - len(without_replays.encode()))
+    return render_page("comparison.html", **values, replays=replays) if replays else without_replays
 
 
-def _charts(
+def _draw_charts(
     runs: Sequence[RecordedRun], buckets: Sequence[Buckets], axes: Sequence[TimeAxis]
 ) -> dict[str, object]:
     """Returns the template values with the runs' charts, all on one scale."""
-    of_requests = all(run.record.of_requests for run in runs)
+    of_requests = all(run.record.is_request_load for run in runs)
     if of_requests:
         requests = [RequestCharts(run) for run in runs]
         highest = max(run_charts.highest for run_charts in requests)
         throughputs = [
-            run_charts.requests(axis, highest) for run_charts, axis in zip(requests, axes, strict=True)
+            run_charts.draw_requests(axis, highest) for run_charts, axis in zip(requests, axes, strict=True)
         ]
     else:
-        highest = max(map(charts.highest_rate, buckets))
+        highest = max(map(charts.find_peak_rate, buckets))
         throughputs = [
-            charts.throughput(axis, counts, highest) for axis, counts in zip(axes, buckets, strict=True)
+            charts.draw_throughput(axis, counts, highest) for axis, counts in zip(axes, buckets, strict=True)
         ]
     return {
         "of_requests": of_requests,
-        "has_lost_writes": any(run.gone for run in runs),
+        "has_lost_writes": any(run.missing_writes for run in runs),
         "throughputs": throughputs,
-        "lanes": [] if of_requests else list(map(lanes_of, runs, axes)),
+        "lanes": [] if of_requests else list(map(draw_role_lanes, runs, axes)),
     }
 
 
-def _replays(runs: Sequence[Judged], limit: int) -> list[tuple[str, str]]:
+def _embed_replays(runs: Sequence[JudgedRun], limit: int) -> list[tuple[str, str]]:
     """Returns (title, encoded replay) for a pair of runs, together within `limit` characters, or nothing."""
     if len(runs) != 2:
         return []
@@ -232,7 +236,7 @@ def _get_first_fault_s(time_axis: TimeAxis) -> float:
     return min(band.start_s for band in time_axis.bands)
 
 
-def _on_one_axis(time_axes: Sequence[TimeAxis]) -> list[TimeAxis]:
+def _align_axes(time_axes: Sequence[TimeAxis]) -> list[TimeAxis]:
     """Returns axes that all show equally much before and after their zero.
 
     The zero is the first fault, or the clients' start if some run has no fault.

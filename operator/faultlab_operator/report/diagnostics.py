@@ -8,14 +8,14 @@ from markupsafe import Markup
 
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
-from faultlab_operator.judge.diagnosis.findings import Findings
+from faultlab_operator.judge.diagnosis.findings import Diagnosis
 from faultlab_operator.judge.diagnosis.messages import Severity
 from faultlab_operator.judge.diagnosis.new_errors import MAX_ERRORS
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report.log_table import build_log_table, clip
 from faultlab_operator.report.svg import element
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart
+from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart
 from faultlab_operator.runs.lead import (
     LoggedError,
     describe_origin,
@@ -42,7 +42,7 @@ class DiagnosticSections(NamedTuple):
     details: Markup
 
 
-def render_diagnostics(run: RecordedRun, findings: Findings, time_axis: TimeAxis) -> DiagnosticSections:
+def render_diagnostics(run: RecordedRun, findings: Diagnosis, time_axis: TimeAxis) -> DiagnosticSections:
     """Renders the findings. Times count from the start of the load, or of the run if it had none."""
     zero_ns = parse_wall_ns(run.record.load_started_at or run.record.started_at)
     errors: list[tuple[LoggedError, Markup]] = []
@@ -70,7 +70,7 @@ def render_diagnostics(run: RecordedRun, findings: Findings, time_axis: TimeAxis
     return DiagnosticSections(lead, drawing, details)
 
 
-def _draw_errors(findings: Findings, time_axis: TimeAxis, zero_ns: int) -> Markup:
+def _draw_errors(findings: Diagnosis, time_axis: TimeAxis, zero_ns: int) -> Markup:
     """Draws a lane for each pod with a new error, and a tick wherever it logged an error or a warning."""
     pods = list(dict.fromkeys(chain.from_iterable(error.pods for error in findings.errors)))[:MAX_LANES]
     ticks: defaultdict[str, Counter[int]] = defaultdict(Counter)
@@ -88,4 +88,4 @@ def _draw_errors(findings: Findings, time_axis: TimeAxis, zero_ns: int) -> Marku
         path = "".join(f"M{x},{top + 18}h{TICK_WIDTH - 1}v12h-{TICK_WIDTH - 1}z" for x in ticks[pod])
         shapes.append(element("path", d=path, class_="logged"))
     height = TOP + len(pods) * LANE_HEIGHT + BOTTOM
-    return chart(time_axis, height, "Logged errors and warnings by pod", (), shapes, named=False)
+    return draw_chart(time_axis, height, "Logged errors and warnings by pod", (), shapes, with_labels=False)

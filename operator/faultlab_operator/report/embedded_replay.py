@@ -10,7 +10,7 @@ import msgspec
 from faultlab.contract.observatory import Change, Mark
 from faultlab.contract.proofs import Proof
 
-FEWEST: Final = 100
+MIN_CHANGES: Final = 100
 """The minimum number of changes in a useful replay."""
 
 
@@ -43,7 +43,7 @@ def embed_replay(changes: Sequence[Change], proofs: Sequence[Proof], limit: int)
     text, full_count = _pack(kept, proofs), len(kept)
     while len(text) > limit:
         kept = kept[: len(kept) * max(0, limit) * 9 // (len(text) * 10)]
-        if len(kept) < FEWEST:
+        if len(kept) < MIN_CHANGES:
             return None
         text = _pack(kept, proofs)
     return EmbeddedReplay(text, None if len(kept) == full_count else kept[-1].at_ms)

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from markupsafe import Markup
 
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.judge.steady.evidence import evidence_tables
+from faultlab_operator.judge.steady.evidence import build_evidence_tables
 from faultlab_operator.replay.values import format_value
 from faultlab_operator.report.templating import render
 
@@ -19,27 +19,27 @@ class _Listing(NamedTuple):
     rows: Sequence[Sequence[object]]
 
 
-def evidence(found: Any) -> Markup:
+def render_evidence(proof: Any) -> Markup:
     """Renders a check's evidence as tables. Empty without any. `web/src/views/proof.ts` draws the same."""
-    if not isinstance(found, Mapping):
+    if not isinstance(proof, Mapping):
         return Markup()
-    if tables := evidence_tables(found):
+    if tables := build_evidence_tables(proof):
         return render("requests.html", tables=tables)
     listings: list[_Listing] = []
-    if found.get("window"):
+    if proof.get("window"):
         about = (
-            f"These {len(found['window'])} operations on key {found.get('key')} have no order in which "
+            f"These {len(proof['window'])} operations on key {proof.get('key')} have no order in which "
             "every answer makes sense, whenever each took effect between its start and its end."
         )
-        listings.append(_operations(about, found["window"]))
-    if found.get("operations"):
-        listings.append(_operations("", found["operations"]))
-    if found.get("gone"):
-        listings.append(_gone(found["gone"], found["count"]))
-    if found.get("stale"):
-        listings.append(_stale(found["stale"], found["count"]))
-    if found.get("events"):
-        listings.append(_events(found["events"], found.get("why")))
+        listings.append(_list_operations(about, proof["window"]))
+    if proof.get("operations"):
+        listings.append(_list_operations("", proof["operations"]))
+    if proof.get("gone"):
+        listings.append(_list_lost_writes(proof["gone"], proof["count"]))
+    if proof.get("stale"):
+        listings.append(_list_stale_reads(proof["stale"], proof["count"]))
+    if proof.get("events"):
+        listings.append(_list_events(proof["events"], proof.get("why")))
     return render("evidence.html", listings=listings) if listings else Markup()
 
 
@@ -59,7 +59,7 @@ def describe_operation(op: Mapping[str, Any]) -> str:
     return f"{text} ({'unknown' if op['outcome'] == 'info' else 'failed'})"
 
 
-def _operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Listing:
+def _list_operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Listing:
     heads = ("start (s)", "end (s)", "client", "member", "term", "operation", "error")
     rows = [
         (
@@ -76,14 +76,14 @@ def _operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Listing
     return _Listing(about, heads, rows)
 
 
-def _gone(writes: Sequence[Mapping[str, Any]], count: int) -> _Listing:
+def _list_lost_writes(writes: Sequence[Mapping[str, Any]], count: int) -> _Listing:
     about = (
-        f"{_first(writes, count)}Clients were told that these writes had succeeded. The last reads of "
+        f"{_format_truncation(writes, count)}Clients were told that these writes had succeeded. The last reads of "
         "their keys show neither them nor a later write."
     )
     rows = [
         (
-            _at(write["endNs"]),
+            _format_seconds(write["endNs"]),
             write.get("member") or "",
             write["key"],
             describe_operation(write),
@@ -95,18 +95,16 @@ def _gone(writes: Sequence[Mapping[str, Any]], count: int) -> _Listing:
     return _Listing(about, heads, rows)
 
 
-def _stale(reads: Sequence[Mapping[str, Any]], count: int) -> _Listing:
-    about = (
-        f"{_first(reads, count)}Each of these reads misses a write that had succeeded before the read began."
-    )
+def _list_stale_reads(reads: Sequence[Mapping[str, Any]], count: int) -> _Listing:
+    about = f"{_format_truncation(reads, count)}Each of these reads misses a write that had succeeded before the read began."
     rows = [
         (
-            _at(read["startNs"]),
+            _format_seconds(read["startNs"]),
             read.get("member") or "",
             read["key"],
             describe_operation(read),
             describe_operation(read["newer"]),
-            _at(read["newer"]["endNs"]),
+            _format_seconds(read["newer"]["endNs"]),
             read["newer"].get("member") or "",
         )
         for read in reads
@@ -115,15 +113,15 @@ def _stale(reads: Sequence[Mapping[str, Any]], count: int) -> _Listing:
     return _Listing(about, heads, rows)
 
 
-def _first(shown: Sequence[object], count: int) -> str:
-    return "" if len(shown) == count else f"The first {len(shown)} of {count:,}. "
+def _format_truncation(listed: Sequence[object], count: int) -> str:
+    return "" if len(listed) == count else f"The first {len(listed)} of {count:,}. "
 
 
-def _at(time_ns: int) -> str:
+def _format_seconds(time_ns: int) -> str:
     return f"{time_ns / NS_PER_S:.3f}"
 
 
-def _events(events: Sequence[Mapping[str, Any]], why: str | None) -> _Listing:
+def _list_events(events: Sequence[Mapping[str, Any]], why: str | None) -> _Listing:
     heads = ("time (UTC)", "member", "event", "term", "index", "digest", "what")
     rows = [
         (

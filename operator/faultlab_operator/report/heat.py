@@ -17,39 +17,50 @@ from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.report.svg import element
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, RIGHT, TOP, WIDTH, TimeAxis, chart, headroom, room_for
+from faultlab_operator.report.time_axis import (
+    BOTTOM,
+    RIGHT,
+    TOP,
+    WIDTH,
+    TimeAxis,
+    compute_headroom,
+    compute_left_margin,
+    draw_chart,
+)
 
 DEMAND_COLOUR: Final = "#4d8fcc"
 """The colour of the rows below the nodes. A popular shard is not a problem in itself, so it gets no warning
 colour."""
 ROW_HEIGHT: Final = 17
-HEADING: Final = 19
+HEADING_HEIGHT: Final = 19
 """The height of a group's heading."""
-RADIUS: Final = 8.5
+MARK_RADIUS: Final = 8.5
 """The radius of a mark."""
 
 Attributes = dict[str, object]
 
 
-def heat_maps(maps: Sequence[HeatMap], time_axis: TimeAxis) -> list[Markup]:
+def render_heat_maps(maps: Sequence[HeatMap], time_axis: TimeAxis) -> list[Markup]:
     """Renders one section of the report for each map."""
-    return [_section([("", heat, time_axis)]) for heat in maps]
+    return [_render_section([("", heat, time_axis)]) for heat in maps]
 
 
-def compared(runs: Sequence[tuple[str, Sequence[HeatMap], TimeAxis]]) -> list[Markup]:
+def render_compared_maps(runs: Sequence[tuple[str, Sequence[HeatMap], TimeAxis]]) -> list[Markup]:
     """Draws the heat maps of labelled runs above each other, in the same colours for the same values."""
     sections: list[Markup] = []
     for index in range(min(len(maps) for _, maps, _ in runs)):
         corresponding = [(label, maps[index], axis) for label, maps, axis in runs]
-        sections.append(_section(corresponding))
+        sections.append(_render_section(corresponding))
     return sections
 
 
-def _section(maps: Sequence[tuple[str, HeatMap, TimeAxis]]) -> Markup:
+def _render_section(maps: Sequence[tuple[str, HeatMap, TimeAxis]]) -> Markup:
     """Renders labelled maps under one colour scale, whose strongest colour is the greatest value of all."""
     heat = maps[-1][1]
     top = max(other.greatest for _, other, _ in maps)
-    boxes = (element("rect", x=16 * level, width=16, height=9, **_cool(level)) for level in range(LEVELS + 1))
+    boxes = (
+        element("rect", x=16 * level, width=16, height=9, **_paint_cool(level)) for level in range(LEVELS + 1)
+    )
     return render(
         "heat_section.html",
         heat=heat,
@@ -60,52 +71,54 @@ def _section(maps: Sequence[tuple[str, HeatMap, TimeAxis]]) -> Markup:
         hottest=MAX_LOAD_RATIO,
         demand_scale=element("svg", *boxes, width=16 * (LEVELS + 1), height=9, aria_hidden="true"),
         has_faults=any(time_axis.bands for _, _, time_axis in maps),
-        maps=[(label, heat_map(other, time_axis, top)) for label, other, time_axis in maps],
+        maps=[(label, draw_heat_map(other, time_axis, top)) for label, other, time_axis in maps],
     )
 
 
-def heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
+def draw_heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
     """Draws one map on the shared time axis, with a list of its marks. `top` gets the strongest colour."""
     time_axis = replace(
-        time_axis, marks=(), left=max(time_axis.left, room_for([row.name for row in heat.rows]))
+        time_axis, marks=(), left=max(time_axis.left, compute_left_margin([row.name for row in heat.rows]))
     )
     row_tops: dict[str, float] = {}
     body: list[str] = []
     y = float(TOP)
     nodes = node_levels(heat)
     for group, rows in groupby(heat.rows, key=lambda row: row.group):
-        body.append(element("text", group, class_="heat-group", x=time_axis.left, y=y + HEADING - 6))
-        y += HEADING
+        body.append(element("text", group, class_="heat-group", x=time_axis.left, y=y + HEADING_HEIGHT - 6))
+        y += HEADING_HEIGHT
         for row in rows:
             row_tops[row.name] = y
             body.append(
                 element("text", row.name, class_="tick", x=time_axis.left - 8, y=y + 12, text_anchor="end")
             )
-            levels = nodes[row.name] if group == NODES else [_level(value, top) for value in row.values]
+            levels = nodes[row.name] if group == NODES else [_to_level(value, top) for value in row.values]
             if nodes and group != NODES:
                 # On a group, because the stylesheet overrides a path's own fill attribute.
-                body.append(element("g", *_cells(heat, levels, time_axis, y, _cool), fill=DEMAND_COLOUR))
+                body.append(
+                    element("g", *_draw_cells(heat, levels, time_axis, y, _paint_cool), fill=DEMAND_COLOUR)
+                )
             else:
-                body += _cells(heat, levels, time_axis, y, _warm)
+                body += _draw_cells(heat, levels, time_axis, y, _paint_warm)
             y += ROW_HEIGHT
     visible = [mark for mark in heat.marks if time_axis.start_s <= mark.time_ns / NS_PER_S <= time_axis.end_s]
-    body += _marks(visible, row_tops, time_axis)
-    values = _values(heat, row_tops, time_axis)
-    drawn = chart(time_axis, round(y + BOTTOM), heat.title, [], body, named=True, data_heat=values)
+    body += _draw_marks(visible, row_tops, time_axis)
+    values = _encode_values(heat, row_tops, time_axis)
+    drawn = draw_chart(time_axis, round(y + BOTTOM), heat.title, [], body, with_labels=True, data_heat=values)
     zero_ns = round(time_axis.zero_s * NS_PER_S)
     marks = [(format_history_time(mark.time_ns - zero_ns), mark.message) for mark in visible]
     return render("heat_map.html", chart=drawn, marks=marks)
 
 
-def _warm(level: int) -> Attributes:
+def _paint_warm(level: int) -> Attributes:
     return {"class_": f"h{level}"}
 
 
-def _cool(level: int) -> Attributes:
+def _paint_cool(level: int) -> Attributes:
     return {"fill": DEMAND_COLOUR, "fill_opacity": 0.04 + 0.56 * level / LEVELS}
 
 
-def _cells(
+def _draw_cells(
     heat: HeatMap,
     levels: Sequence[int | None],
     time_axis: TimeAxis,
@@ -117,43 +130,43 @@ def _cells(
     column = 0
     for level, run in groupby(levels):
         begin, column = column, column + len(list(run))
-        x1, x2 = (_x(heat.start_ns + edge * heat.column_ns, time_axis) for edge in (begin, column))
+        x1, x2 = (_to_x(heat.start_ns + edge * heat.column_ns, time_axis) for edge in (begin, column))
         if level is not None and x2 > x1:
             outline = f"M{x1:.1f} {y:.0f}H{x2:.1f}v{ROW_HEIGHT - 1}H{x1:.1f}z"
             cells.append(element("path", **paint(level), d=outline))
     return cells
 
 
-def _level(value: float | None, top: float) -> int | None:
+def _to_level(value: float | None, top: float) -> int | None:
     """Returns the colour level of a value: None if it is unknown, and 0 only for a value of 0."""
     if value is None:
         return None
     return 0 if value <= 0 else min(LEVELS, int(value / top * LEVELS) + 1)
 
 
-def _x(time_ns: int, time_axis: TimeAxis) -> float:
+def _to_x(time_ns: int, time_axis: TimeAxis) -> float:
     return time_axis.x(min(max(time_ns / NS_PER_S, time_axis.start_s), time_axis.end_s))
 
 
-def _marks(marks: Sequence[HeatMark], places: dict[str, float], time_axis: TimeAxis) -> list[str]:
+def _draw_marks(marks: Sequence[HeatMark], row_tops: dict[str, float], time_axis: TimeAxis) -> list[str]:
     """Draws each mark as a numbered circle on its row, or above all rows. Circles never overlap."""
     drawn: list[str] = []
     free_from: dict[float, float] = {}
     for number, mark in enumerate(marks, start=1):
-        y = places.get(mark.row or "", TOP - ROW_HEIGHT) + ROW_HEIGHT / 2
+        y = row_tops.get(mark.row or "", TOP - ROW_HEIGHT) + ROW_HEIGHT / 2
         x = max(time_axis.x(mark.time_ns / NS_PER_S), free_from.get(y, 0.0))
-        x = min(x, WIDTH - RADIUS)
-        free_from[y] = x + 2 * RADIUS + 1
-        circle = element("circle", cx=x, cy=y, r=RADIUS)
+        x = min(x, WIDTH - MARK_RADIUS)
+        free_from[y] = x + 2 * MARK_RADIUS + 1
+        circle = element("circle", cx=x, cy=y, r=MARK_RADIUS)
         text = element("text", str(number), x=x, y=y + 4, text_anchor="middle")
         drawn.append(element("g", element("title", mark.message), circle, text, class_="heat-mark"))
     return drawn
 
 
-def _values(heat: HeatMap, places: dict[str, float], time_axis: TimeAxis) -> str:
+def _encode_values(heat: HeatMap, row_tops: dict[str, float], time_axis: TimeAxis) -> str:
     """Encodes the cell values for `web/src/views/heat.ts`."""
-    above = headroom(time_axis)
-    rows = [[row.name, above + places[row.name], row.values] for row in heat.rows]
+    above = compute_headroom(time_axis)
+    rows = [[row.name, above + row_tops[row.name], row.values] for row in heat.rows]
     data = {
         "start": heat.start_ns / NS_PER_S,
         "width": heat.column_ns / NS_PER_S,

@@ -10,7 +10,7 @@ from markupsafe import Markup, escape
 
 from faultlab.contract.run import RunEvent
 from faultlab_operator.common.times import parse_wall_ns
-from faultlab_operator.judge.diagnosis.findings import Findings
+from faultlab_operator.judge.diagnosis.findings import Diagnosis
 from faultlab_operator.judge.diagnosis.messages import Severity
 from faultlab_operator.judge.diagnosis.records import LogRecord
 from faultlab_operator.runs.diagnostics import ContainerLog, Termination
@@ -48,7 +48,7 @@ class LogTable(NamedTuple):
     omitted: int
 
 
-def build_log_table(findings: Findings, events: Sequence[RunEvent]) -> LogTable:
+def build_log_table(findings: Diagnosis, events: Sequence[RunEvent]) -> LogTable:
     """Returns the table of log records and fault events, within its size limit.
 
     If not all records fit, errors are kept first, and then the lines closest to a fault's start or end.
@@ -94,7 +94,7 @@ def _format_source(container: ContainerLog | Termination) -> str:
     return f"{container.pod}/{container.container}"
 
 
-def _list_markers(findings: Findings) -> Iterator[Row]:
+def _list_markers(findings: Diagnosis) -> Iterator[Row]:
     for termination in findings.containers.terminations:
         yield Row(
             termination.time_ns,
@@ -115,10 +115,10 @@ def _list_markers(findings: Findings) -> Iterator[Row]:
             )
 
 
-def _fold_repetitions(records: Sequence[LogRecord], moments: Sequence[int]) -> list[Row]:
+def _fold_repetitions(records: Sequence[LogRecord], fault_times_ns: Sequence[int]) -> list[Row]:
     similar: dict[object, list[Row]] = {}
     for record in records:
-        message, period = record.message, bisect_right(moments, record.time_ns)
+        message, period = record.message, bisect_right(fault_times_ns, record.time_ns)
         rows = similar.setdefault((id(record.log), period, record.pattern, message.frame), [])
         if len(rows) == MAX_REPETITIONS:
             rows[-1].repeats += 1

@@ -9,12 +9,12 @@ from faultlab.contract.lesson import Tone
 from faultlab.contract.run import TableRecord, Verdict, VerdictDocument
 from faultlab.history import Operation
 from faultlab_operator.common.presentation import MAX_TILES, classify_harm, get_check_state
-from faultlab_operator.judge.lesson.stored import lesson_of
+from faultlab_operator.judge.lesson.stored import get_summary
 from faultlab_operator.report import charts
-from faultlab_operator.report.latency import latency_charts
-from faultlab_operator.report.page import page
+from faultlab_operator.report.latency import draw_latency_charts
+from faultlab_operator.report.page import render_page
 from faultlab_operator.report.sections import CheckView
-from faultlab_operator.report.series import bucketed
+from faultlab_operator.report.series import bucket_operations
 from faultlab_operator.report.templating import render
 from faultlab_operator.report.time_axis import Band, TimeAxis
 
@@ -37,7 +37,7 @@ class ListedTest(NamedTuple):
 
 def render_list(tests: Sequence[ListedTest], left_out: int) -> str:
     """Renders the page of past tests. `left_out` is the number of earlier tests that it does not list."""
-    return page("own_node_tests.html", tests=tests, left_out=left_out)
+    return render_page("own_node_tests.html", tests=tests, left_out=left_out)
 
 
 def render_report(
@@ -57,8 +57,8 @@ def render_report(
     `proof` and `totals` are the verdict's tables. `questions` has each check's question, `drawing` is the
     checker's text diagram, and `logs` has the lines of each node.
     """
-    summary = lesson_of(verdict)
-    buckets = bucketed(operations)
+    summary = get_summary(verdict)
+    buckets = bucket_operations(operations)
     end_s = max(buckets.end_s, buckets.start_s + 1)
     clipped_bands = tuple(Band(band.start_s, min(band.end_s, end_s), band.label) for band in bands)
     time_axis = TimeAxis(buckets.start_s, end_s, clipped_bands, (), zero="the nodes were started")
@@ -66,14 +66,14 @@ def render_report(
         CheckView(check, get_check_state(check), questions[check.name], "", Markup(), False)
         for check in verdict.checks
     ]
-    return page(
+    return render_page(
         "own_node.html",
         verdict=verdict,
         lesson=summary,
         warnings=[],
         tiles=[(figure, classify_harm(figure, summary)) for figure in summary.figures[:MAX_TILES]],
-        throughput=charts.throughput(time_axis, buckets) if operations else "",
-        latencies=list(latency_charts(time_axis, operations)),
+        throughput=charts.draw_throughput(time_axis, buckets) if operations else "",
+        latencies=list(draw_latency_charts(time_axis, operations)),
         proof=proof,
         totals=totals,
         checks=render("checks.html", checks=checks, proof=None),

@@ -17,31 +17,31 @@ from faultlab_operator.common.formatting import format_history_time, format_term
 from faultlab_operator.common.presentation import MAX_TILES, REMEDIES_HEADING, classify_harm, list_statistics
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.common.workloads import MAX_NAMED
-from faultlab_operator.judge.diagnosis.findings import Findings
+from faultlab_operator.judge.diagnosis.findings import Diagnosis
 from faultlab_operator.judge.leadership import is_election
-from faultlab_operator.judge.lesson.stored import lesson_of
+from faultlab_operator.judge.lesson.stored import get_summary
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.reachability import leader_title, reachability_during
-from faultlab_operator.judge.released import upgraded
+from faultlab_operator.judge.reachability import compute_reachability, get_leader_title
+from faultlab_operator.judge.released import upgrade_verdict
 from faultlab_operator.judge.story import topology
-from faultlab_operator.judge.story.faults import describe_restarts, fenced_members
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.story.faults import describe_restarts, find_fenced_members
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.report import charts, pods, reproduce, sections
-from faultlab_operator.report.calls import call_charts
-from faultlab_operator.report.connections import connection_charts
+from faultlab_operator.report.calls import render_call_charts
+from faultlab_operator.report.connections import render_connection_charts
 from faultlab_operator.report.diagnostics import render_diagnostics
 from faultlab_operator.report.embedded_replay import embed_replay
-from faultlab_operator.report.glossary import explained
-from faultlab_operator.report.heat import heat_maps
-from faultlab_operator.report.inline import source_hash
+from faultlab_operator.report.glossary import render_glossary
+from faultlab_operator.report.heat import render_heat_maps
+from faultlab_operator.report.inline import format_source_hash
 from faultlab_operator.report.resource_usage import render_usage_charts
-from faultlab_operator.report.series import Buckets, bucketed, role_lanes
+from faultlab_operator.report.series import Buckets, bucket_operations, build_role_lanes
 from faultlab_operator.report.service import RequestCharts
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import Band, Mark, TimeAxis, room_for
-from faultlab_operator.report.traffic import traffic_tables
+from faultlab_operator.report.time_axis import Band, Mark, TimeAxis, compute_left_margin
+from faultlab_operator.report.traffic import build_traffic_tables
 from faultlab_operator.runs.record import RunRecord
 
 POLICY: Final = (
@@ -72,22 +72,22 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
 
     `changes` are those of the run's `Replay`; without any, it has only static charts.
     """
-    return next(render_reports(run, verdict, changes, Findings()))
+    return next(render_reports(run, verdict, changes, Diagnosis()))
 
 
 def render_reports(
-    run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change], findings: Findings
+    run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change], findings: Diagnosis
 ) -> Iterator[str]:
     """Yields the page with the findings, and then its variant for readers without the token."""
-    verdict = upgraded(verdict)
-    buckets = bucketed(run.operations, run.gone.values())
-    time_axis = time_axis_of(run, buckets)
-    summary = lesson_of(verdict)
-    proof, checks = sections.checks(verdict.checks)
+    verdict = upgrade_verdict(verdict)
+    buckets = bucket_operations(run.operations, run.missing_writes.values())
+    time_axis = build_time_axis(run, buckets)
+    summary = get_summary(verdict)
+    proof, checks = sections.build_check_views(verdict.checks)
     description = str(run.record.spec.get("description") or "")
     restarts: list[str] = []
     for fault in verdict.faults:
-        restarts += describe_restarts(fault, fenced_members(fault, run.record, run.events))
+        restarts += describe_restarts(fault, find_fenced_members(fault, run.record, run.events))
     values: dict[str, object] = {
         "verdict": verdict,
         "lesson": summary,
@@ -97,68 +97,68 @@ def render_reports(
         "further_figures": summary.figures[MAX_TILES:],
         "proof": proof,
         "diagnostics": render_diagnostics(run, findings, time_axis),
-        **_load_charts(run, time_axis, buckets),
+        **_draw_load_charts(run, time_axis, buckets),
         "description": description,
         "statistics": list_statistics(verdict, summary),
-        "glossary": _glossary(run, verdict, description),
+        "glossary": _build_glossary(run, verdict, description),
         "parts": [(part.name, part.expected, part.why, part.happened) for part in verdict.parts],
-        "lanes": "" if run.record.of_requests else lanes_of(run, time_axis),
+        "lanes": "" if run.record.is_request_load else draw_role_lanes(run, time_axis),
         "resource_usage": render_usage_charts(run, time_axis),
-        "heat_maps": heat_maps(verdict.heat_maps, time_axis),
-        "tables": sections.tables((*verdict.tables, *traffic_tables(verdict))),
+        "heat_maps": render_heat_maps(verdict.heat_maps, time_axis),
+        "tables": sections.render_tables((*verdict.tables, *build_traffic_tables(verdict))),
         "checks": checks,
-        "faults": sections.faults(verdict.faults, run.record, run.events),
-        "workloads": pods.workload_rows(run.record, run.events),
-        "events": sections.event_list(run.events, run.record.members),
-        "phases": sections.phase_rows(run.record.phases),
+        "faults": sections.render_faults(verdict.faults, run.record, run.events),
+        "workloads": pods.build_workload_rows(run.record, run.events),
+        "events": sections.render_event_list(run.events, run.record.members),
+        "phases": sections.build_phase_rows(run.record.phases),
         "extract_command": reproduce.build_extract_command(verdict),
-        "command": reproduce.command(verdict),
-        "kubectl_command": reproduce.kubectl_command(verdict),
-        "secrets_to_supply": reproduce.secrets_to_supply(verdict),
-        "manifest": reproduce.manifest_text(verdict),
+        "command": reproduce.build_run_command(verdict),
+        "kubectl_command": reproduce.build_kubectl_command(verdict),
+        "secrets_to_supply": reproduce.describe_missing_secrets(verdict),
+        "manifest": reproduce.render_manifest(verdict),
     }
-    without_replay = page("report.html", **values, replay=None)
-    replay = _replay(run, verdict, changes, MAX_BYTES - len(without_replay.encode()))
-    yield without_replay if replay is None else page("report.html", **values, replay=replay)
+    without_replay = render_page("report.html", **values, replay=None)
+    replay = _build_replay(run, verdict, changes, MAX_BYTES - len(without_replay.encode()))
+    yield without_replay if replay is None else render_page("report.html", **values, replay=replay)
     values["diagnostics"] = render_diagnostics(run, findings.redact(), time_axis)
-    yield page("report.html", **values, replay=replay)
+    yield render_page("report.html", **values, replay=replay)
 
 
-def page(template: str, **values: object) -> str:
+def render_page(template: str, **values: object) -> str:
     """Renders a template that extends `base.html`, with the style and script that all pages of runs have."""
-    script = _built(SCRIPT)
-    policy = f"{POLICY}; script-src {source_hash(script)}"
-    return str(render(template, **values, policy=policy, style=_built(STYLE), script=script))
+    script = _read_built_asset(SCRIPT)
+    policy = f"{POLICY}; script-src {format_source_hash(script)}"
+    return str(render(template, **values, policy=policy, style=_read_built_asset(STYLE), script=script))
 
 
-def _load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -> dict[str, object]:
-    if run.record.of_requests:
+def _draw_load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -> dict[str, object]:
+    if run.record.is_request_load:
         requests = RequestCharts(run)
-        throughput, latency = requests.requests(time_axis), requests.latency(time_axis)
+        throughput, latency = requests.draw_requests(time_axis), requests.draw_latency(time_axis)
     else:
-        throughput, latency = charts.throughput(time_axis, buckets), Markup()
+        throughput, latency = charts.draw_throughput(time_axis, buckets), Markup()
     return {
-        "of_requests": run.record.of_requests,
-        "has_lost_writes": bool(run.gone),
+        "of_requests": run.record.is_request_load,
+        "has_lost_writes": bool(run.missing_writes),
         "throughput": throughput,
         "latency": latency,
-        "calls": call_charts(run, time_axis),
-        "connections": connection_charts(run, time_axis) if run.record.of_requests else "",
+        "calls": render_call_charts(run, time_axis),
+        "connections": render_connection_charts(run, time_axis) if run.record.is_request_load else "",
     }
 
 
-def _glossary(run: RecordedRun, verdict: VerdictDocument, description: str) -> Markup:
-    summary = lesson_of(verdict)
+def _build_glossary(run: RecordedRun, verdict: VerdictDocument, description: str) -> Markup:
+    summary = get_summary(verdict)
     texts = [summary.happened, summary.cause, *summary.remarks, *(figure.label for figure in summary.figures)]
     texts += [description, *verdict.story, *(name for name, _ in list_statistics(verdict, summary))]
     texts += [check.name for check in verdict.checks]
     for table in verdict.tables:
         if not table.folded:
             texts.extend(chain.from_iterable(table.rows))
-    return explained(texts, of_requests=verdict.service is not None, own=run.record.glossary)
+    return render_glossary(texts, of_requests=verdict.service is not None, system_terms=run.record.glossary)
 
 
-def _replay(
+def _build_replay(
     run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change], limit: int
 ) -> _Replay | None:
     """Encodes the members' changes and the checks' proofs for the page's script, in `limit` characters."""
@@ -173,7 +173,7 @@ def _replay(
     )
 
 
-def time_axis_of(run: RecordedRun, buckets: Buckets) -> TimeAxis:
+def build_time_axis(run: RecordedRun, buckets: Buckets) -> TimeAxis:
     """Returns the time axis that all of the run's charts share, with its faults and elections."""
     start, end = buckets.start_s, max(buckets.end_s, buckets.start_s + 1)
     bands: list[Band] = []
@@ -183,15 +183,15 @@ def time_axis_of(run: RecordedRun, buckets: Buckets) -> TimeAxis:
         for fault in record.faults:
             if fault.onset is None:
                 continue
-            healed = None if fault.healed_at is None else history_ns(record, fault.healed_at) / NS_PER_S
-            label = _label(fault, record)
-            bands.append(Band(history_ns(record, fault.onset) / NS_PER_S, healed or end, label))
+            healed = None if fault.healed_at is None else to_history_ns(record, fault.healed_at) / NS_PER_S
+            label = _format_band_label(fault, record)
+            bands.append(Band(to_history_ns(record, fault.onset) / NS_PER_S, healed or end, label))
         marks = [
-            Mark(event.time_ns / NS_PER_S, _elected(event, record))
+            Mark(event.time_ns / NS_PER_S, _describe_election(event, record))
             for event in run.events
             if is_election(event) and event.time_ns is not None and event.time_ns >= start * NS_PER_S
         ]
-    left = room_for(() if record.of_requests else _all_members(run))
+    left = compute_left_margin(() if record.is_request_load else _list_all_members(run))
     zero = TimeAxis.zero
     if run.operations:
         # Clients need a while to start, on a busy machine many seconds.
@@ -199,31 +199,35 @@ def time_axis_of(run: RecordedRun, buckets: Buckets) -> TimeAxis:
     return TimeAxis(start, end, tuple(bands), tuple(marks[:MAX_MARKS]), zero=zero, left=left)
 
 
-def _elected(event: RunEvent, record: RunRecord) -> str:
+def _describe_election(event: RunEvent, record: RunRecord) -> str:
     system = next((name for name, members in record.members.items() if event.subject in members), "")
-    return f"{event.subject} becomes {leader_title(record, system)}{format_term_suffix(event.term, ', ')}"
+    return f"{event.subject} becomes {get_leader_title(record, system)}{format_term_suffix(event.term, ', ')}"
 
 
-def _label(fault: FaultRecord, record: RunRecord) -> str:
-    reachability = reachability_during(fault, record)
-    return (fault.does or fault.name) if reachability.is_fully_connected else topology.label(reachability)
+def _format_band_label(fault: FaultRecord, record: RunRecord) -> str:
+    reachability = compute_reachability(fault, record)
+    return (
+        (fault.does or fault.name)
+        if reachability.is_fully_connected
+        else topology.format_chart_label(reachability)
+    )
 
 
-def lanes_of(run: RecordedRun, time_axis: TimeAxis) -> Markup:
+def draw_role_lanes(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     """Draws the role that each member believed it had over time."""
-    roles = role_lanes(run.events, _all_members(run), time_axis.start_s, time_axis.end_s)
+    roles = build_role_lanes(run.events, _list_all_members(run), time_axis.start_s, time_axis.end_s)
     cut_off: dict[str, list[tuple[float, float]]] = {}
     faults_and_bands = zip(
         (fault for fault in run.record.faults if fault.injected_at), time_axis.bands, strict=False
     )
     for fault, band in faults_and_bands:
-        reachability = reachability_during(fault, run.record)
+        reachability = compute_reachability(fault, run.record)
         flaps: list[str] = []
         for gap in fault.gaps:
             flaps.extend(filter(None, (gap.started_at, gap.ended_at)))
         edges = [
             band.start_s,
-            *(history_ns(run.record, wall_time) / NS_PER_S for wall_time in flaps),
+            *(to_history_ns(run.record, wall_time) / NS_PER_S for wall_time in flaps),
             band.end_s,
         ]
         for member in reachability.members:
@@ -232,16 +236,16 @@ def lanes_of(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     active = {member: lane for member, lane in roles.items() if lane or member in cut_off}
     lanes = active or roles
     if len(lanes) > MAX_NAMED and run.record.workloads:
-        first = pods.alike(lanes, cut_off, run.record.workloads)
+        first = pods.pick_representatives(lanes, cut_off, run.record.workloads)
         lanes = {label: lanes[pod] for label, pod in first.items()}
         cut_off = {label: cut_off.get(pod, []) for label, pod in first.items()}
-    return charts.lanes(time_axis, lanes, cut_off)
+    return charts.draw_lanes(time_axis, lanes, cut_off)
 
 
-def _all_members(run: RecordedRun) -> list[str]:
+def _list_all_members(run: RecordedRun) -> list[str]:
     return list(chain.from_iterable(run.record.members.values()))
 
 
-def _built(name: str) -> Markup:
+def _read_built_asset(name: str) -> Markup:
     """Returns the lab's own style or script, marked so that it is not escaped."""
     return Markup(resources.files("faultlab_operator.report").joinpath("built", name).read_text("utf-8"))

@@ -17,7 +17,7 @@ from faultlab_operator.replay.pods import (
     map_members_to_systems,
     select_joins_and_leaves,
 )
-from faultlab_operator.report.series import Stretch
+from faultlab_operator.report.series import RoleSpan
 from faultlab_operator.runs.record import RunRecord
 
 MAX_MATRIX_WORKLOADS: Final = 8
@@ -39,7 +39,7 @@ class Matrix(NamedTuple):
     grouped: bool
 
 
-def matrix(fault: FaultRecord, members: Sequence[str], workloads: Mapping[str, str]) -> Matrix | None:
+def build_matrix(fault: FaultRecord, members: Sequence[str], workloads: Mapping[str, str]) -> Matrix | None:
     """Returns the matrix of a fault's links, or None if it has none. `members` are those at its time."""
     affected = group_sources_by_target(fault.cut_edges or fault.degraded_edges)
     if not affected:
@@ -47,17 +47,17 @@ def matrix(fault: FaultRecord, members: Sequence[str], workloads: Mapping[str, s
     others = sorted(collect_endpoints(affected) - set(members))
     pods = [*chain.from_iterable(group_by_workload(members, workloads).values()), *others]
     grouped = len(pods) > MAX_NAMED and any(pod in workloads for pod in pods)
-    groups = _groups(pods, workloads, fault.cut_off) if grouped else {pod: [pod] for pod in pods}
+    groups = _group_pods(pods, workloads, fault.cut_off) if grouped else {pod: [pod] for pod in pods}
     # A pod's column is headed by its ordinal, or its last word.
     headings = [str(number) if grouped else name.rpartition("-")[2] for number, name in enumerate(groups, 1)]
     cells: list[list[Share]] = []
     for receivers in groups.values():
-        row = [_share(affected, senders, receivers) for senders in groups.values()]
+        row = [_classify_share(affected, senders, receivers) for senders in groups.values()]
         cells.append(row)
     return Matrix(list(groups), headings, cells, bool(fault.cut_edges), grouped)
 
 
-def _groups(
+def _group_pods(
     pods: Sequence[str], workloads: Mapping[str, str], cut_off: Sequence[str]
 ) -> dict[str, list[str]]:
     """Groups the pods by workload and by side of the cut, keyed by a label. A load's pod stays by itself."""
@@ -73,7 +73,7 @@ def _groups(
     return groups | {pod: [pod] for pod in pods if pod not in workloads}
 
 
-def _share(affected: SourcesByTarget, senders: Sequence[str], receivers: Sequence[str]) -> Share:
+def _classify_share(affected: SourcesByTarget, senders: Sequence[str], receivers: Sequence[str]) -> Share:
     possible = len(senders) * len(receivers) - (len(senders) if senders is receivers else 0)
     count = sum(len(affected.get(pod, frozenset()).intersection(senders)) for pod in receivers)
     if not possible:
@@ -83,8 +83,8 @@ def _share(affected: SourcesByTarget, senders: Sequence[str], receivers: Sequenc
     return "some" if count else "none"
 
 
-def alike(
-    lanes: Mapping[str, Sequence[Stretch]],
+def pick_representatives(
+    lanes: Mapping[str, Sequence[RoleSpan]],
     cut_off: Mapping[str, Sequence[tuple[float, float]]],
     workloads: Mapping[str, str],
 ) -> dict[str, str]:
@@ -105,12 +105,12 @@ def alike(
     return representatives
 
 
-def members_during(fault: FaultRecord, record: RunRecord, events: Sequence[RunEvent]) -> list[str]:
+def list_members_during(fault: FaultRecord, record: RunRecord, events: Sequence[RunEvent]) -> list[str]:
     absent = find_absent_pods(events, fault.onset or "")
     return [member for member in map_members_to_systems(record) if member not in absent]
 
 
-def workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[tuple[str, ...]]:
+def build_workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[tuple[str, ...]]:
     """Returns a row for each workload: its name, and its pods at the start, hit, gone, new and at the end."""
     at_end = set[str]().union(*record.members.values())
     hit: set[str] = set()
@@ -133,7 +133,7 @@ def workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[tuple[s
     return rows
 
 
-def replaced_rows(fault: FaultRecord) -> list[tuple[str, str, str]]:
+def build_replacement_rows(fault: FaultRecord) -> list[tuple[str, str, str]]:
     """Returns a row for each workload whose pods the fault replaced: what became of the old and the new."""
     replacement, began = fault.replacement, fault.onset
     if replacement is None or began is None:
@@ -142,18 +142,20 @@ def replaced_rows(fault: FaultRecord) -> list[tuple[str, str, str]]:
     for workload in sorted({pod.workload for pod in replacement.removed}):
         old = [pod.gone_at for pod in replacement.removed if pod.workload == workload]
         new = [pod.ready_at for pod in replacement.successors if pod.workload == workload]
-        rows.append((workload, _outcome(old, "gone", began), _outcome(new, "Ready", began)))
+        rows.append((workload, _describe_outcome(old, "gone", began), _describe_outcome(new, "Ready", began)))
     return rows
 
 
-def _outcome(moments: Sequence[str | None], state: str, began: str) -> str:
+def _describe_outcome(wall_times: Sequence[str | None], state: str, began: str) -> str:
     """Returns text such as `3 gone after 1.2 s` or `2 of 3 not Ready`.
 
     `wall_times` says when each pod reached the state, with None for one that did not.
     """
-    reached = [parse_wall_ns(wall_time) for wall_time in moments if wall_time is not None]
-    if not moments:
+    reached = [parse_wall_ns(wall_time) for wall_time in wall_times if wall_time is not None]
+    if not wall_times:
         return "none"
-    if len(reached) < len(moments):
-        return f"{len(moments) - len(reached)} of {len(moments)} not {state}"
-    return f"{len(moments)} {state} after {format_history_time(max(0, max(reached) - parse_wall_ns(began)))}"
+    if len(reached) < len(wall_times):
+        return f"{len(wall_times) - len(reached)} of {len(wall_times)} not {state}"
+    return (
+        f"{len(wall_times)} {state} after {format_history_time(max(0, max(reached) - parse_wall_ns(began)))}"
+    )

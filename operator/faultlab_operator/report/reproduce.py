@@ -14,10 +14,10 @@ from faultlab.masking import PLACEHOLDER
 from faultlab_operator.common.masking import describe_placeholder_problem
 from faultlab_operator.resources.base import API_VERSION
 
-MAX_LETTERS: Final = 200_000
+MAX_MANIFEST_LENGTH: Final = 200_000
 """The length limit of the manifest; a server's own configuration within it may be long."""
 
-OPTIONS: Final = {"embedded": "", SIMULATION: " --world simulation"}
+WORLD_OPTIONS: Final = {"embedded": "", SIMULATION: " --world simulation"}
 """The options of `faultlab run`, by the run's world; others are clusters."""
 
 _CONTAINER_OVERRIDE: Final = re.compile(r"(?:env\.|[^=]*\.(?:containers|initContainers)\b)[^=]*=")
@@ -32,21 +32,21 @@ def build_extract_command(verdict: VerdictDocument) -> str | None:
     return f"jq '{{{header}, spec: (.settings + {{seed}})}}' verdict.json > {_get_file_name(verdict)}"
 
 
-def command(verdict: VerdictDocument) -> str:
+def build_run_command(verdict: VerdictDocument) -> str:
     """Returns the command that runs the manifest, saved under the scenario's name."""
-    world_option = OPTIONS.get(verdict.world, " --world kubernetes")
+    world_option = WORLD_OPTIONS.get(verdict.world, " --world kubernetes")
     return f"faultlab run {_get_file_name(verdict)} -n {verdict.namespace}{world_option}"
 
 
-def kubectl_command(verdict: VerdictDocument) -> str | None:
+def build_kubectl_command(verdict: VerdictDocument) -> str | None:
     """Returns the kubectl command that repeats the run, or None unless the run was on a cluster."""
-    if verdict.world in OPTIONS:
+    if verdict.world in WORLD_OPTIONS:
         return None
     # A Scenario runs once, so applying it over the finished one would start nothing.
     return f"kubectl replace --force -n {verdict.namespace} -f {_get_file_name(verdict)}"
 
 
-def manifest(verdict: VerdictDocument) -> dict[str, Any]:
+def build_manifest(verdict: VerdictDocument) -> dict[str, Any]:
     """Returns the run's Scenario with all defaults, and with the seed that the run used."""
     spec = {**(verdict.settings or {}), "seed": verdict.seed}
     return {
@@ -57,20 +57,20 @@ def manifest(verdict: VerdictDocument) -> dict[str, Any]:
     }
 
 
-def secrets_to_supply(verdict: VerdictDocument) -> str:
+def describe_missing_secrets(verdict: VerdictDocument) -> str:
     """Says which values the manifest lacks, and how to supply them; empty if it lacks none."""
     problem = describe_placeholder_problem(verdict.settings or {}, from_secrets=())
     return problem and f"{problem[0].upper()}{problem[1:]}."
 
 
-def manifest_text(verdict: VerdictDocument) -> str:
+def render_manifest(verdict: VerdictDocument) -> str:
     """Renders the manifest as YAML without its containers' values, truncating a very long one."""
     text: str = yaml.safe_dump(
-        _omit_container_values(manifest(verdict)), sort_keys=False, allow_unicode=True, width=100
+        _omit_container_values(build_manifest(verdict)), sort_keys=False, allow_unicode=True, width=100
     )
-    if len(text) <= MAX_LETTERS:
+    if len(text) <= MAX_MANIFEST_LENGTH:
         return text
-    return f"{text[:MAX_LETTERS]}\n# ... too long for this page: `settings` of verdict.json has all of it\n"
+    return f"{text[:MAX_MANIFEST_LENGTH]}\n# ... too long for this page: `settings` of verdict.json has all of it\n"
 
 
 def _get_file_name(verdict: VerdictDocument) -> str:

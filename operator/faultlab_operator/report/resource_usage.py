@@ -14,9 +14,9 @@ from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.leaks.growth import measure_level
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.report.svg import Linear, compute_ticks, element
+from faultlab_operator.report.svg import LinearScale, compute_ticks, element
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
+from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
 from faultlab_operator.runs.resource_usage import ContainerUsage, Resource, UsageRecord
 
 HEIGHT: Final = 190
@@ -106,7 +106,7 @@ def _describe(line: _Line, resource: Resource) -> str:
 
 def _draw(lines: Sequence[_Line], resource: Resource, colours: dict[str, str], time_axis: TimeAxis) -> Markup:
     scale, unit = (2**20, "MiB") if resource is Resource.MEMORY else (1, "")
-    y = Linear(0, max(4.0, 1.15 * max(line.peak for line in lines) / scale), HEIGHT - BOTTOM, TOP)
+    y = LinearScale(0, max(4.0, 1.15 * max(line.peak for line in lines) / scale), HEIGHT - BOTTOM, TOP)
     paths: list[Markup] = []
     for line in reversed(lines):  # The coloured lines go on top.
         stride = ceil(sum(map(len, line.segments)) / MAX_POINTS_PER_LINE)
@@ -126,5 +126,9 @@ def _draw(lines: Sequence[_Line], resource: Resource, colours: dict[str, str], t
                 stroke_linecap="round",
             )
         )
-    axis = value_axis(time_axis, [(y(value), f"{value:,.0f}") for value in compute_ticks(0, y.high, 4)], unit)
-    return chart(time_axis, HEIGHT, f"{resource.label.capitalize()} over time", axis, paths, named=False)
+    axis = draw_value_axis(
+        time_axis, [(y(value), f"{value:,.0f}") for value in compute_ticks(0, y.high, 4)], unit
+    )
+    return draw_chart(
+        time_axis, HEIGHT, f"{resource.label.capitalize()} over time", axis, paths, with_labels=False
+    )

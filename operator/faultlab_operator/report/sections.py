@@ -11,9 +11,9 @@ from faultlab_operator.common.edges import MAX_FULLY_PROBED
 from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.presentation import CheckState, get_check_state
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
-from faultlab_operator.judge.declared import meaning_of
+from faultlab_operator.judge.declared import explain_check
 from faultlab_operator.report import pods
-from faultlab_operator.report.evidence import evidence
+from faultlab_operator.report.evidence import render_evidence
 from faultlab_operator.report.templating import render
 from faultlab_operator.runs.record import RunRecord
 
@@ -35,41 +35,41 @@ class CheckView(NamedTuple):
     """Whether an earlier check is shown by the same requests."""
 
 
-def checks(records: Sequence[CheckRecord]) -> tuple[CheckView | None, list[CheckView]]:
+def build_check_views(records: Sequence[CheckRecord]) -> tuple[CheckView | None, list[CheckView]]:
     """Returns the check whose evidence belongs at the top of the report, if any, and all checks.
 
     That check is the first with evidence among those that failed, or else among the intended anomalies.
     """
     views: list[CheckView] = []
     for index, record in enumerate(records):
-        proof = evidence(record.evidence)
+        proof = render_evidence(record.evidence)
         of_requests = bool(proof) and "requests" in record.evidence
         repeats = of_requests and any(record.evidence == earlier.evidence for earlier in records[:index])
         effort = [f"{record.operations:,} checked"] if record.operations else []
         if record.time_ms >= 1:
             effort.append(format_milliseconds(record.time_ms))
         state = get_check_state(record)
-        views.append(CheckView(record, state, meaning_of(record), ", ".join(effort), proof, repeats))
+        views.append(CheckView(record, state, explain_check(record), ", ".join(effort), proof, repeats))
     proven = [view for view in views if view.evidence]
     return min(proven, key=lambda view: view.state != "fail", default=None), views
 
 
-def tables(records: Sequence[TableRecord]) -> Markup:
+def render_tables(records: Sequence[TableRecord]) -> Markup:
     """Renders the systems' own measurements."""
     return render("tables.html", tables=records)
 
 
-def faults(records: Sequence[FaultRecord], run: RunRecord, events: Sequence[RunEvent]) -> Markup:
+def render_faults(records: Sequence[FaultRecord], run: RunRecord, events: Sequence[RunEvent]) -> Markup:
     """Renders each fault's stages, affected links and replaced pods. Empty without faults."""
     views: list[tuple[object, ...]] = []
     for fault in records:
-        members = pods.members_during(fault, run, events)
-        matrix = pods.matrix(fault, members, run.workloads)
-        views.append((fault, _steps(fault, len(members)), matrix, pods.replaced_rows(fault)))
+        members = pods.list_members_during(fault, run, events)
+        matrix = pods.build_matrix(fault, members, run.workloads)
+        views.append((fault, _list_stages(fault, len(members)), matrix, pods.build_replacement_rows(fault)))
     return render("faults.html", faults=views)
 
 
-def _steps(record: FaultRecord, members: int) -> list[tuple[str, str, str, str]]:
+def _list_stages(record: FaultRecord, members: int) -> list[tuple[str, str, str, str]]:
     """Returns (name, time of day, time since the onset, meaning) for each stage of a fault."""
     observed, verified = "its effect was measured on its targets", "no effect remained"
     if record.cut_edges:
@@ -93,15 +93,15 @@ def _steps(record: FaultRecord, members: int) -> list[tuple[str, str, str, str]]
     if record.began_at:
         steps.insert(0, ("began", "the earliest moment at which it can have acted", record.began_at))
     return [
-        (name, "never" if at is None else at[11:26], _after(record.onset, at), meaning)
+        (name, "never" if at is None else at[11:26], _format_elapsed(record.onset, at), meaning)
         for name, meaning, at in steps
     ]
 
 
-def _after(first: str | None, moment: str | None) -> str:
-    if first is None or moment is None:
+def _format_elapsed(first: str | None, later: str | None) -> str:
+    if first is None or later is None:
         return ""
-    return f"{(parse_wall_ns(moment) - parse_wall_ns(first)) / NS_PER_S:.3f} s"
+    return f"{(parse_wall_ns(later) - parse_wall_ns(first)) / NS_PER_S:.3f} s"
 
 
 class _EventRow(NamedTuple):
@@ -113,7 +113,9 @@ class _EventRow(NamedTuple):
     """The event's clocks as JSON, by which the report's script compares it with others of its system."""
 
 
-def event_list(events: Sequence[RunEvent], members: Mapping[str, Sequence[str]] | None = None) -> Markup:
+def render_event_list(
+    events: Sequence[RunEvent], members: Mapping[str, Sequence[str]] | None = None
+) -> Markup:
     """Renders the events in order, without checkpoints, with a filter by source. `members` are by system."""
     system_of: dict[str, str] = {}
     for system, names in (members or {}).items():
@@ -133,8 +135,9 @@ def event_list(events: Sequence[RunEvent], members: Mapping[str, Sequence[str]] 
     return render("events.html", rows=rows, sources=sources, more=len(listed) - len(rows))
 
 
-def phase_rows(records: Sequence[PhaseRecord]) -> list[tuple[str, str, str]]:
+def build_phase_rows(records: Sequence[PhaseRecord]) -> list[tuple[str, str, str]]:
     """Returns each phase's name, start and length."""
     return [
-        (phase.name, phase.started_at[11:23], _after(phase.started_at, phase.ended_at)) for phase in records
+        (phase.name, phase.started_at[11:23], _format_elapsed(phase.started_at, phase.ended_at))
+        for phase in records
     ]

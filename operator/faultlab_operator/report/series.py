@@ -10,7 +10,7 @@ from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.judge.activity import TICK_NS, activity
+from faultlab_operator.judge.activity import TICK_NS, count_activity
 
 BUCKET_MS = TICK_NS // NS_PER_MS
 """The minimum width of a bucket."""
@@ -57,7 +57,7 @@ class Buckets:
         return self.start_s + (index + 0.5) * self.width_ms / 1000
 
 
-def bucketed(operations: Sequence[Operation], gone: Iterable[Operation] = ()) -> Buckets:
+def bucket_operations(operations: Sequence[Operation], lost_writes: Iterable[Operation] = ()) -> Buckets:
     """Counts all operations in buckets, from the first invocation to the last completion."""
     if not operations:
         return Buckets(0.0, ())
@@ -66,7 +66,7 @@ def bucketed(operations: Sequence[Operation], gone: Iterable[Operation] = ()) ->
     width_ms = BUCKET_MS * ((end - start) // (BUCKET_MS * NS_PER_MS * MAX_BUCKETS) + 1)
     width = width_ms * NS_PER_MS
     buckets = tuple(Bucket() for _ in range((end - start) // width + 1))
-    counts = activity(operations)
+    counts = count_activity(operations)
     for tick in {*counts.reads, *counts.unequal, *counts.writes, *counts.refused, *counts.unknown}:
         bucket = buckets[(tick * TICK_NS - start) // width]
         bucket.reads += counts.reads[tick] + counts.unequal[tick]
@@ -74,14 +74,14 @@ def bucketed(operations: Sequence[Operation], gone: Iterable[Operation] = ()) ->
         bucket.writes += counts.writes[tick]
         bucket.refused += counts.refused[tick]
         bucket.unknown += counts.unknown[tick]
-    for operation in gone:
+    for operation in lost_writes:
         if operation.completed is not None:
             buckets[(operation.completed - start) // width].gone += 1
     return Buckets(start / NS_PER_S, buckets, width_ms)
 
 
 @dataclass(frozen=True)
-class Stretch:
+class RoleSpan:
     """A time in which a member had one role, in seconds on the history's clock."""
 
     start_s: float
@@ -101,11 +101,11 @@ _ROLES = {
 """The role implied by an event that does not name one."""
 
 
-def role_lanes(
+def build_role_lanes(
     events: Sequence[RunEvent], members: Sequence[str], start_s: float, end_s: float
-) -> dict[str, list[Stretch]]:
+) -> dict[str, list[RoleSpan]]:
     """Returns each member's roles between the two times, from its own events."""
-    lanes: dict[str, list[Stretch]] = {}
+    lanes: dict[str, list[RoleSpan]] = {}
     for member in members:
         changes = [
             (event.time_ns / NS_PER_S, role, event.term, event.type == "LeaderElected" or role == "leader")
@@ -115,14 +115,14 @@ def role_lanes(
             and event.time_ns is not None
             and (role := event.role or _ROLES.get(event.type))
         ]
-        lanes[member] = _stretches(sorted(changes, key=lambda change: change[0]), start_s, end_s)
+        lanes[member] = _merge_into_spans(sorted(changes, key=lambda change: change[0]), start_s, end_s)
     return lanes
 
 
-def _stretches(
+def _merge_into_spans(
     changes: Sequence[tuple[float, str, int | None, bool]], start_s: float, end_s: float
-) -> list[Stretch]:
-    spans: list[Stretch] = []
+) -> list[RoleSpan]:
+    spans: list[RoleSpan] = []
     for index, (at, role, term, leads) in enumerate(changes):
         until = changes[index + 1][0] if index + 1 < len(changes) else end_s
         begin, end = max(at, start_s), min(until, end_s)
@@ -130,7 +130,7 @@ def _stretches(
             continue
         last = spans[-1] if spans else None
         if last is not None and (last.role, last.term, last.leads) == (role, term, leads):
-            spans[-1] = Stretch(last.start_s, end, role, term, leads)
+            spans[-1] = RoleSpan(last.start_s, end, role, term, leads)
         else:
-            spans.append(Stretch(begin, end, role, term, leads))
+            spans.append(RoleSpan(begin, end, role, term, leads))
     return spans

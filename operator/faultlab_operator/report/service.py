@@ -11,11 +11,11 @@ from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.periods import Period, Timeline
-from faultlab_operator.judge.steady.requests import Requests
-from faultlab_operator.judge.windows import fault_windows, load_changes
+from faultlab_operator.judge.steady.requests import RequestClassifier
+from faultlab_operator.judge.windows import find_fault_windows, read_load_changes
 from faultlab_operator.report.series import MAX_BUCKETS
-from faultlab_operator.report.svg import Linear, area, compute_ticks, polyline
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
+from faultlab_operator.report.svg import LinearScale, area, compute_ticks, polyline
+from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
 
 HEIGHT: Final = 230
 LATENCY_HEIGHT: Final = 190
@@ -37,7 +37,7 @@ class RequestCharts:
         self._start_ns, self._width_ns = 0, NS_PER_S
         if not run.operations:
             return
-        timeline = Timeline(run, fault_windows(run.record), load_changes(run.history))
+        timeline = Timeline(run, find_fault_windows(run.record), read_load_changes(run.history))
         self._start_ns = run.operations[0].start
         end_ns = timeline.end_ns or run.operations[-1].start
         self._width_ns *= max(1, ceil((end_ns - self._start_ns) / NS_PER_S / MAX_BUCKETS))
@@ -46,8 +46,8 @@ class RequestCharts:
         if not self._columns:
             return
         whole = Period((Window(self._start_ns, end_ns),), end_ns)
-        for request in Requests(run.operations, run.record.scenario_spec).of(whole):
-            first, last = (self._place(ns) for ns in (request.operation.start, request.end_ns))
+        for request in RequestClassifier(run.operations, run.record.scenario_spec).select(whole):
+            first, last = (self._column_index(ns) for ns in (request.operation.start, request.end_ns))
             for column in self._columns[first : first + 1]:
                 column.served += not request.problem
                 column.failed += request.failed
@@ -55,15 +55,15 @@ class RequestCharts:
             for column in self._columns[first : last + 1] if request.hung else ():
                 column.hanging += 1
 
-    def _place(self, time_ns: int) -> int:
+    def _column_index(self, time_ns: int) -> int:
         return (time_ns - self._start_ns) // self._width_ns
 
     @property
     def highest(self) -> float:
         """The greatest value in the chart of requests."""
-        return max((max(values, default=0.0) for values in self._series()), default=0.0)
+        return max((max(values, default=0.0) for values in self._compute_series()), default=0.0)
 
-    def _series(self) -> tuple[list[float], list[float], list[float]]:
+    def _compute_series(self) -> tuple[list[float], list[float], list[float]]:
         """Returns the served and the failed requests per second, and the hanging requests, of each column."""
         seconds = self._width_ns / NS_PER_S
         return (
@@ -72,43 +72,45 @@ class RequestCharts:
             [column.hanging for column in self._columns],
         )
 
-    def requests(self, time_axis: TimeAxis, highest: float | None = None) -> Markup:
+    def draw_requests(self, time_axis: TimeAxis, highest: float | None = None) -> Markup:
         """Draws the requests per second.
 
         `highest` sets the axis, so that several charts can share a scale.
         """
-        y = Linear(0, max(5.0, (highest or self.highest) * 1.2), HEIGHT - BOTTOM, TOP)
-        served, failed, hanging = self._series()
+        y = LinearScale(0, max(5.0, (highest or self.highest) * 1.2), HEIGHT - BOTTOM, TOP)
+        served, failed, hanging = self._compute_series()
         body = [
-            self._area(time_axis, y, served, "writes"),
-            polyline(self._steps(time_axis, y, failed), "refused") if any(failed) else "",
-            polyline(self._steps(time_axis, y, hanging), "unknown") if any(hanging) else "",
+            self._draw_area(time_axis, y, served, "writes"),
+            polyline(self._to_step_points(time_axis, y, failed), "refused") if any(failed) else "",
+            polyline(self._to_step_points(time_axis, y, hanging), "unknown") if any(hanging) else "",
         ]
-        axis = value_axis(
+        axis = draw_value_axis(
             time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 5)], "requests/s"
         )
-        return chart(time_axis, HEIGHT, "Requests per second over time", axis, body, named=True)
+        return draw_chart(time_axis, HEIGHT, "Requests per second over time", axis, body, with_labels=True)
 
-    def latency(self, time_axis: TimeAxis) -> Markup:
+    def draw_latency(self, time_axis: TimeAxis) -> Markup:
         """Draws the median and the maximum latency. The scale is logarithmic, because hangs are so long."""
         ordered = [sorted(column.latencies_ms) or [0.0] for column in self._columns]
         slowest = [latencies[-1] for latencies in ordered]
         medians = [latencies[(len(latencies) - 1) // 2] for latencies in ordered]
-        decades = max(2, ceil(_decades(max(slowest, default=0.0))))
-        y = Linear(0, decades, LATENCY_HEIGHT - BOTTOM, TOP)
+        decades = max(2, ceil(_to_decades(max(slowest, default=0.0))))
+        y = LinearScale(0, decades, LATENCY_HEIGHT - BOTTOM, TOP)
         body = [
-            self._area(time_axis, y, list(map(_decades, values)), class_)
+            self._draw_area(time_axis, y, list(map(_to_decades, values)), class_)
             for values, class_ in ((slowest, "reads"), (medians, "writes"))
         ]
         labels = [format_quantity(10**power, "ms") for power in range(decades + 1)]
-        axis = value_axis(time_axis, [(y(power), label) for power, label in enumerate(labels)], "")
-        return chart(time_axis, LATENCY_HEIGHT, "Latency over time", axis, body, named=False)
+        axis = draw_value_axis(time_axis, [(y(power), label) for power, label in enumerate(labels)], "")
+        return draw_chart(time_axis, LATENCY_HEIGHT, "Latency over time", axis, body, with_labels=False)
 
-    def _area(self, time_axis: TimeAxis, y: Linear, values: list[float], class_: str) -> str:
-        upper = self._steps(time_axis, y, values)
+    def _draw_area(self, time_axis: TimeAxis, y: LinearScale, values: list[float], class_: str) -> str:
+        upper = self._to_step_points(time_axis, y, values)
         return area(upper, [(x, y(0)) for x, _ in (*upper[:1], *upper[-1:])], class_)
 
-    def _steps(self, time_axis: TimeAxis, y: Linear, values: list[float]) -> list[tuple[float, float]]:
+    def _to_step_points(
+        self, time_axis: TimeAxis, y: LinearScale, values: list[float]
+    ) -> list[tuple[float, float]]:
         points: list[tuple[float, float]] = []
         for index, value in enumerate(values):
             start_ns = self._start_ns + index * self._width_ns
@@ -117,5 +119,5 @@ class RequestCharts:
         return points
 
 
-def _decades(latency_ms: float) -> float:
+def _to_decades(latency_ms: float) -> float:
     return log10(max(1.0, latency_ms))

@@ -14,7 +14,7 @@ from faultlab.contract.run import VerdictDocument
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.masking import mask_manifest
 from faultlab_operator.common.presentation import Harm, classify_harm, get_check_state
-from faultlab_operator.judge.released import upgraded
+from faultlab_operator.judge.released import upgrade_verdict
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems import SYSTEMS
 
@@ -23,17 +23,17 @@ MISSING: Final = "-"
 """The cell of a run that lacks what another one has."""
 MAX_LENGTH: Final = 120
 """The maximum length of a displayed setting, which may have thousands of characters."""
-BRIEF: Final = 5
+MAX_BRIEF_ROWS: Final = 5
 """The limit on the settings that are shown with the figures. Two scenarios have hardly any in common."""
 
-WORDS: Final = ("title", "description", "alternatives", "unpreventable", "invocation")
+DESCRIPTIVE_FIELDS: Final = ("title", "description", "alternatives", "unpreventable", "invocation")
 """Spec fields that do not affect a run."""
 _FILLED_IN: Final = (".preventedBy", ".forbidden", ".locustfile.leftBehind")
 """Fields that `faultlab run` derives from the other settings, or from files that the load does not use."""
 _NOT_BRIEF: Final = ("expect[", "seed")
 """The settings that say how a run is judged and repeated, rather than what is compared."""
 
-_CHECK_WORDS: Final = {
+_CHECK_STATE_LABELS: Final = {
     "pass": "held",
     "shown": "occurred",
     "prevented": "prevented",
@@ -62,7 +62,7 @@ class Row(NamedTuple):
         return len(set(self.texts)) > 1
 
 
-def rows_of(columns: Sequence[Mapping[str, str]], missing: str = MISSING) -> list[Row]:
+def build_rows(columns: Sequence[Mapping[str, str]], missing: str = MISSING) -> list[Row]:
     """Returns a row for each name for which any run has a text. Each column maps names to one run's texts."""
     rows: list[Row] = []
     for name in dict.fromkeys(chain.from_iterable(columns)):
@@ -71,73 +71,80 @@ def rows_of(columns: Sequence[Mapping[str, str]], missing: str = MISSING) -> lis
     return rows
 
 
-def figure_rows(lessons: Sequence[Summary]) -> list[Row]:
+def build_figure_rows(summaries: Sequence[Summary]) -> list[Row]:
     """Returns a row for each figure that any summary has.
 
     Figures are matched by name, as labels may differ.
     """
     labels: dict[str, str] = {}
     cells: dict[str, list[Cell]] = {}
-    for column, summary in enumerate(lessons):
+    for column, summary in enumerate(summaries):
         for figure in summary.figures:
             labels.setdefault(figure.name, figure.label)
-            row = cells.setdefault(figure.name, [Cell(MISSING)] * len(lessons))
+            row = cells.setdefault(figure.name, [Cell(MISSING)] * len(summaries))
             row[column] = Cell(format_quantity(figure.value, figure.unit), classify_harm(figure, summary))
     return [Row(label, tuple(cells[name])) for name, label in labels.items()]
 
 
-def check_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
+def build_check_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
     """Returns a row for each check that came out differently.
 
     States are compared instead of results, because an expected anomaly passes whether it occurs or is
     prevented.
     """
     columns: list[dict[str, str]] = []
-    for verdict in map(upgraded, verdicts):
-        states = {f"check {check.name}": _CHECK_WORDS[get_check_state(check)] for check in verdict.checks}
+    for verdict in map(upgrade_verdict, verdicts):
+        states = {
+            f"check {check.name}": _CHECK_STATE_LABELS[get_check_state(check)] for check in verdict.checks
+        }
         columns.append(states)
-    return [row for row in rows_of(columns) if row.differs]
+    return [row for row in build_rows(columns) if row.differs]
 
 
-def surrounding_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
+def build_surrounding_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
     """Returns a row for each difference in scenario, world and versions."""
     columns: list[dict[str, str]] = []
     for verdict in verdicts:
         versions = {f"version of {name}": version for name, version in verdict.versions.items()}
         columns.append({"scenario": verdict.scenario, "world": verdict.world, **versions})
-    return [row for row in rows_of(columns, NOT_SET) if row.differs]
+    return [row for row in build_rows(columns, NOT_SET) if row.differs]
 
 
-def setting_rows(specs: Sequence[Any]) -> list[Row]:
+def build_setting_rows(specs: Sequence[Any]) -> list[Row]:
     """Returns a row for each field in which the specs differ, by its path. Systems are matched by name."""
-    columns = [dict(_settings(spec)) for spec in specs]
+    columns = [dict(_flatten_settings(spec)) for spec in specs]
     rows: list[Row] = []
     for path in dict.fromkeys(chain.from_iterable(columns)):
         values = [column.get(path, NOT_SET) for column in columns]
         if any(value != values[0] for value in values):
-            rows.append(Row(_called_by(path), tuple(Cell(_shown(value)) for value in _only_changed(values))))
+            rows.append(
+                Row(
+                    _shorten_path(path),
+                    tuple(Cell(_format_setting(value)) for value in _keep_changed_lines(values)),
+                )
+            )
     return rows
 
 
-def differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], list[Row]]:
+def find_differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], list[Row]]:
     """Returns all rows in which the runs' setups differ, and the few of them that say most."""
-    surroundings = surrounding_rows(verdicts)
-    settings = setting_rows([verdict.settings for verdict in verdicts])
+    surroundings = build_surrounding_rows(verdicts)
+    settings = build_setting_rows([verdict.settings for verdict in verdicts])
     significant = [row for row in settings if not row.name.startswith(_NOT_BRIEF)] or settings
     if len({verdict.scenario for verdict in verdicts}) > 1:
         # Their names say more than the many fields that only one of them has.
         return [*surroundings, *settings], surroundings[:1]
-    return [*surroundings, *settings], [*significant, *surroundings][:BRIEF]
+    return [*surroundings, *settings], [*significant, *surroundings][:MAX_BRIEF_ROWS]
 
 
-def _settings(spec: Any) -> Iterator[tuple[str, Any]]:
-    spec = _whole(mask_manifest(spec, declared=()))  # An earlier release stored the secrets.
+def _flatten_settings(spec: Any) -> Iterator[tuple[str, Any]]:
+    spec = _fill_defaults(mask_manifest(spec, declared=()))  # An earlier release stored the secrets.
     if isinstance(spec, Mapping):
-        spec = {field: value for field, value in spec.items() if field not in WORDS}
-    return ((path, value) for path, value in _leaves(spec) if not path.endswith(_FILLED_IN))
+        spec = {field: value for field, value in spec.items() if field not in DESCRIPTIVE_FIELDS}
+    return ((path, value) for path, value in _iter_leaves(spec) if not path.endswith(_FILLED_IN))
 
 
-def _whole(settings: Any) -> Any:
+def _fill_defaults(settings: Any) -> Any:
     """Fills in current defaults, since older runs have fewer fields. Invalid settings are left unchanged."""
     try:
         spec = Scenario.parse({"metadata": {"name": "compared"}, "spec": settings}).spec.wire()
@@ -149,19 +156,19 @@ def _whole(settings: Any) -> Any:
     return spec
 
 
-def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+def _iter_leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
     if isinstance(value, Mapping) and value:
         for key, inner in value.items():
-            yield from _leaves(inner, f"{path}.{key}" if path else str(key))
+            yield from _iter_leaves(inner, f"{path}.{key}" if path else str(key))
     elif isinstance(value, list | tuple) and value:
         for index, inner in enumerate(value):
             name = (inner.get("metadata") or {}).get("name") if isinstance(inner, Mapping) else None
-            yield from _leaves(inner, f"{path}[{name or index}]")
+            yield from _iter_leaves(inner, f"{path}[{name or index}]")
     else:
         yield path, value
 
 
-def _only_changed(values: Sequence[Any]) -> Sequence[Any]:
+def _keep_changed_lines(values: Sequence[Any]) -> Sequence[Any]:
     """Reduces multi-line texts, such as a server's configuration, to the lines that not all of them have."""
     if not all(isinstance(value, str) for value in values) or not any("\n" in value for value in values):
         return values
@@ -174,12 +181,12 @@ def _only_changed(values: Sequence[Any]) -> Sequence[Any]:
     return reduced
 
 
-def _called_by(path: str) -> str:
+def _shorten_path(path: str) -> str:
     """Shortens the path of a system's own field to the system's name and the field: `demo.preVote`."""
     system, spec, field = path.removeprefix("systems[").partition("].spec.")
     return f"{system}.{field}" if spec and path.startswith("systems[") else path
 
 
-def _shown(value: Any) -> str:
+def _format_setting(value: Any) -> str:
     text = str(value).lower() if isinstance(value, bool) else str(value)
     return text if len(text) <= MAX_LENGTH else f"{text[:MAX_LENGTH]}…"

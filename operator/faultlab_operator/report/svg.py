@@ -30,7 +30,7 @@ def _format_value(value: object) -> str:
 
 
 @dataclass(frozen=True)
-class Linear:
+class LinearScale:
     """Maps values between `low` and `high` to pixels between `start` and `end`."""
 
     low: float
@@ -43,12 +43,12 @@ class Linear:
         return self.start + (value - self.low) / span * (self.end - self.start)
 
 
-def compute_ticks(low: float, high: float, about: int) -> list[float]:
+def compute_ticks(low: float, high: float, approximate_count: int) -> list[float]:
     """Returns roughly `approximate_count` round numbers within the range."""
     span = high - low
     if span <= 0:
         return [low]
-    raw = span / max(1, about)
+    raw = span / max(1, approximate_count)
     magnitude: float = 10.0 ** math.floor(math.log10(raw))
     step = next(factor * magnitude for factor in (1, 2, 5, 10) if factor * magnitude >= raw)
     first = math.ceil(low / step - 1e-9)

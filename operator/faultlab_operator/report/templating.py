@@ -9,7 +9,7 @@ from faultlab_operator.common import formatting
 
 
 @functools.cache
-def environment(package: str) -> Environment:
+def get_environment(package: str) -> Environment:
     """Returns the Jinja environment for the folder `templates` of a package."""
     jinja = Environment(
         loader=PackageLoader(package),
@@ -30,4 +30,4 @@ def environment(package: str) -> Environment:
 
 def render(template: str, **values: object) -> Markup:
     """Fills in one of the report's templates."""
-    return Markup(environment("faultlab_operator.report").get_template(template).render(values))
+    return Markup(get_environment("faultlab_operator.report").get_template(template).render(values))

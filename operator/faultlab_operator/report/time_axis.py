@@ -7,13 +7,13 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
-from faultlab_operator.report.svg import Linear, compute_ticks, element
+from faultlab_operator.report.svg import LinearScale, compute_ticks, element
 from faultlab_operator.report.templating import render
 
 WIDTH = 1120
 LEFT, RIGHT, TOP, BOTTOM = 64, 18, 30, 34
 LABEL_ROWS = 5
-LETTER = 7.6
+LETTER_WIDTH = 7.6
 """About the width of a bold letter in pixels."""
 MAX_LABEL = 70
 """The length limit of a band's label."""
@@ -21,7 +21,7 @@ BAND_ROWS, BAND_ROW_HEIGHT = 4, 20
 """The rows of labels above a chart. A band that finds no room in them is named by its tooltip only."""
 UNIT_WIDTH = 92.0
 """The room for the unit, in the lowest of these rows."""
-WIDEST_LEFT = WIDTH // 4
+MAX_LEFT_MARGIN = WIDTH // 4
 """Longer names of members are cut."""
 
 
@@ -57,23 +57,23 @@ class TimeAxis:
     """The room for the labels beside the charts, in pixels. See `compute_left_margin`."""
 
     @property
-    def x(self) -> Linear:
-        return Linear(self.start_s, self.end_s, self.left, WIDTH - RIGHT)
+    def x(self) -> LinearScale:
+        return LinearScale(self.start_s, self.end_s, self.left, WIDTH - RIGHT)
 
 
-def room_for(names: Sequence[str]) -> int:
+def compute_left_margin(names: Sequence[str]) -> int:
     """Returns the left margin that these names need."""
-    return min(WIDEST_LEFT, max([LEFT, *(round(16 + LETTER * len(name)) for name in names)]))
+    return min(MAX_LEFT_MARGIN, max([LEFT, *(round(16 + LETTER_WIDTH * len(name)) for name in names)]))
 
 
-def chart(
+def draw_chart(
     time_axis: TimeAxis,
     height: int,
     title: str,
     back: Sequence[str],
     body: Sequence[str],
     *,
-    named: bool,
+    with_labels: bool,
     **attributes: object,
 ) -> Markup:
     """Draws a whole chart with its time axis. `back` lies under the faults' bands, and `body` above them.
@@ -81,16 +81,16 @@ def chart(
     `with_labels` adds the labels of the bands and of the elections.
     """
     bottom = height - BOTTOM
-    above = headroom(time_axis) if named else 0
+    above = compute_headroom(time_axis) if with_labels else 0
     drawing = element(
         "svg",
         element("title", title),
         *back,
-        *_bands(time_axis, bottom),
-        *(_band_labels(time_axis) if named else ()),
+        *_draw_bands(time_axis, bottom),
+        *(_draw_band_labels(time_axis) if with_labels else ()),
         *body,
-        *_marks(time_axis, bottom, named=named),
-        *_time_axis(time_axis, bottom),
+        *_draw_marks(time_axis, bottom, with_labels=with_labels),
+        *_draw_time_axis(time_axis, bottom),
         class_="chart",
         viewBox=f"0 {-above} {WIDTH} {height + above}",
         role="img",
@@ -99,29 +99,31 @@ def chart(
     return render("chart.html", drawing=drawing)
 
 
-def headroom(time_axis: TimeAxis) -> int:
+def compute_headroom(time_axis: TimeAxis) -> int:
     """Returns how far a chart grows upwards for further rows of its bands' labels."""
-    return BAND_ROW_HEIGHT * max((label.row for label in _placed_labels(time_axis)), default=0)
+    return BAND_ROW_HEIGHT * max((label.row for label in _lay_out_labels(time_axis)), default=0)
 
 
-def value_axis(time_axis: TimeAxis, places: Sequence[tuple[float, str]], unit: str) -> list[Markup]:
+def draw_value_axis(time_axis: TimeAxis, labels: Sequence[tuple[float, str]], unit: str) -> list[Markup]:
     """Draws the horizontal grid lines and the unit. `labels` are pairs of a y coordinate and a text."""
     lines: list[Markup] = []
-    for y, label in places:
+    for y, label in labels:
         lines.append(element("line", class_="grid", x1=time_axis.left, x2=WIDTH - RIGHT, y1=y, y2=y))
         lines.append(element("text", label, class_="tick", x=time_axis.left - 8, y=y + 4, text_anchor="end"))
     lines.append(element("text", unit, class_="unit", x=6, y=TOP - 10))
     return lines
 
 
-def _time_axis(time_axis: TimeAxis, below: float) -> list[Markup]:
-    elements = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=below, y2=below)]
+def _draw_time_axis(time_axis: TimeAxis, bottom: float) -> list[Markup]:
+    elements = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=bottom, y2=bottom)]
     for value in compute_ticks(time_axis.start_s - time_axis.zero_s, time_axis.end_s - time_axis.zero_s, 12):
         x = time_axis.x(value + time_axis.zero_s)
-        elements.append(element("line", class_="axis", x1=x, x2=x, y1=below, y2=below + 5))
-        elements.append(element("text", f"{value:g}", class_="tick", x=x, y=below + 18, text_anchor="middle"))
+        elements.append(element("line", class_="axis", x1=x, x2=x, y1=bottom, y2=bottom + 5))
+        elements.append(
+            element("text", f"{value:g}", class_="tick", x=x, y=bottom + 18, text_anchor="middle")
+        )
     label = f"seconds since {time_axis.zero}"
-    elements.append(element("text", label, class_="unit", x=WIDTH - RIGHT, y=below + 31, text_anchor="end"))
+    elements.append(element("text", label, class_="unit", x=WIDTH - RIGHT, y=bottom + 31, text_anchor="end"))
     return elements
 
 
@@ -142,7 +144,7 @@ class _Label(NamedTuple):
     """Whether the text ends where its band does, because there is no room to begin with it."""
 
 
-def _spans(time_axis: TimeAxis) -> list[_Span]:
+def _find_visible_spans(time_axis: TimeAxis) -> list[_Span]:
     spans: list[_Span] = []
     for band in time_axis.bands:
         start_s, end_s = max(band.start_s, time_axis.start_s), min(band.end_s, time_axis.end_s)
@@ -151,7 +153,7 @@ def _spans(time_axis: TimeAxis) -> list[_Span]:
     return sorted(spans)
 
 
-def _bands(time_axis: TimeAxis, below: float) -> list[Markup]:
+def _draw_bands(time_axis: TimeAxis, bottom: float) -> list[Markup]:
     return [
         element(
             "rect",
@@ -160,33 +162,33 @@ def _bands(time_axis: TimeAxis, below: float) -> list[Markup]:
             x=left,
             y=TOP,
             width=right - left,
-            height=below - TOP,
+            height=bottom - TOP,
         )
-        for left, right, label in _spans(time_axis)
+        for left, right, label in _find_visible_spans(time_axis)
     ]
 
 
-def _placed_labels(time_axis: TimeAxis) -> list[_Label]:
+def _lay_out_labels(time_axis: TimeAxis) -> list[_Label]:
     """Assigns each band's label to a row. A label stays at its band, and goes up if another is in the way."""
     labels: list[_Label] = []
     free_from = [UNIT_WIDTH] + [0.0] * (BAND_ROWS - 1)
-    for span in _spans(time_axis):
+    for span in _find_visible_spans(time_axis):
         text = shorten(span.label, MAX_LABEL, placeholder=" …", break_on_hyphens=False)
-        width = LETTER * len(text)
+        width = LETTER_WIDTH * len(text)
         at_end = span.left + width > WIDTH
         left = min(span.left, span.right - width) if at_end else span.left
         right = span.right if at_end else max(span.right, span.left + width)
         row = next((row for row, free in enumerate(free_from) if free <= left), None)
         if row is not None:
-            free_from[row] = right + 2 * LETTER
+            free_from[row] = right + 2 * LETTER_WIDTH
             labels.append(_Label(span, text, row, at_end))
     return labels
 
 
-def _band_labels(time_axis: TimeAxis) -> list[Markup]:
+def _draw_band_labels(time_axis: TimeAxis) -> list[Markup]:
     """Draws the bands' labels, each underlined for the time of its fault to tell overlapping bands apart."""
     elements: list[Markup] = []
-    for span, text, row, at_end in _placed_labels(time_axis):
+    for span, text, row, at_end in _lay_out_labels(time_axis):
         y = TOP - 3 - BAND_ROW_HEIGHT * row
         x, anchor = (span.right, "end") if at_end else (span.left, "start")
         elements.append(element("line", class_="band-span", x1=span.left, x2=span.right, y1=y, y2=y))
@@ -194,7 +196,7 @@ def _band_labels(time_axis: TimeAxis) -> list[Markup]:
     return elements
 
 
-def _marks(time_axis: TimeAxis, below: float, *, named: bool) -> list[str]:
+def _draw_marks(time_axis: TimeAxis, bottom: float, *, with_labels: bool) -> list[str]:
     """Draws a line for each election. Labels that would overlap go one row lower, as far as there is room."""
     elements: list[str] = []
     free_from = [0.0] * LABEL_ROWS
@@ -202,12 +204,12 @@ def _marks(time_axis: TimeAxis, below: float, *, named: bool) -> list[str]:
         if not time_axis.start_s <= mark.at_s <= time_axis.end_s:
             continue
         x = time_axis.x(mark.at_s)
-        elements.append(element("line", class_="mark", x1=x, x2=x, y1=TOP, y2=below))
-        width = LETTER * len(mark.label)
+        elements.append(element("line", class_="mark", x1=x, x2=x, y1=TOP, y2=bottom))
+        width = LETTER_WIDTH * len(mark.label)
         fits = x + width < WIDTH - RIGHT
         left = x if fits else x - width
         row = next((row for row, free in enumerate(free_from) if free <= left), None)
-        if not named or row is None:
+        if not with_labels or row is None:
             continue
         free_from[row] = left + width + 12
         position = {"x": x + 5 if fits else x - 5, "y": TOP + 12 + 15 * row}

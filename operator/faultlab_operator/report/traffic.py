@@ -8,19 +8,19 @@ from faultlab.contract.run import TableRecord, VerdictDocument
 from faultlab_operator.common.formatting import format_percent
 from faultlab_operator.common.workloads import MAX_NAMED
 
-MOST_TABLES: Final = 8
+MAX_TABLES: Final = 8
 """The limit on tables. verdict.json has the figures of all faults."""
 _HEADS: Final = ("pod", "share", "work before", "work during", "unclear", "chatter")
 
 
-def traffic_tables(verdict: VerdictDocument) -> Iterator[TableRecord]:
+def build_traffic_tables(verdict: VerdictDocument) -> Iterator[TableRecord]:
     """Yields a table of the pods' traffic for each fault.
 
     A store's table is folded unless it explains a doubt, because all members of a store are busy.
     """
     measured = [traffic for traffic in verdict.traffic if traffic.pods]
     measured.sort(key=lambda traffic: traffic.met == "work")
-    for index, traffic in enumerate(measured[:MOST_TABLES]):
+    for index, traffic in enumerate(measured[:MAX_TABLES]):
         title = (
             "Traffic, in messages"
             if len(verdict.faults) == 1
@@ -28,10 +28,10 @@ def traffic_tables(verdict: VerdictDocument) -> Iterator[TableRecord]:
         )
         matters = verdict.service is not None or traffic.met in ("nothing", "startUp", "unclear")
         folded = index > 0 or not matters or len(traffic.pods) > MAX_NAMED
-        yield TableRecord(title, _HEADS, tuple(_row(pod, traffic) for pod in traffic.pods), folded)
+        yield TableRecord(title, _HEADS, tuple(_build_row(pod, traffic) for pod in traffic.pods), folded)
 
 
-def _row(pod: PodTraffic, traffic: FaultTraffic) -> tuple[str, ...]:
+def _build_row(pod: PodTraffic, traffic: FaultTraffic) -> tuple[str, ...]:
     mark = "on its links" if traffic.on_links else "target"
     name = f"{pod.pod} ({mark})" if pod.is_target else pod.pod
     share = "none" if pod.share is None else f"{format_percent(pod.share)} of {pod.group}"

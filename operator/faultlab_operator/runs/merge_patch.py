@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from typing import Any
 
 
-def merged(document: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
+def apply_merge_patch(document: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a copy of the document with the patch applied."""
     result = {**document, **patch}
     for field, value in patch.items():
         if isinstance(value, Mapping):
             before = document.get(field)
-            result[field] = merged(before if isinstance(before, Mapping) else {}, value)
+            result[field] = apply_merge_patch(before if isinstance(before, Mapping) else {}, value)
     return {field: value for field, value in result.items() if value is not None}

@@ -23,7 +23,7 @@ from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.pod_problems import Crash, UnreadyContainer
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.merge_patch import merged
+from faultlab_operator.runs.merge_patch import apply_merge_patch
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
 from faultlab_operator.runs.resource_usage import USAGE_FILE
 from faultlab_operator.runs.scenario_spec import RecordedSpec, read_spec
@@ -56,7 +56,7 @@ ARTIFACTS = (
 )
 """The files of a run that can be downloaded, the most useful first."""
 
-ABORTED = "the run was aborted"
+ABORTED_PREFIX = "the run was aborted"
 """The prefix of the reason that is recorded when a run meets one of its `abortWhen` conditions."""
 
 
@@ -187,9 +187,11 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         return bool(self.spec.get("load"))
 
     @property
-    def of_requests(self) -> bool:
+    def is_request_load(self) -> bool:
         """Whether the load sent requests to a service. Nothing is known of keys, writes or a leader then."""
-        return self.has_load and sends_requests(self.spec["load"], self.settings_of(self.under_load))
+        return self.has_load and sends_requests(
+            self.spec["load"], self.get_system_spec(self.system_under_load)
+        )
 
     @property
     def workload(self) -> str:
@@ -197,12 +199,12 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         return self.scenario_spec.load.workload or ""
 
     @property
-    def aborted(self) -> str:
+    def abort_reason(self) -> str:
         """Why `abortWhen` ended the run; empty if it did not."""
-        return next((reason for reason in self.reasons if reason.startswith(ABORTED)), "")
+        return next((reason for reason in self.reasons if reason.startswith(ABORTED_PREFIX)), "")
 
     @property
-    def under_load(self) -> str:
+    def system_under_load(self) -> str:
         """The key in `members` of the system that the load was sent to. Empty without a load."""
         if not self.has_load:
             return ""
@@ -210,7 +212,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         name = str(system.get("name"))
         return name if name in self.members else f"{system.get('kind')}/{name}"
 
-    def settings_of(self, system: str) -> dict[str, Any]:
+    def get_system_spec(self, system: str) -> dict[str, Any]:
         """Returns the system's spec as it ran, or an empty dict if the record does not have it."""
         name, kind = system.rpartition("/")[2], self.kinds_of_systems.get(system, "")
         for manifest in self.spec.get("systems") or ():
@@ -226,7 +228,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         """
         if (self.spec.get("load") or {}).get("reads") == "serializable":
             return "reads: serializable"
-        system = SYSTEMS.get(self.kinds_of_systems.get(self.under_load, ""))
+        system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
         if system is None:
             return ""
         return next(filter(None, map(system.checks.weak_reads, self._specs_under_load())), "")
@@ -234,36 +236,36 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     @property
     def copies_may_lag(self) -> bool:
         """Whether a read may go to a copy that lacks an acknowledged write, by design."""
-        if len(self.members.get(self.under_load, ())) == 1:
+        if len(self.members.get(self.system_under_load, ())) == 1:
             return False
-        system = SYSTEMS.get(self.kinds_of_systems.get(self.under_load, ""))
+        system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
         lag = system is not None and any(map(system.checks.copies_may_lag, self._specs_under_load()))
         return lag or bool(self.weak_reads)
 
     @property
     def load_profile(self) -> LoadProfile:
         """The load profile of the system under load."""
-        system = SYSTEMS.get(self.kinds_of_systems.get(self.under_load, ""))
+        system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
         return (
             DEFAULT_PROFILE
             if system is None
-            else system.clients.load_profile(self.settings_of(self.under_load))
+            else system.clients.load_profile(self.get_system_spec(self.system_under_load))
         )
 
     @property
     def glossary(self) -> Sequence[tuple[str, str, str]]:
         """The glossary entries that are specific to the system under load."""
-        system = SYSTEMS.get(self.kinds_of_systems.get(self.under_load, ""))
+        system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
         return () if system is None else system.display.glossary
 
     def _specs_under_load(self) -> Iterator[dict[str, Any]]:
         """Yields the spec of the system under load, initially and after each change."""
-        spec = self.settings_of(self.under_load)
+        spec = self.get_system_spec(self.system_under_load)
         yield spec
         load = self.spec["load"]["system"] if self.has_load else None
         for change in self.spec.get("changes") or ():
             if (change.get("system") or load) == load:
-                spec = merged(spec, change["spec"])
+                spec = apply_merge_patch(spec, change["spec"])
                 yield spec
 
 
@@ -272,12 +274,12 @@ def write_record(directory: Path, record: RunRecord) -> None:
     replace_file(directory / RUN_FILE, msgspec.json.format(msgspec.json.encode(record), indent=2))
 
 
-def without_secrets(record: RunRecord, secrets: ManifestSecrets) -> RunRecord:
+def mask_secrets(record: RunRecord, secrets: ManifestSecrets) -> RunRecord:
     """Returns the record with its specs, reasons and names of files masked."""
     return msgspec.structs.replace(
         record,
         spec=secrets.mask(record.spec),
-        faults=tuple(_fault_without_secrets(fault, secrets) for fault in record.faults),
+        faults=tuple(_mask_fault_secrets(fault, secrets) for fault in record.faults),
         calls=tuple(
             msgspec.structs.replace(calls_record, calls=secrets.masker.mask(calls_record.calls))
             for calls_record in record.calls
@@ -287,7 +289,7 @@ def without_secrets(record: RunRecord, secrets: ManifestSecrets) -> RunRecord:
     )
 
 
-def _fault_without_secrets(fault: FaultRecord, secrets: ManifestSecrets) -> FaultRecord:
+def _mask_fault_secrets(fault: FaultRecord, secrets: ManifestSecrets) -> FaultRecord:
     replace, mask = msgspec.structs.replace, secrets.masker.mask
     fault = replace(fault, spec=secrets.mask(fault.spec))
     if fault.http is not None:
@@ -309,7 +311,7 @@ def history_bytes(directory: Path) -> int:
     return history.stat().st_size if history.exists() else 0
 
 
-def _hint(directory: Path) -> str:
+def _format_directory_hint(directory: Path) -> str:
     """Returns an addition to the error message for a directory that has a report but no `run.json`."""
     return " of a scenario. This one has its verdict: open report.html" * (directory / REPORT_FILE).exists()
 
@@ -322,7 +324,7 @@ def read_record(directory: Path) -> RunRecord:
         read_spec(record.spec)  # So that a damaged spec is reported here, with the file's name.
     except FileNotFoundError as error:
         raise RecordError(
-            f"{path}: no such file; expected the directory of a run{_hint(directory)}"
+            f"{path}: no such file; expected the directory of a run{_format_directory_hint(directory)}"
         ) from error
     except msgspec.DecodeError as error:
         raise RecordError(f"{path}: not the record of a run: {error}") from error
@@ -344,10 +346,10 @@ def read_run_events(directory: Path) -> list[RunEvent]:
     RecordError if any other line is not an event.
     """
     path = directory / EVENTS_FILE
-    return list(_events(path)) if path.exists() else []
+    return list(_decode_events(path)) if path.exists() else []
 
 
-def _events(path: Path) -> Iterator[RunEvent]:
+def _decode_events(path: Path) -> Iterator[RunEvent]:
     lines = path.read_bytes().split(b"\n")
     for number, line in enumerate(lines, start=1):
         if not line.strip():

@@ -41,13 +41,13 @@ class Recorder:
 
     def __init__(self, directory: Path) -> None:
         self._path = directory / EVENTS_FILE
-        self.trouble = ""
+        self.write_error = ""
         """Why events could not be written, or empty if all were.
 
         Unwritten events are missing from the run.
         """
         existing = read_run_events(directory)
-        lines = _lines(existing)
+        lines = _encode_lines(existing)
         self._bytes = len(lines)
         self._file: BinaryIO | None = None
         try:
@@ -57,9 +57,9 @@ class Recorder:
             self._file = self._path.open("ab", buffering=0)
         except OSError as error:
             self._give_up(error)
-        self._seen: set[_Identity] = {_identity(event) for event in existing}
-        self._added = {(event.source, event.type, event.subject) for event in existing}
-        self._next = max((event.id for event in existing), default=0) + 1
+        self._seen: set[_Identity] = {_make_identity(event) for event in existing}
+        self._added_subjects = {(event.source, event.type, event.subject) for event in existing}
+        self._next_id = max((event.id for event in existing), default=0) + 1
         self._checkpoints = sum(event.digest is not None for event in existing)
         self.written = len(existing)
         """The number of events in the file."""
@@ -86,7 +86,7 @@ class Recorder:
         """
         start = self.load_start_ns
         event = RunEvent(
-            id=self._next,
+            id=self._next_id,
             wall_time=wall_time,
             source=source,
             type=type_,
@@ -95,15 +95,15 @@ class Recorder:
             weight=weight,
             **fields,
         )
-        identity = _identity(event)
+        identity = _make_identity(event)
         if identity in self._seen or self._file is None:
             return None
         line = msgspec.json.encode(event) + b"\n"
-        if self._next > MAX_EVENTS or self._bytes + len(line) > MAX_BYTES:
+        if self._next_id > MAX_EVENTS or self._bytes + len(line) > MAX_BYTES:
             self.dropped += 1
             return None
         self._seen.add(identity)
-        self._next += 1
+        self._next_id += 1
         self._checkpoints += event.digest is not None
         self._bytes += len(line)
         try:
@@ -125,9 +125,9 @@ class Recorder:
         subject: str,
     ) -> RunEvent | None:
         """Records an event without a timestamp of its own, at most once per type and subject."""
-        if (source, type_, subject) in self._added:
+        if (source, type_, subject) in self._added_subjects:
             return None
-        self._added.add((source, type_, subject))
+        self._added_subjects.add((source, type_, subject))
         return self.add(source, type_, message, now, subject=subject)
 
     def add_member_event(self, event: MemberEvent) -> RunEvent | None:
@@ -154,7 +154,7 @@ class Recorder:
             facts=event.facts,
         )
 
-    def place(self) -> None:
+    def rewrite_in_time_order(self) -> None:
         """Rewrites the file sorted by wall time, and gives each event its time on the history's clock."""
         directory = self._path.parent
         events = sorted(
@@ -166,15 +166,15 @@ class Recorder:
                 msgspec.structs.replace(event, time_ns=parse_wall_ns(event.wall_time) - start)
                 for event in events
             ]
-        replace_file(self._path, _lines(events))
+        replace_file(self._path, _encode_lines(events))
         if self._file is not None:
             self._file.close()
             self._file = self._path.open("ab", buffering=0)
 
     def _give_up(self, error: OSError) -> None:
         """Stops recording after a write error, such as a full disk."""
-        self.trouble = str(StorageError.from_os_error(error, "the run's events could not be written"))
-        log.warning("%s: %s", self._path, self.trouble)
+        self.write_error = str(StorageError.from_os_error(error, "the run's events could not be written"))
+        log.warning("%s: %s", self._path, self.write_error)
         self.close()
 
     def close(self) -> None:
@@ -183,7 +183,7 @@ class Recorder:
             self._file = None
 
 
-def _identity(event: RunEvent) -> _Identity:
+def _make_identity(event: RunEvent) -> _Identity:
     """Returns the key by which duplicates of an event are recognised."""
     # An event about a fault or the load is derived again and again, and its facts may change in between.
     has_fixed_facts = event.facts is not None and event.source not in ("fault", "load")
@@ -194,11 +194,11 @@ def _identity(event: RunEvent) -> _Identity:
     )  # fmt: skip
 
 
-def _lines(events: list[RunEvent]) -> bytes:
-    return b"".join(_encoded(events))
+def _encode_lines(events: list[RunEvent]) -> bytes:
+    return b"".join(_iter_encoded(events))
 
 
-def _encoded(events: list[RunEvent]) -> Iterator[bytes]:
+def _iter_encoded(events: list[RunEvent]) -> Iterator[bytes]:
     for event in events:
         yield msgspec.json.encode(event)
         yield b"\n"

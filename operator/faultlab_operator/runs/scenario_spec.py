@@ -50,7 +50,7 @@ class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
         """The periods that the entry measures."""
         return tuple(period for period in (self.during, self.relative_to) if period)
 
-    def bound(self, field: str) -> str | None:
+    def get_bound(self, field: str) -> str | None:
         """Returns `atMost` or `atLeast`, by its name in a manifest."""
         return {"atMost": self.at_most, "atLeast": self.at_least}[field]
 
@@ -174,7 +174,7 @@ def read_spec(spec: Mapping[str, Any]) -> RecordedSpec:
 
     Raises msgspec.ValidationError if a field has the wrong type.
     """
-    return msgspec.convert(_without_nulls(spec), RecordedSpec)
+    return msgspec.convert(_drop_nulls(spec), RecordedSpec)
 
 
 def read_expect_entry(entry: Mapping[str, Any]) -> ExpectEntry:
@@ -182,10 +182,10 @@ def read_expect_entry(entry: Mapping[str, Any]) -> ExpectEntry:
     return msgspec.convert(entry, ExpectEntry)
 
 
-def _without_nulls(node: Any) -> Any:
+def _drop_nulls(node: Any) -> Any:
     """Removes null fields recursively, because a manifest's null field counts as left out."""
     if isinstance(node, Mapping):
-        return {name: _without_nulls(value) for name, value in node.items() if value is not None}
+        return {name: _drop_nulls(value) for name, value in node.items() if value is not None}
     if isinstance(node, list | tuple):
-        return [_without_nulls(child) for child in node]
+        return [_drop_nulls(child) for child in node]
     return node

@@ -48,16 +48,16 @@ class RunStore:
     def path(self, namespace: str, name: str, uid: str) -> Path:
         return self._root / namespace / name / uid
 
-    def open(self, begun: RunSummary) -> Path:
+    def open(self, summary: RunSummary) -> Path:
         """Returns the run's directory. If the run is new, creates the directory and writes the summary.
 
         Raises StorageError if that fails.
         """
-        path = self.path(begun.namespace, begun.name, begun.uid)
+        path = self.path(summary.namespace, summary.name, summary.uid)
         try:
             if not (path / SUMMARY_FILE).exists():
-                _make(path)
-                _write_summary(path, begun)
+                _make_directory(path)
+                _write_summary(path, summary)
         except OSError as error:
             raise StorageError.from_os_error(error, "the run's directory could not be made") from error
         return path
@@ -68,16 +68,16 @@ class RunStore:
         """
         if uid is not None:
             return _read_run(self.path(namespace, name, uid))
-        return max(self._scan(f"{namespace}/{name}/*"), key=started, default=None)
+        return max(self._scan(f"{namespace}/{name}/*"), key=start_order_key, default=None)
 
-    def by_uid(self, uid: str) -> StoredRun | None:
+    def find_by_uid(self, uid: str) -> StoredRun | None:
         return next(self._scan(f"*/*/{uid}"), None)
 
     def list_runs(self, namespace: str | None = None, name: str | None = None) -> list[StoredRun]:
         """Returns all runs, oldest first, optionally only those of one namespace or name."""
-        return sorted(self._scan(f"{namespace or '*'}/{name or '*'}/*"), key=started)
+        return sorted(self._scan(f"{namespace or '*'}/{name or '*'}/*"), key=start_order_key)
 
-    def settle(self, run: StoredRun, summary: RunSummary) -> None:
+    def write_final_summary(self, run: StoredRun, summary: RunSummary) -> None:
         """Replaces the run's summary with one that says how the run ended. Raises OSError."""
         _write_summary(run.path, summary)
 
@@ -99,7 +99,7 @@ class RunStore:
                 yield run
 
 
-def started(run: StoredRun) -> tuple[str, str]:
+def start_order_key(run: StoredRun) -> tuple[str, str]:
     """Returns the key that sorts runs by start time, and by uid if two began at once."""
     return run.summary.started_at, run.summary.uid
 
@@ -119,12 +119,12 @@ def _read_run(path: Path) -> StoredRun | None:
     return StoredRun(path, summary, sum(sizes.values()))
 
 
-def _read_summary(path: Path, changed: float) -> RunSummary:
+def _read_summary(path: Path, modified_s: float) -> RunSummary:
     """Reads the summary, or derives one from the directory's path and modification time."""
     try:
         return decode_stored((path / SUMMARY_FILE).read_bytes(), RunSummary)
     except (OSError, msgspec.DecodeError):
-        started_at = format_time(datetime.fromtimestamp(changed, UTC))
+        started_at = format_time(datetime.fromtimestamp(modified_s, UTC))
         namespace, name, uid = path.parts[-3:]
         return RunSummary(namespace, name, uid, started_at)
 
@@ -133,7 +133,7 @@ def _write_summary(path: Path, summary: RunSummary) -> None:
     replace_file(path / SUMMARY_FILE, msgspec.json.encode(msgspec.structs.replace(summary, files={})))
 
 
-def _make(path: Path) -> None:
+def _make_directory(path: Path) -> None:
     try:
         path.mkdir(parents=True, exist_ok=True)
     except FileNotFoundError:

@@ -5,8 +5,8 @@ from typing import Any
 
 from faultlab_operator.core import Key
 from faultlab_operator.errors import NotFound
-from faultlab_operator.scenario.manifests import load_name, own_systems
-from faultlab_operator.scenario.ownership import whose
+from faultlab_operator.scenario.manifests import get_load_name, get_own_systems
+from faultlab_operator.scenario.ownership import classify_ownership
 from faultlab_operator.scenario.raw.manifests import is_plain
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
@@ -32,12 +32,12 @@ async def clean_up(services: Services, scenario: Scenario) -> bool:
     StatefulSet, by its retention policy. External systems stay. Raises KubeError.
     """
     namespace = scenario.metadata.namespace
-    names = [("LoadTest", load_name(scenario))]
-    names += [(key.kind, key.name) for key in own_systems(scenario)]
+    names = [("LoadTest", get_load_name(scenario))]
+    names += [(key.kind, key.name) for key in get_own_systems(scenario)]
     has_deleted = False
     for kind, name in names:
         obj = await _find(services, Key(kind, namespace, name))
-        if obj is not None and whose(obj, scenario, services.cache) == "ours":
+        if obj is not None and classify_ownership(obj, scenario, services.cache) == "ours":
             has_deleted = True
             await services.kube.delete(kind, namespace, name, uid=obj["metadata"]["uid"])
     return has_deleted

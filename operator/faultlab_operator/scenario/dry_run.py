@@ -17,54 +17,57 @@ from faultlab_operator.errors import NotFound, Refused
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.scope import check_namespace
 from faultlab_operator.judge import expectations
-from faultlab_operator.judge.figures.bounds import period_errors
+from faultlab_operator.judge.figures.bounds import find_period_errors
 from faultlab_operator.loads.own_code import CannotStart
 from faultlab_operator.loads.secrets import list_supplied_variables
-from faultlab_operator.scenario.collection.capacity import will_not_fit
+from faultlab_operator.scenario.collection.capacity import find_capacity_errors
 from faultlab_operator.scenario.manifests import (
-    everything,
-    external_systems,
-    fault_manifest,
-    loaded_system,
+    build_all_manifests,
+    build_fault_manifest,
+    build_system_manifest,
+    get_all_systems,
+    get_external_systems,
+    get_loaded_system,
+    get_own_systems,
     loads_a_service,
-    own_systems,
-    system_manifest,
-    systems_of,
 )
-from faultlab_operator.scenario.nemesis.plan import plan_errors
-from faultlab_operator.scenario.nemesis.targets import target_errors
-from faultlab_operator.scenario.own_client import client_errors
-from faultlab_operator.scenario.ownership import whose
-from faultlab_operator.scenario.raw.manifests import is_plain, spec_errors
+from faultlab_operator.scenario.nemesis.plan import find_plan_errors
+from faultlab_operator.scenario.nemesis.targets import find_target_errors
+from faultlab_operator.scenario.own_client import find_client_errors
+from faultlab_operator.scenario.ownership import classify_ownership
+from faultlab_operator.scenario.raw.manifests import find_spec_errors, is_plain
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.spec_patches import changed_manifests
-from faultlab_operator.scenario.steady.validation import steady_state_errors
+from faultlab_operator.scenario.spec_patches import build_changed_manifests
+from faultlab_operator.scenario.steady.validation import find_steady_state_errors
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
 
-async def refusals(services: Services, scenario: Scenario, seed: int) -> tuple[str, ...]:
+async def find_refusals(services: Services, scenario: Scenario, seed: int) -> tuple[str, ...]:
     """Returns a sentence for each reason why the scenario cannot run. Empty if it can.
 
     Raises KubeError if the API server cannot be reached.
     """
-    if problem := await _masked_values(services, scenario):
+    if problem := await _describe_masked_values(services, scenario):
         return (problem,)
-    problems = [*_not_allowed(services, scenario), *spec_errors(scenario)]
-    problems += [*unsupported_expectations(scenario, services.cache), *faults_without_targets(scenario)]
-    problems += will_not_fit(scenario.spec, services.settings)
-    problems += [*plan_errors(scenario.spec, seed), *_nemesis_errors(scenario, services.cache)]
+    problems = [*_check_namespace_consent(services, scenario), *find_spec_errors(scenario)]
+    problems += [
+        *find_unsupported_expectations(scenario, services.cache),
+        *find_faults_without_targets(scenario),
+    ]
+    problems += find_capacity_errors(scenario.spec, services.settings)
+    problems += [*find_plan_errors(scenario.spec, seed), *_find_nemesis_errors(scenario, services.cache)]
     results = await asyncio.gather(
-        *(_missing(services, scenario, system) for system in external_systems(scenario)),
+        *(_describe_missing_system(services, scenario, system) for system in get_external_systems(scenario)),
         *(
-            _tried(services, manifest)
-            for manifest in (*everything(scenario, seed), *changed_manifests(scenario))
+            _dry_run(services, manifest)
+            for manifest in (*build_all_manifests(scenario, seed), *build_changed_manifests(scenario))
         ),
     )
     return (*problems, *filter(None, results))
 
 
-async def _masked_values(services: Services, scenario: Scenario) -> str:
+async def _describe_masked_values(services: Services, scenario: Scenario) -> str:
     """Names the fields that have a placeholder which none of the load's Secrets replaces."""
     load, supplied = scenario.spec.load, None
     if load is not None and (own_code := load.own_code) is not None and own_code.secrets:
@@ -75,38 +78,38 @@ async def _masked_values(services: Services, scenario: Scenario) -> str:
     return await asyncio.to_thread(describe_placeholder_problem, scenario.spec.wire(), from_secrets=supplied)
 
 
-def unsupported_expectations(scenario: Scenario, cache: Cache | None = None) -> list[str]:
+def find_unsupported_expectations(scenario: Scenario, cache: Cache | None = None) -> list[str]:
     """Returns a message for each expectation that the scenario's systems and load cannot decide.
 
     `cache` has the external systems.
     """
-    own, parts = own_systems(scenario), list[str]()
-    for key in systems_of(scenario):
-        manifest = system_manifest(scenario, own[key]) if key in own else cache and cache.get(*key)
+    own, parts = get_own_systems(scenario), list[str]()
+    for key in get_all_systems(scenario):
+        manifest = build_system_manifest(scenario, own[key]) if key in own else cache and cache.get(*key)
         with suppress(ValidationError):  # then the API server refuses it, and says more
             parts += SYSTEMS[key.kind].topology.parts(manifest) if manifest else ()
-    kinds = [system.kind for system in systems_of(scenario)]
+    kinds = [system.kind for system in get_all_systems(scenario)]
     expect, has_load = (
-        [expectation.entry() for expectation in scenario.spec.expectations],
+        [expectation.to_entry() for expectation in scenario.spec.expectations],
         scenario.spec.load is not None,
     )
-    errors = expectations.expectation_errors(expect, kinds, parts, has_load=has_load)
-    errors += client_errors(scenario.spec, _spec_under_load(scenario, cache))
-    errors += period_errors(expect, len(scenario.spec.timeline))
-    return [*errors, *steady_state_errors(scenario.spec, of_requests=loads_a_service(scenario, cache))]
+    errors = expectations.find_expectation_errors(expect, kinds, parts, has_load=has_load)
+    errors += find_client_errors(scenario.spec, _get_spec_under_load(scenario, cache))
+    errors += find_period_errors(expect, len(scenario.spec.timeline))
+    return [*errors, *find_steady_state_errors(scenario.spec, of_requests=loads_a_service(scenario, cache))]
 
 
-def _spec_under_load(scenario: Scenario, cache: Cache | None) -> Mapping[str, Any] | None:
-    key, own = loaded_system(scenario), own_systems(scenario)
+def _get_spec_under_load(scenario: Scenario, cache: Cache | None) -> Mapping[str, Any] | None:
+    key, own = get_loaded_system(scenario), get_own_systems(scenario)
     if key in own:
         return own[key].spec.wire()
     system = cache.get(*key) if cache is not None and key is not None else None
     return None if system is None else system.get("spec")
 
 
-def faults_without_targets(scenario: Scenario) -> list[str]:
+def find_faults_without_targets(scenario: Scenario) -> list[str]:
     """Returns a message for each fault that names no system, in a scenario that has no default."""
-    faults = [fault_manifest(scenario, index, "", 0) for index in range(len(scenario.spec.timeline))]
+    faults = [build_fault_manifest(scenario, index, "", 0) for index in range(len(scenario.spec.timeline))]
     return [
         f"timeline[{index}]: this scenario has no load and several systems, so the fault has to say which it "
         "is for: write spec.selector: {system: {kind: KIND, name: NAME}}"
@@ -115,17 +118,17 @@ def faults_without_targets(scenario: Scenario) -> list[str]:
     ]
 
 
-def _nemesis_errors(scenario: Scenario, cache: Cache) -> list[str]:
-    key, own = loaded_system(scenario), own_systems(scenario)
+def _find_nemesis_errors(scenario: Scenario, cache: Cache) -> list[str]:
+    key, own = get_loaded_system(scenario), get_own_systems(scenario)
     if scenario.spec.nemesis is None or key is None:
         return []
-    system = system_manifest(scenario, own[key]) if key in own else cache.get(*key)
+    system = build_system_manifest(scenario, own[key]) if key in own else cache.get(*key)
     with suppress(ValueError, TypeError):  # The API server refuses such a system, and says why.
-        return [] if system is None else target_errors(scenario.spec.nemesis, system)
+        return [] if system is None else find_target_errors(scenario.spec.nemesis, system)
     return []
 
 
-def _not_allowed(services: Services, scenario: Scenario) -> list[str]:
+def _check_namespace_consent(services: Services, scenario: Scenario) -> list[str]:
     """Returns an error if the scenario has faults or raw pods, and its namespace has not opted in."""
     if (
         scenario.spec.timeline
@@ -139,7 +142,7 @@ def _not_allowed(services: Services, scenario: Scenario) -> list[str]:
     return []
 
 
-async def _tried(services: Services, manifest: Mapping[str, Any]) -> str:
+async def _dry_run(services: Services, manifest: Mapping[str, Any]) -> str:
     """Sends the manifest as a dry run, and returns why it was refused or an empty string."""
     try:
         await services.kube.validate(manifest)
@@ -153,10 +156,10 @@ def describe_refusal(manifest: Mapping[str, Any], message: str) -> str:
     return f"{manifest['kind']} {manifest['metadata']['name']} is refused: {message}"
 
 
-async def _missing(services: Services, scenario: Scenario, system: Key) -> str:
+async def _describe_missing_system(services: Services, scenario: Scenario, system: Key) -> str:
     """Returns an error if an external system does not exist or is being deleted, and otherwise ""."""
     objects = await services.kube.list(system.kind, system.namespace)  # a watch may be behind
-    staying = [obj for obj in objects if whose(obj, scenario, services.cache) != "leftover"]
+    staying = [obj for obj in objects if classify_ownership(obj, scenario, services.cache) != "leftover"]
     names = [obj["metadata"]["name"] for obj in staying]
     if system.name in names:
         return ""

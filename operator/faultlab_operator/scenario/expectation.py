@@ -10,13 +10,13 @@ from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import DEFAULT_DRAIN_TIMEOUT, NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
     AMPLIFICATION,
-    BY_ANOMALY,
-    OF_PODS,
+    CHECK_BY_ANOMALY,
+    CHECKS_WITH_ANOMALY,
+    POD_CHECKS,
     READY_ENDPOINTS,
     RECOVERED,
     RESTARTS,
-    STEADY,
-    WITH_ANOMALY,
+    STEADY_CHECKS,
 )
 from faultlab_operator.resources.base import Model, OneOf, Rule, pattern_field
 from faultlab_operator.resources.duration import ADVICE, Duration, get_cel_pattern
@@ -26,32 +26,32 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measure
 
 
-def _checks() -> Iterable[str]:
+def _list_checks() -> Iterable[str]:
     # Imported late: the command line loads the models faster without the checker.
-    from faultlab_operator.judge.expectations import names_of_checks
+    from faultlab_operator.judge.expectations import list_check_names
 
-    return names_of_checks()
+    return list_check_names()
 
 
-def _anomalies() -> Iterable[str]:
+def _list_anomalies() -> Iterable[str]:
     # Imported late: the command line loads the models faster without the checker.
-    from faultlab_operator.judge.expectations import names_of_anomalies
+    from faultlab_operator.judge.expectations import list_anomaly_names
 
-    return names_of_anomalies()
+    return list_anomaly_names()
 
 
-CheckName = Annotated[str, OneOf(_checks)]
-AnomalyName = Annotated[str, OneOf(_anomalies)]
+CheckName = Annotated[str, OneOf(_list_checks)]
+AnomalyName = Annotated[str, OneOf(_list_anomalies)]
 
-_TIMES: Final = ["failover", "unavailability", RECOVERED]
-_NUMBERS: Final = sorted(
+_DURATION_CHECKS: Final = ["failover", "unavailability", RECOVERED]
+_SYSTEM_MEASURES: Final = sorted(
     chain.from_iterable(system.checks.decided_by(Measure) for system in SYSTEMS.values())
 )
 """The names of the measures that systems provide."""
-_BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_TIMES, *_NUMBERS))
+_BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_DURATION_CHECKS, *_SYSTEM_MEASURES))
 _NUMBER: Final = r"^[0-9]{1,6}([.][0-9]{1,6})?$"
-_FIGURES: Final = [name for name in {**FIGURES, **STEADY} if name != RECOVERED]
-_OVER_PERIODS: Final = [*_FIGURES, *OF_PODS, AMPLIFICATION.name]
+_FIGURES: Final = [name for name in {**FIGURES, **STEADY_CHECKS} if name != RECOVERED]
+_OVER_PERIODS: Final = [*_FIGURES, *POD_CHECKS, AMPLIFICATION.name]
 
 PeriodName = Annotated[
     str,
@@ -63,22 +63,24 @@ PeriodName = Annotated[
 ]
 
 
-def _about(checks: Sequence[str]) -> str:
+def _cel_is_one_of(checks: Sequence[str]) -> str:
     """Returns a CEL expression: whether the expectation is one of these checks, or the anomaly of one."""
-    anomalies = [anomaly for anomaly, check in BY_ANOMALY.items() if check in checks]
+    anomalies = [anomaly for anomaly, check in CHECK_BY_ANOMALY.items() if check in checks]
     return (
         f"(has(self.check) ? self.check in {list(checks)} : has(self.anomaly) && self.anomaly in {anomalies})"
     )
 
 
-_IN_TIME: Final = f"({_about(_TIMES)} || ({_about(['p99'])} && !has(self.relativeTo)))"
+_CEL_HAS_DURATION_BOUNDS: Final = (
+    f"({_cel_is_one_of(_DURATION_CHECKS)} || ({_cel_is_one_of(['p99'])} && !has(self.relativeTo)))"
+)
 """CEL: whether the bounds are durations."""
 
 
 def has_duration_bounds(entry: Mapping[str, object]) -> bool:
     """Returns whether an unvalidated entry of `expect` has durations as bounds, like the CEL rule above."""
-    check = entry.get("check") or BY_ANOMALY.get(str(entry.get("anomaly")))
-    return check in _TIMES or (check == "p99" and not entry.get("relativeTo"))
+    check = entry.get("check") or CHECK_BY_ANOMALY.get(str(entry.get("anomaly")))
+    return check in _DURATION_CHECKS or (check == "p99" and not entry.get("relativeTo"))
 
 
 class Tolerance(Model):
@@ -170,69 +172,69 @@ class Expectation(Model):
             "forbidden belongs to an anomaly: leave it out here",
         ),
         Rule(
-            f"!{_about(_TIMES)} || has(self.atMost)",
+            f"!{_cel_is_one_of(_DURATION_CHECKS)} || has(self.atMost)",
             "this check needs a bound: write for example {check: failover, atMost: 1500ms} or "
             "{check: recovered, atMost: 5s}",
         ),
         Rule(
-            f"!has(self.check) || !(self.check in {_NUMBERS}) || has(self.atMost)",
-            f'this check needs a bound: write for example {{check: {_NUMBERS[0]}, atMost: "1.25"}}',
+            f"!has(self.check) || !(self.check in {_SYSTEM_MEASURES}) || has(self.atMost)",
+            f'this check needs a bound: write for example {{check: {_SYSTEM_MEASURES[0]}, atMost: "1.25"}}',
         ),
         Rule(
-            f"!has(self.atMost) || {_about(_TIMES + _NUMBERS + _OVER_PERIODS)}",
+            f"!has(self.atMost) || {_cel_is_one_of(_DURATION_CHECKS + _SYSTEM_MEASURES + _OVER_PERIODS)}",
             f"atMost belongs to {_BOUNDED}, and to figures: leave it out here",
         ),
         Rule(
-            f"!has(self.atMost) || !{_IN_TIME} || self.atMost.matches('{get_cel_pattern()}')",
+            f"!has(self.atMost) || !{_CEL_HAS_DURATION_BOUNDS} || self.atMost.matches('{get_cel_pattern()}')",
             f"atMost is a time here: {ADVICE}",
         ),
         Rule(
-            f"!has(self.atLeast) || !{_IN_TIME} || self.atLeast.matches('{get_cel_pattern()}')",
+            f"!has(self.atLeast) || !{_CEL_HAS_DURATION_BOUNDS} || self.atLeast.matches('{get_cel_pattern()}')",
             f"atLeast is a time here: {ADVICE}",
         ),
         Rule(
-            f"!has(self.atLeast) || {_IN_TIME} || self.atLeast.matches('{_NUMBER}')",
+            f"!has(self.atLeast) || {_CEL_HAS_DURATION_BOUNDS} || self.atLeast.matches('{_NUMBER}')",
             'atLeast is a number here, from 0 to 999999 and without a unit, such as "2" or "0.99"',
         ),
         Rule(
-            f"!has(self.atMost) || {_IN_TIME} || !{_about(_NUMBERS + _OVER_PERIODS)} || "
+            f"!has(self.atMost) || {_CEL_HAS_DURATION_BOUNDS} || !{_cel_is_one_of(_SYSTEM_MEASURES + _OVER_PERIODS)} || "
             f"self.atMost.matches('{_NUMBER}')",
             'atMost is a number here, from 0 to 999999 and without a unit, such as "0" or "1.25"',
         ),
         Rule(
-            f"!{_about(_FIGURES)} || (has(self.during) && (has(self.atLeast) || has(self.atMost)))",
+            f"!{_cel_is_one_of(_FIGURES)} || (has(self.during) && (has(self.atLeast) || has(self.atMost)))",
             "this check needs a period and a bound: write for example "
             '{check: errorRate, during: fault, atMost: "0.01"}',
         ),
         Rule(
             " && ".join(
-                f"(!has(self.anomaly) || self.anomaly != '{check.anomaly}' || has(self.{check.by.healthy}))"
-                for check in WITH_ANOMALY
+                f"(!has(self.anomaly) || self.anomaly != '{check.anomaly}' || has(self.{check.by.healthy_bound}))"
+                for check in CHECKS_WITH_ANOMALY
             ),
             "this anomaly needs the bound that is broken: write atMost for what is too high, and atLeast for "
             "what is too low",
         ),
         Rule(
-            f"!{_about([READY_ENDPOINTS])} || "
+            f"!{_cel_is_one_of([READY_ENDPOINTS])} || "
             "(has(self.atLeast) && !has(self.atMost) && !has(self.relativeTo))",
             'this check takes a lower bound only: write for example {check: readyEndpoints, atLeast: "2"}',
         ),
         Rule(
-            f"!{_about([RESTARTS])} || (has(self.atMost) && !has(self.atLeast) && !has(self.relativeTo))",
+            f"!{_cel_is_one_of([RESTARTS])} || (has(self.atMost) && !has(self.atLeast) && !has(self.relativeTo))",
             'this check takes an upper bound only: write for example {check: restarts, atMost: "0"}',
         ),
         Rule(
-            f"!{_about([AMPLIFICATION.name])} || (has(self.atMost) && !has(self.atLeast))",
+            f"!{_cel_is_one_of([AMPLIFICATION.name])} || (has(self.atMost) && !has(self.atLeast))",
             'this check takes an upper bound only: write for example {check: amplification, atMost: "1.5"}',
         ),
         Rule(
-            f"!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || {_about(_OVER_PERIODS)}",
+            f"!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || {_cel_is_one_of(_OVER_PERIODS)}",
             f"during, relativeTo and atLeast belong to the checks {', '.join(_OVER_PERIODS)}: leave them out "
             "here",
         ),
         Rule(
-            f"!has(self.endpoint) || {_about(list(STEADY))}",
-            f"endpoint belongs to the checks {', '.join(STEADY)}: leave it out here",
+            f"!has(self.endpoint) || {_cel_is_one_of(list(STEADY_CHECKS))}",
+            f"endpoint belongs to the checks {', '.join(STEADY_CHECKS)}: leave it out here",
         ),
         Rule(
             "!(has(self.tolerance) || has(self.drainTimeout)) || "
@@ -242,7 +244,7 @@ class Expectation(Model):
         ),
     )
 
-    def entry(self) -> ExpectEntry:
+    def to_entry(self) -> ExpectEntry:
         """Returns the expectation in the form that the judge reads."""
         return read_expect_entry(self.wire())
 

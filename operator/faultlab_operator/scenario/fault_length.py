@@ -9,10 +9,10 @@ from typing import Final
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.scenario.load_calibration import MIN_MEASURED_S
-from faultlab_operator.scenario.manifests import fault_name
-from faultlab_operator.scenario.nemesis.plan import Scripted, planned_faults
+from faultlab_operator.scenario.manifests import format_fault_name
+from faultlab_operator.scenario.nemesis.plan import ScriptedFault, plan_faults
 from faultlab_operator.scenario.resource import MAX_EXTENDED, ScenarioSpec, TimelineEntry
-from faultlab_operator.scenario.world import FaultSeen, LoadSeen, Observation
+from faultlab_operator.scenario.world import Observation, ObservedFault, ObservedLoad
 
 EXTENSION_MARGIN: Final = 3.0
 """An extended fault is planned for this many times the operations that it needs. Clients that the fault
@@ -21,22 +21,24 @@ WARNING_MARGIN: Final = 1.25
 """The user is warned if even an undisturbed load would send less than this many times what is needed."""
 
 
-def needed_operations(spec: ScenarioSpec, load: LoadSeen) -> int:
+def get_needed_operations(spec: ScenarioSpec, load: ObservedLoad) -> int:
     """Returns how many operations each fault must meet for the run to count."""
     return spec.minimum_operations_per_fault or load.min_operations_per_fault
 
 
-def extended_duration(spec: ScenarioSpec, entry: TimelineEntry, observed: Observation) -> Duration | None:
+def choose_extended_duration(
+    spec: ScenarioSpec, entry: TimelineEntry, observed: Observation
+) -> Duration | None:
     """Returns a longer duration for the entry's fault; None if the fault keeps the one that was written."""
-    written, limit, rate = entry.fault.spec.duration, entry.extend_up_to, _current_rate(spec, observed)
+    written, limit, rate = entry.fault.spec.duration, entry.extend_up_to, _estimate_rate(spec, observed)
     if written is None or limit is None or not rate or _has_fixed_schedule(spec):
         return None
-    needed_s = ceil(EXTENSION_MARGIN * needed_operations(spec, observed.load) / rate)
+    needed_s = ceil(EXTENSION_MARGIN * get_needed_operations(spec, observed.load) / rate)
     duration = limit if needed_s >= limit.seconds else Duration(f"{needed_s}s")
     return duration if duration.ms > written.ms else None
 
 
-def extension_s(entry: TimelineEntry, fault: FaultSeen | None) -> float:
+def get_extension_s(entry: TimelineEntry, fault: ObservedFault | None) -> float:
     """Returns how much longer the fault was made than its entry says; 0 if it does not exist yet."""
     written = entry.fault.spec.duration
     if entry.extend_up_to is None or written is None or fault is None or "duration" not in fault.record.spec:
@@ -44,15 +46,15 @@ def extension_s(entry: TimelineEntry, fault: FaultSeen | None) -> float:
     return max(Duration(fault.record.spec["duration"]).seconds - written.seconds, 0.0)
 
 
-def extensions_s(scenario: str, spec: ScenarioSpec, observed: Observation) -> dict[str, float]:
+def collect_extensions_s(scenario: str, spec: ScenarioSpec, observed: Observation) -> dict[str, float]:
     """Returns the time that was added to each extended fault so far, by the fault's name."""
     if not any(entry.extend_up_to for entry in spec.timeline):
         return {}
     extensions: dict[str, float] = {}
-    for index, planned in enumerate(planned_faults(spec, observed.seed)):
-        name = fault_name(scenario, index)
-        if isinstance(planned, Scripted) and (
-            added_s := extension_s(planned.entry, observed.faults.get(name))
+    for index, planned in enumerate(plan_faults(spec, observed.seed)):
+        name = format_fault_name(scenario, index)
+        if isinstance(planned, ScriptedFault) and (
+            added_s := get_extension_s(planned.entry, observed.faults.get(name))
         ):
             extensions[name] = added_s
     return extensions
@@ -60,12 +62,12 @@ def extensions_s(scenario: str, spec: ScenarioSpec, observed: Observation) -> di
 
 def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) -> str:
     """Returns a warning if the timeline's fault `index` is likely to meet too few operations; else empty."""
-    entry, rate = spec.timeline[index], _current_rate(spec, observed)
-    duration = extended_duration(spec, entry, observed) or entry.fault.spec.duration
+    entry, rate = spec.timeline[index], _estimate_rate(spec, observed)
+    duration = choose_extended_duration(spec, entry, observed) or entry.fault.spec.duration
     # The duration of a fault that replaces pods does not say how long it lasts.
     if duration is None or not rate or FAULTS[entry.fault.kind].replaces:
         return ""
-    needed, expected = needed_operations(spec, observed.load), int(rate * duration.seconds)
+    needed, expected = get_needed_operations(spec, observed.load), int(rate * duration.seconds)
     if expected >= WARNING_MARGIN * needed:
         return ""
     enough_s = ceil(EXTENSION_MARGIN * needed / rate)
@@ -82,10 +84,10 @@ def _has_fixed_schedule(spec: ScenarioSpec) -> bool:
     return bool(spec.changes) or (spec.load is not None and bool(spec.load.shape or spec.load.stop))
 
 
-def _current_rate(spec: ScenarioSpec, observed: Observation) -> float | None:
+def _estimate_rate(spec: ScenarioSpec, observed: Observation) -> float | None:
     """Returns the operations per second of a store's load; None if they say nothing about the next fault."""
     status = observed.load.status
-    if status is None or observed.load.of_requests or spec.load is None or spec.load.shape is not None:
+    if status is None or observed.load.is_request_load or spec.load is None or spec.load.shape is not None:
         return None
     # A simulated load does not report its offer, which is always the written one.
     rates = [status.offered_per_second or spec.load.arrival.operations_per_second]

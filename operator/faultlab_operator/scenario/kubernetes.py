@@ -22,30 +22,30 @@ from faultlab_operator.runs.record import HISTORY_FILE
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario import observation
 from faultlab_operator.scenario.cleanup import clean_up
-from faultlab_operator.scenario.collection.capacity import make_room, most_operations
-from faultlab_operator.scenario.collection.locust_files import keep_locust_files
-from faultlab_operator.scenario.dry_run import refusals
+from faultlab_operator.scenario.collection.capacity import compute_max_operations, make_room
+from faultlab_operator.scenario.collection.locust_files import save_locust_files
+from faultlab_operator.scenario.dry_run import find_refusals
 from faultlab_operator.scenario.manifests import (
-    fault_manifest,
-    load_manifest,
-    load_name,
-    loaded_system,
-    own_systems,
-    system_manifest,
-    writers,
+    build_fault_manifest,
+    build_load_manifest,
+    build_system_manifest,
+    get_load_name,
+    get_loaded_system,
+    get_own_systems,
+    list_history_writers,
 )
-from faultlab_operator.scenario.nemesis.abilities import nothing_left
-from faultlab_operator.scenario.nemesis.plan import planned_faults
-from faultlab_operator.scenario.nemesis.recovery import Recovery
-from faultlab_operator.scenario.nemesis.targets import target_errors
-from faultlab_operator.scenario.obstacles import with_obstacles
-from faultlab_operator.scenario.ownership import whose
-from faultlab_operator.scenario.progress import progress_of
+from faultlab_operator.scenario.nemesis.abilities import check_faults_remain
+from faultlab_operator.scenario.nemesis.plan import plan_faults
+from faultlab_operator.scenario.nemesis.recovery import CatchUpCheck
+from faultlab_operator.scenario.nemesis.targets import find_target_errors
+from faultlab_operator.scenario.obstacles import add_obstacles
+from faultlab_operator.scenario.ownership import classify_ownership
+from faultlab_operator.scenario.progress import read_progress
 from faultlab_operator.scenario.raw.manifests import is_plain
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.retention import longest_history
+from faultlab_operator.scenario.retention import get_max_history_bytes
 from faultlab_operator.scenario.run import OngoingRun
-from faultlab_operator.scenario.spec_patches import Changed, patch_for
+from faultlab_operator.scenario.spec_patches import ChangeTarget, build_next_patch
 from faultlab_operator.scenario.steady.guards import depends_on_cpu
 from faultlab_operator.scenario.steady.starved_start import measure_starved_start_s
 from faultlab_operator.scenario.world import (
@@ -59,15 +59,15 @@ from faultlab_operator.scenario.world import (
     CollectHistory,
     CreateFault,
     DryRun,
-    FaultSeen,
     FinishLoad,
     HealFault,
     Judge,
-    LoadSeen,
     Observation,
+    ObservedFault,
+    ObservedLoad,
+    ObservedSystem,
     OfferAtMost,
     Progress,
-    SystemSeen,
 )
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -75,11 +75,11 @@ from faultlab_operator.systems import SYSTEMS
 log = logging.getLogger(__name__)
 
 FAULT_LEAD_S = 0.75
-_UNTIL_UP = ("Pending", "Deploy", "Healthy")
-_WITH_LOAD = ("Setup", "WarmUp", "Fault", "Heal", "Settle", "FinalRead")
+_STARTUP_PHASES = ("Pending", "Deploy", "Healthy")
+_LOAD_PHASES = ("Setup", "WarmUp", "Fault", "Heal", "Settle", "FinalRead")
 
 
-class KubernetesWorld:
+class KubernetesEnvironment:
     """The `Environment` for one reconcile of one scenario."""
 
     def __init__(self, services: Services, scenario: Scenario, run: OngoingRun, seed: int) -> None:
@@ -92,30 +92,32 @@ class KubernetesWorld:
 
     async def observe(self) -> Observation:
         scenario, cache, run = self._scenario, self._services.cache, self._run
-        name, load = load_name(scenario), self._see_load()
+        name, load = get_load_name(scenario), self._observe_load()
         run.note_load(name, load.status)
-        run.listening.refresh(scenario)
+        run.collector.refresh(scenario)
         # An operator that takes over later has missed some traffic, and must not call a pod idle.
         load_is_yet_to_start = load.status is None or scenario.spec.load is None
         if scenario.status.phase in ("Setup", "WarmUp") and load_is_yet_to_start:
             run.traffic.start()
-        if scenario.status.phase in _WITH_LOAD:
+        if scenario.status.phase in _LOAD_PHASES:
             run.relays.start()
         elif scenario.status.phase == "Check":
             await run.relays.close(remove=True)
-        document = run.verdict()
-        faults = observation.see_faults(scenario, cache)
+        document = run.read_verdict()
+        faults = observation.observe_faults(scenario, cache)
         if (scenario.status.phase or "Pending") != "Pending":
-            run.diagnostics.observe(run.listening.found, faults.values())
+            run.diagnostics.observe(run.collector.systems, faults.values())
         if scenario.status.phase == "WarmUp":
             run.note_standbys()
-        unready = run.find_unready(progress_of(scenario.status), (fault.record for fault in faults.values()))
-        run.usage.observe(progress_of(scenario.status), faults.values())
+        unready = run.find_unready(
+            read_progress(scenario.status), (fault.record for fault in faults.values())
+        )
+        run.usage.observe(read_progress(scenario.status), faults.values())
         self.observed = Observation(
-            systems=await self._see_systems(),
+            systems=await self._observe_systems(),
             refusals=run.refusals,
             load=load,
-            faults={**faults, **observation.deleted_faults(scenario, faults)},
+            faults={**faults, **observation.observe_deleted_faults(scenario, faults)},
             seed=self._seed,
             # A load that may stop by itself would leave such a fault never injected.
             lead_s=0.0 if scenario.spec.load and scenario.spec.load.stop else FAULT_LEAD_S,
@@ -124,31 +126,31 @@ class KubernetesWorld:
             awaits_members=self._observe_members(load, list(faults.values())),
             starting=any(container.state == "starting" for container in unready),
             starved_start_s=measure_starved_start_s(
-                run.cpu.records(), (fault.record for fault in faults.values())
+                run.cpu.to_records(), (fault.record for fault in faults.values())
             ),
             last_requests=run.last_periods.count(
-                scenario.spec, progress_of(scenario.status), load.status, self._services.clock.now()
+                scenario.spec, read_progress(scenario.status), load.status, self._services.clock.now()
             ),
             draining=run.awaits_drain(),
-            holds_load=run.traffic.needs_head_start,
-            awaits_relays=run.relays.holds_load,
-            awaits_chatter=scenario.status.phase == "Check"
+            awaits_head_start=run.traffic.needs_head_start,
+            awaits_relays=run.relays.blocks_load,
+            awaits_background_traffic=scenario.status.phase == "Check"
             and run.judge is None
-            and run.awaits_chatter([fault.record for fault in faults.values()]),
-            awaited_chatter_s=run.traffic.waited_s,
+            and run.awaits_background_traffic([fault.record for fault in faults.values()]),
+            background_traffic_wait_s=run.traffic.waited_s,
             history_collected=run.history_collected,
             history_refused=run.history_refused,
             transfer_s=run.transfer.seconds,
             transferring=run.transfer.running,
-            most_operations=most_operations(self._services.settings),
+            max_operations=compute_max_operations(self._services.settings),
             check_timeout_s=run.check_timeout_s,
             verdict=None if document is None else document.verdict,
-            judge_error=run.unjudged or (run.judge.error if run.judge is not None else ""),
-            lost=self._lost(),
+            judge_error=run.judge_error or (run.judge.error if run.judge is not None else ""),
+            lost=self._describe_lost_events(),
         )
-        if (scenario.status.phase or "Pending") not in _UNTIL_UP:
-            if not run.programs.asked:
-                await run.programs.query(run.listening.found)
+        if (scenario.status.phase or "Pending") not in _STARTUP_PHASES:
+            if not run.programs.has_queried:
+                await run.programs.query(run.collector.systems)
             run.note_programs()
         if scenario.status.phase in ("WarmUp", "Fault", "Heal", "Settle"):
             run.watch_pods(scenario, faults.values())
@@ -163,26 +165,26 @@ class KubernetesWorld:
         """Performs the action. Raises the error of the API server or a pod, and the state machine retries."""
         match action:
             case DryRun():
-                self._run.refusals = await refusals(self._services, self._scenario, self._seed)
+                self._run.refusals = await find_refusals(self._services, self._scenario, self._seed)
             case ApplySystem(key):
                 await self._apply_system(key)
             case ApplyLoad():
-                await self._apply_ours("LoadTest", load_manifest(self._scenario, self._seed))
+                await self._apply_owned("LoadTest", build_load_manifest(self._scenario, self._seed))
             case OfferAtMost(rate):
                 offer = LoadOffer(at_most=rate)
-                await self._services.loads.offer(self._namespace, load_name(self._scenario), offer)
+                await self._services.loads.offer(self._namespace, get_load_name(self._scenario), offer)
             case BeginPlan():
                 offer = LoadOffer(begin=True)
-                await self._services.loads.offer(self._namespace, load_name(self._scenario), offer)
+                await self._services.loads.offer(self._namespace, get_load_name(self._scenario), offer)
             case CreateFault(index, name, begins_at, duration):
                 system, left_out = self._run.recovered_system, self._run.left_out
-                manifest = fault_manifest(self._scenario, index, name, self._seed, system, left_out)
+                manifest = build_fault_manifest(self._scenario, index, name, self._seed, system, left_out)
                 # A fault's spec is immutable, so a repeated action must not change the first choice.
                 if duration := self._run.fault_durations.setdefault(name, duration):
                     manifest["spec"]["duration"] = duration
                 if begins_at is not None:
                     manifest["metadata"]["annotations"] = {BEGIN_AT: format_rfc3339(begins_at)}
-                await self._apply_ours(manifest["kind"], manifest)
+                await self._apply_owned(manifest["kind"], manifest)
             case CheckRecovery(index):
                 await self._check_recovery(index)
             case ChangeSystem(key, changed):
@@ -200,25 +202,25 @@ class KubernetesWorld:
             case Cleanup():
                 await clean_up(self._services, self._scenario)
 
-    async def _see_systems(self) -> dict[Key, SystemSeen]:
-        cache, plain, status = self._services.cache, await self._plain(), self._scenario.status
-        systems = observation.see_systems(self._scenario, cache, plain)
-        if status.phase != "Healthy" or (since := progress_of(status).started_at("Healthy")) is None:
+    async def _observe_systems(self) -> dict[Key, ObservedSystem]:
+        cache, plain, status = self._services.cache, await self._poll_plain_objects(), self._scenario.status
+        systems = observation.observe_systems(self._scenario, cache, plain)
+        if status.phase != "Healthy" or (since := read_progress(status).started_at("Healthy")) is None:
             return systems
-        for key, alarm in self._run.listening.alarms.items():
+        for key, alarm in self._run.collector.alarms.items():
             systems[key] = replace(systems[key], alarm=alarm)
-        return with_obstacles(systems, cache, plain, since, self._services.clock.now())
+        return add_obstacles(systems, cache, plain, since, self._services.clock.now())
 
-    def _see_load(self) -> LoadSeen:
+    def _observe_load(self) -> ObservedLoad:
         if self._scenario.spec.load is None:
-            return self._run.writers.refresh(writers(self._scenario, self._services.cache))
-        status = self._services.loads.get_status(self._namespace, load_name(self._scenario))
-        return observation.see_load(self._scenario, self._services.cache, status)
+            return self._run.writers.refresh(list_history_writers(self._scenario, self._services.cache))
+        status = self._services.loads.get_status(self._namespace, get_load_name(self._scenario))
+        return observation.observe_load(self._scenario, self._services.cache, status)
 
-    def _observe_members(self, load: LoadSeen, faults: list[FaultSeen]) -> bool:
+    def _observe_members(self, load: ObservedLoad, faults: list[ObservedFault]) -> bool:
         """Follows the members of the system under load, and returns `Observation.awaits_members`."""
-        key, progress = loaded_system(self._scenario), progress_of(self._scenario.status)
-        if key is None or progress.phase not in _WITH_LOAD or load.of_requests:
+        key, progress = get_loaded_system(self._scenario), read_progress(self._scenario.status)
+        if key is None or progress.phase not in _LOAD_PHASES or load.is_request_load:
             return False
         system = self._services.cache.get(*key)
         members = () if system is None else SYSTEMS[key.kind].topology.members(system)
@@ -232,44 +234,44 @@ class KubernetesWorld:
         if self._run.not_serving:
             # An operator that takes over cannot measure this again once the load has ended.
             with contextlib.suppress(OSError):
-                self._write_record(progress_of(self._scenario.status))
+                self._write_record(read_progress(self._scenario.status))
         if self._scenario.spec.load is None:
             await self._run.writers.finish()
         else:
-            await self._services.loads.finish(self._namespace, load_name(self._scenario))
+            await self._services.loads.finish(self._namespace, get_load_name(self._scenario))
 
-    def _lost(self) -> str:
-        if self._run.recorder.trouble:
-            return self._run.recorder.trouble
+    def _describe_lost_events(self) -> str:
+        if self._run.recorder.write_error:
+            return self._run.recorder.write_error
         # The number grows while the run goes on, and each reason is given once.
-        if self._run.listening.lost_events() or self._run.recorder.dropped:
+        if self._run.collector.has_lost_events() or self._run.recorder.dropped:
             return "events of members were lost, so invariants cannot be vouched for"
         return ""
 
     async def _check_recovery(self, index: int) -> None:
-        run, key, nemesis = self._run, loaded_system(self._scenario), self._scenario.spec.nemesis
+        run, key, nemesis = self._run, get_loaded_system(self._scenario), self._scenario.spec.nemesis
         assert key is not None, "a nemesis without a load is refused"
         assert nemesis is not None
         views = await self._services.members.refresh(key)
         system = run.recovered_system = self._services.cache.get(*key)
         members = () if system is None else SYSTEMS[key.kind].topology.members(system)
-        await run.ask_nodes(nemesis, key.namespace, members)
+        await run.update_impossible_faults(nemesis, key.namespace, members)
         if run.recovery.index != index:
-            run.recovery = Recovery(index)
+            run.recovery = CatchUpCheck(index)
         # After the last fault the settling does this waiting, at no cost to a healthy run.
-        has_next_fault = index < len(planned_faults(self._scenario.spec, self._seed))
+        has_next_fault = index < len(plan_faults(self._scenario.spec, self._seed))
         if has_next_fault and (problems := run.find_serving_problems()):
             run.recovery.problem = f"{describe_members(problems)} did not serve again"
             run.report_waiting(problems)
         else:
             run.recovery.check(members, views)
         # The dry run does not know the members of every system.
-        errors = [] if system is None else target_errors(nemesis, system)
-        run.refusals = (*errors, *nothing_left(nemesis, run.left_out))
+        errors = [] if system is None else find_target_errors(nemesis, system)
+        run.refusals = (*errors, *check_faults_remain(nemesis, run.left_out))
 
-    async def _change(self, key: Key, given: int) -> None:
+    async def _change(self, key: Key, applied: int) -> None:
         obj = self._services.cache.get(*key)
-        patch = patch_for(self._scenario.spec, Changed(key.kind, key.name), given)
+        patch = build_next_patch(self._scenario.spec, ChangeTarget(key.kind, key.name), applied)
         if obj is not None and patch is not None:
             patch["metadata"]["uid"] = obj["metadata"]["uid"]
             await self._services.kube.patch(*key, patch)
@@ -277,24 +279,24 @@ class KubernetesWorld:
     async def _heal(self, name: str) -> None:
         candidates = (self._services.cache.get(kind, self._namespace, name) for kind in FAULTS)
         obj = next((candidate for candidate in candidates if candidate is not None), None)
-        if obj is not None and whose(obj, self._scenario, self._services.cache) == "ours":
+        if obj is not None and classify_ownership(obj, self._scenario, self._services.cache) == "ours":
             # The uid protects a later run's fault of the same name.
             patch = {"metadata": {"uid": obj["metadata"]["uid"], "annotations": {HEAL_NOW: "now"}}}
             await self._services.kube.patch(obj["kind"], self._namespace, name, patch)
 
-    async def _plain(self) -> dict[Key, observation.Plain]:
+    async def _poll_plain_objects(self) -> dict[Key, observation.PlainObject]:
         """Returns the scenario's objects of Kubernetes' own kinds, which are polled until they are ready."""
-        keys = [key for key in own_systems(self._scenario) if is_plain(key.kind)]
-        if keys and ((self._scenario.status.phase or "Pending") in _UNTIL_UP or not self._run.plain):
-            objects = await asyncio.gather(*(self._found(key) for key in keys))
+        keys = [key for key in get_own_systems(self._scenario) if is_plain(key.kind)]
+        if keys and ((self._scenario.status.phase or "Pending") in _STARTUP_PHASES or not self._run.plain):
+            objects = await asyncio.gather(*(self._get_or_none(key) for key in keys))
             label = {SCENARIO: self._scenario.metadata.name}
             pods = await self._services.kube.list("Pod", self._namespace, label) if any(objects) else []
             self._run.plain = {
-                key: observation.Plain(obj, pods) for key, obj in zip(keys, objects, strict=True)
+                key: observation.PlainObject(obj, pods) for key, obj in zip(keys, objects, strict=True)
             }
         return self._run.plain
 
-    async def _found(self, key: Key) -> Mapping[str, Any] | None:
+    async def _get_or_none(self, key: Key) -> Mapping[str, Any] | None:
         try:
             return await self._services.kube.get(*key)
         except NotFound:
@@ -302,29 +304,29 @@ class KubernetesWorld:
 
     async def _apply_system(self, key: Key) -> None:
         """Creates the system once nothing of an earlier one of its name is left."""
-        manifest = system_manifest(self._scenario, own_systems(self._scenario)[key])
+        manifest = build_system_manifest(self._scenario, get_own_systems(self._scenario)[key])
         if is_plain(key.kind):
             # Create, because apply would take over an object that somebody else has just created.
             await self._services.kube.create(manifest)
-        elif not await self._leftover_goes(key.kind, key.name) and not self._pods_left(key):
+        elif not await self._delete_leftover(key.kind, key.name) and not self._has_remaining_pods(key):
             await self._services.kube.apply(manifest)
 
-    async def _apply_ours(self, kind: str, manifest: dict[str, object]) -> None:
+    async def _apply_owned(self, kind: str, manifest: dict[str, object]) -> None:
         """Applies the manifest, unless a leftover of an earlier run has to be deleted first."""
         metadata = manifest["metadata"]
         assert isinstance(metadata, dict)
-        if not await self._leftover_goes(kind, metadata["name"]):
+        if not await self._delete_leftover(kind, metadata["name"]):
             await self._services.kube.apply(manifest)
 
-    async def _leftover_goes(self, kind: str, name: str) -> bool:
+    async def _delete_leftover(self, kind: str, name: str) -> bool:
         """Deletes the object if it is left over from an earlier run, and returns whether it was."""
         obj = self._services.cache.get(kind, self._namespace, name)
-        if obj is None or whose(obj, self._scenario, self._services.cache) != "leftover":
+        if obj is None or classify_ownership(obj, self._scenario, self._services.cache) != "leftover":
             return False
         await self._services.kube.delete(kind, self._namespace, name, uid=obj["metadata"].get("uid"))
         return True
 
-    def _pods_left(self, system: Key) -> bool:
+    def _has_remaining_pods(self, system: Key) -> bool:
         labels = {SYSTEM_KIND: system.kind, SYSTEM_NAME: system.name}
         return any(
             self._services.cache.list(kind, self._namespace, labels) for kind in ("Pod", "StatefulSet")
@@ -334,18 +336,18 @@ class KubernetesWorld:
         run, status, path = self._run, self.observed.load.status, self._run.directory / HISTORY_FILE
         settings = self._services.settings
         operations = 0 if status is None else status.ok + status.fail + status.info
-        max_bytes, timeout_s = longest_history(settings), transfer_timeout_s(operations)
+        max_bytes, timeout_s = get_max_history_bytes(settings), transfer_timeout_s(operations)
         size = operations * BYTES_PER_OPERATION
         await asyncio.to_thread(make_room, RunStore(settings.data_dir), settings, size)
         with contextlib.suppress(KubeError):
-            run.kubernetes = await self._services.kube.get_version()
-        await run.programs.query(run.listening.found)
+            run.kubernetes_version = await self._services.kube.get_version()
+        await run.programs.query(run.collector.systems)
         try:
             if self._scenario.spec.load is None:
                 size, start_ns = await run.writers.fetch(path, timeout_s=timeout_s, max_bytes=max_bytes)
-                run.load_started(start_ns)
+                run.set_load_start(start_ns)
             else:
-                name, hub = load_name(self._scenario), self._services.loads
+                name, hub = get_load_name(self._scenario), self._services.loads
                 size = await hub.fetch_history(
                     self._namespace, name, path, timeout_s=timeout_s, max_bytes=max_bytes
                 )
@@ -356,12 +358,12 @@ class KubernetesWorld:
         self._write_record(progress)
         log.info("history of %s collected: %d bytes", self._scenario.metadata.name, size)
         if self._scenario.spec.load is not None:
-            name = load_name(self._scenario)
+            name = get_load_name(self._scenario)
             with_log = self._scenario.spec.load.client is not None
-            await keep_locust_files(
+            await save_locust_files(
                 self._services.loads, self._namespace, name, run.directory, with_log=with_log
             )
-            if status is not None and status.fail and self._see_load().of_requests:
+            if status is not None and status.fail and self._observe_load().is_request_load:
                 await run.diagnostics.collect_responses()
 
     def _judge(self, progress: Progress) -> None:
@@ -369,10 +371,10 @@ class KubernetesWorld:
             return
         self._run.traffic.close()
         try:
-            self._run.recorder.place()
+            self._run.recorder.rewrite_in_time_order()
             self._write_record(progress)
         except OSError as error:
-            self._run.unjudged = str(
+            self._run.judge_error = str(
                 StorageError.from_os_error(error, "the run's record could not be written")
             )
             return

@@ -10,19 +10,19 @@ from typing import Final
 
 from faultlab.contract.load import LoadStatus
 from faultlab.history.operations import READS
-from faultlab_operator.judge.availability import MINIMUM_WRITES_PER_S
-from faultlab_operator.judge.load_calibration import LATE_MS, MET, TOO_LATE
+from faultlab_operator.judge.availability import MIN_WRITES_PER_S
+from faultlab_operator.judge.load_calibration import LATE_MS, MIN_RATE_SHARE, TOO_LATE_FACTOR
 from faultlab_operator.scenario.resource import ScenarioSpec
 
 MIN_MEASURED_S: Final = 2.0
 """How long the load must have been unchanged before it is judged. One bad second means nothing."""
-CATCHING_UP: Final = 1.03
+CATCHING_UP_FACTOR: Final = 1.03
 """Throughput above the offered rate means that a backlog is draining, as after a slow start."""
 HEADROOM: Final = 0.8
 """The share of its peak throughput that a machine is offered, leaving capacity for a fault."""
-LARGEST_STEP: Final = 0.5
+MIN_STEP_FACTOR: Final = 0.5
 """Limits each reduction, so that a brief stall is not mistaken for a very slow machine."""
-REACHED: Final = 0.95
+MIN_REACHED_SHARE: Final = 0.95
 """The offer is not lowered below the scenario's minimum while this share of the minimum completes."""
 ABOVE_MINIMUM: Final = 1.05
 """How much more than the scenario's minimum is offered, so that what completes is not below it."""
@@ -67,7 +67,7 @@ def lacks_baseline(status: LoadStatus, late_ms: float) -> bool:
     return max(pace.p50_ms or 0.0, status.window.p50_ms or 0.0) > late_ms
 
 
-def reduced_rate(spec: ScenarioSpec, status: LoadStatus, late_ms: float = LATE_MS) -> float | None:
+def choose_reduced_rate(spec: ScenarioSpec, status: LoadStatus, late_ms: float = LATE_MS) -> float | None:
     """Returns a lower rate that the machine should sustain. None if it keeps up, or that is not yet known."""
     offered, pace = status.offered_per_second, status.pace
     if offered is None or pace is None or pace.seconds < MIN_MEASURED_S or not pace.operations_per_second:
@@ -75,7 +75,7 @@ def reduced_rate(spec: ScenarioSpec, status: LoadStatus, late_ms: float = LATE_M
     completed = pace.operations_per_second
     if (
         not (_is_behind(offered, completed, pace.p50_ms, status, late_ms) and seems_behind(status, late_ms))
-        or completed > CATCHING_UP * offered
+        or completed > CATCHING_UP_FACTOR * offered
     ):
         return None
     # Two floors are tried before any lower rate. Below the scenario's minimum the run does not count. Below
@@ -83,22 +83,26 @@ def reduced_rate(spec: ScenarioSpec, status: LoadStatus, late_ms: float = LATE_M
     minimum, dense = spec.warm_up.minimum_operations_per_second, ceil(_rate_with_enough_writes(spec))
     floors = (
         # A load that is offered exactly its minimum falls short of it every other time.
-        (min(round(ABOVE_MINIMUM * minimum), offered), completed >= REACHED * minimum),
-        (dense, completed >= dense and (pace.p50_ms or 0.0) < TOO_LATE * late_ms),
+        (min(round(ABOVE_MINIMUM * minimum), offered), completed >= MIN_REACHED_SHARE * minimum),
+        (dense, completed >= dense and (pace.p50_ms or 0.0) < TOO_LATE_FACTOR * late_ms),
     )
     floor = max(
         (rate for rate, is_reached in floors if rate < offered or (rate == offered and is_reached)), default=0
     )
-    rate = round(max(HEADROOM * completed, LARGEST_STEP * offered, floor, 1.0))
+    rate = round(max(HEADROOM * completed, MIN_STEP_FACTOR * offered, floor, 1.0))
     return float(rate) if rate < offered else None
 
 
-def _is_behind(offered: float, done: float, p50_ms: float | None, status: LoadStatus, late_ms: float) -> bool:
+def _is_behind(
+    offered: float, completed: float, p50_ms: float | None, status: LoadStatus, late_ms: float
+) -> bool:
     """Returns whether the machine completes too little of the offered rate, or responds too late.
 
     Late responses do not count if the system refuses requests for overload: that is not the machine's fault.
     """
-    return done < MET * offered or (p50_ms is not None and p50_ms > late_ms and not status.busy)
+    return completed < MIN_RATE_SHARE * offered or (
+        p50_ms is not None and p50_ms > late_ms and not status.busy
+    )
 
 
 def _rate_with_enough_writes(spec: ScenarioSpec) -> float:
@@ -107,6 +111,4 @@ def _rate_with_enough_writes(spec: ScenarioSpec) -> float:
         return 0.0
     weights = spec.load.weights
     writes = sum(weight for f, weight in weights.items() if f not in READS)
-    return (
-        round(ROOM_FOR_CHANCE * MINIMUM_WRITES_PER_S * sum(weights.values()) / writes, 3) if writes else 0.0
-    )
+    return round(ROOM_FOR_CHANCE * MIN_WRITES_PER_S * sum(weights.values()) / writes, 3) if writes else 0.0

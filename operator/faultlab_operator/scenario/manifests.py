@@ -19,63 +19,66 @@ from faultlab_operator.loads.locustfile import MAX_VALUE_LENGTH, MAX_VARIABLES
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.base import API_VERSION, Model, Resource
 from faultlab_operator.runs.record import sends_requests
-from faultlab_operator.scenario.nemesis.plan import Drawn, planned_faults
-from faultlab_operator.scenario.nemesis.spec import catalog
-from faultlab_operator.scenario.nemesis.targets import drawn_spec
-from faultlab_operator.scenario.raw.manifests import is_plain, plain_spec
+from faultlab_operator.scenario.nemesis.plan import DrawnFault, plan_faults
+from faultlab_operator.scenario.nemesis.spec import list_nemesis_faults
+from faultlab_operator.scenario.nemesis.targets import draw_spec
+from faultlab_operator.scenario.raw.manifests import build_plain_spec, is_plain
 from faultlab_operator.scenario.resource import Scenario, SystemManifest
 from faultlab_operator.scenario.steady.guards import SILENT_START_S
-from faultlab_operator.scenario.steady.timeouts import timeouts_of
+from faultlab_operator.scenario.steady.timeouts import get_timeouts
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.reference import SystemReference
 
-MOST_SYSTEM_SECRETS: Final = 256
+MAX_SYSTEM_SECRETS: Final = 256
 
 
-def own_systems(scenario: Scenario) -> dict[Key, SystemManifest]:
+def get_own_systems(scenario: Scenario) -> dict[Key, SystemManifest]:
     """Returns the systems that the scenario creates before its load."""
     namespace = scenario.metadata.namespace
     return {Key(system.kind, namespace, system.metadata.name): system for system in scenario.spec.systems}
 
 
-def external_systems(scenario: Scenario) -> tuple[Key, ...]:
+def get_external_systems(scenario: Scenario) -> tuple[Key, ...]:
     """Returns the systems that the load and faults name, but that the scenario does not create."""
     named = [] if scenario.spec.load is None else [scenario.spec.load.system]
     for entry in scenario.spec.timeline:
         selector = entry.fault.spec.selector
         if selector is not None and selector.system is not None:
             named.append(selector.system)
-    own = own_systems(scenario)
+    own = get_own_systems(scenario)
     return tuple(dict.fromkeys(key for reference in named if (key := _key(scenario, reference)) not in own))
 
 
-def systems_of(scenario: Scenario) -> tuple[Key, ...]:
+def get_all_systems(scenario: Scenario) -> tuple[Key, ...]:
     """Returns every system of the run, its own first. Plain Kubernetes objects are not systems."""
-    return (*(key for key in own_systems(scenario) if not is_plain(key.kind)), *external_systems(scenario))
+    return (
+        *(key for key in get_own_systems(scenario) if not is_plain(key.kind)),
+        *get_external_systems(scenario),
+    )
 
 
-def loaded_system(scenario: Scenario) -> Key | None:
+def get_loaded_system(scenario: Scenario) -> Key | None:
     """Returns the system that the load is sent to, or None without a load."""
     return None if scenario.spec.load is None else _key(scenario, scenario.spec.load.system)
 
 
 def loads_a_service(scenario: Scenario, cache: Cache | None) -> bool:
     """Returns whether the load sends requests to a service. `cache` has the external systems."""
-    load, key = scenario.spec.load, loaded_system(scenario)
+    load, key = scenario.spec.load, get_loaded_system(scenario)
     if load is None or key is None:
         return False
-    if (own := own_systems(scenario).get(key)) is not None:
+    if (own := get_own_systems(scenario).get(key)) is not None:
         return sends_requests(load.wire(), own.spec.wire())
     system = None if cache is None else cache.get(*key)
     return sends_requests(load.wire(), (system or {}).get("spec") or {})
 
 
-def writers(scenario: Scenario, cache: Cache) -> tuple[str, ...]:
+def list_history_writers(scenario: Scenario, cache: Cache) -> tuple[str, ...]:
     """Returns the pods that write their own histories. Empty if the scenario has a load."""
     if scenario.spec.load is not None:
         return ()
     pods: list[str] = []
-    for key in systems_of(scenario):
+    for key in get_all_systems(scenario):
         obj, histories = cache.get(*key), SYSTEMS[key.kind].clients.histories
         if obj is not None and histories is not None:
             pods += histories(obj)
@@ -86,11 +89,11 @@ def _key(scenario: Scenario, system: SystemReference) -> Key:
     return Key(system.kind, scenario.metadata.namespace, system.name)
 
 
-def system_manifest(scenario: Scenario, system: SystemManifest) -> dict[str, Any]:
+def build_system_manifest(scenario: Scenario, system: SystemManifest) -> dict[str, Any]:
     """Returns the system's full manifest, in the scenario's namespace and owned by the scenario."""
     metadata = system.metadata
-    spec = plain_spec(scenario, system) if is_plain(system.kind) else system.spec.wire()
-    manifest = _owned(
+    spec = build_plain_spec(scenario, system) if is_plain(system.kind) else system.spec.wire()
+    manifest = _build_owned_manifest(
         scenario,
         system.kind,
         metadata.name,
@@ -104,7 +107,7 @@ def system_manifest(scenario: Scenario, system: SystemManifest) -> dict[str, Any
     return manifest if system.data is None else {**manifest, "data": system.data}
 
 
-def load_name(scenario: Scenario) -> str:
+def get_load_name(scenario: Scenario) -> str:
     """Returns the name of the scenario's LoadTest, or an empty string without a load.
 
     The LoadTest is named after the system under load, so that its page and pod are found without a lookup.
@@ -112,7 +115,7 @@ def load_name(scenario: Scenario) -> str:
     return "" if scenario.spec.load is None else scenario.spec.load.system.name
 
 
-def load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
+def build_load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
     """Returns the manifest of the scenario's LoadTest. It gets the run's seed unless it has its own."""
     load = scenario.spec.load
     assert load is not None, "a scenario without a load creates none"
@@ -132,19 +135,21 @@ def load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
         _add_endpoints(spec["locustfile"], scenario)
     if load.client is not None:
         _add_system_secrets(spec["client"], scenario)
-    timeouts = timeouts_of(scenario.spec)
+    timeouts = get_timeouts(scenario.spec)
     annotations = {} if scenario.spec.keeps_response_bodies else {NO_RESPONSE_BODIES: "true"}
     # A shorter `requestTimeout` changes nothing in the load.
     if timeouts.endpoints_ms or timeouts.request_ms > SILENT_START_S * 1000:
         annotations[TIMEOUTS] = msgspec.json.encode(timeouts).decode()
-    return _owned(scenario, "LoadTest", load.system.name, spec, annotations=annotations or None)
+    return _build_owned_manifest(
+        scenario, "LoadTest", load.system.name, spec, annotations=annotations or None
+    )
 
 
 def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:
     """Lets the load mask the secrets of the scenario's systems, as many as fit into one variable."""
     systems = [system.wire() for system in scenario.spec.systems]
     secrets, fitting = ManifestSecrets(systems), list[str]()
-    for value in secrets.values[:MOST_SYSTEM_SECRETS]:
+    for value in secrets.values[:MAX_SYSTEM_SECRETS]:
         if secrets.masker.mask(value) != value and len(json.dumps([*fitting, value])) <= MAX_VALUE_LENGTH:
             fitting.append(value)
     variables = locustfile.get("env") or {}
@@ -164,27 +169,27 @@ def _add_endpoints(locustfile: dict[str, Any], scenario: Scenario) -> None:
         locustfile["env"] = variables | {ENDPOINTS: json.dumps(endpoints)}
 
 
-def fault_name(scenario: str, index: int) -> str:
+def format_fault_name(scenario: str, index: int) -> str:
     """Returns the name of the resource for planned fault number `index`."""
     return f"{scenario}-fault-{index + 1}"
 
 
-def fault_keys(scenario: Scenario) -> list[Key]:
+def list_fault_keys(scenario: Scenario) -> list[Key]:
     """Returns the keys that the run's faults may have, whether or not they exist yet.
 
     A drawn fault may be of any of the nemesis's kinds, since those that a node cannot do are replaced.
     """
-    metadata, planned = scenario.metadata, planned_faults(scenario.spec, scenario.status.seed or 0)
-    drawable, nemesis = catalog(), scenario.spec.nemesis
+    metadata, planned = scenario.metadata, plan_faults(scenario.spec, scenario.status.seed or 0)
+    drawable, nemesis = list_nemesis_faults(), scenario.spec.nemesis
     drawn_kinds = sorted({drawable[name][0] for name in nemesis.faults}) if nemesis else []
     keys: list[Key] = []
     for index, fault in enumerate(planned):
-        kinds = drawn_kinds if isinstance(fault, Drawn) else [fault.kind]
-        keys += [Key(kind, metadata.namespace, fault_name(metadata.name, index)) for kind in kinds]
+        kinds = drawn_kinds if isinstance(fault, DrawnFault) else [fault.kind]
+        keys += [Key(kind, metadata.namespace, format_fault_name(metadata.name, index)) for kind in kinds]
     return keys
 
 
-def fault_manifest(
+def build_fault_manifest(
     scenario: Scenario,
     index: int,
     name: str,
@@ -198,35 +203,35 @@ def fault_manifest(
     several systems and no load it stays without one, and is refused. A drawn fault needs `system`, the system
     under load, and avoids the nemesis faults in `left_out`.
     """
-    fault = planned_faults(scenario.spec, seed, left_out)[index]
-    if isinstance(fault, Drawn):
+    fault = plan_faults(scenario.spec, seed, left_out)[index]
+    if isinstance(fault, DrawnFault):
         assert system is not None, "the nemesis draws from the members of the system under load"
-        spec = drawn_spec(fault, system)
+        spec = draw_spec(fault, system)
     else:
         spec = fault.entry.fault.spec.wire()
         spec.pop("repeat", None)  # Each round is a resource of its own.
         if fault.after is not None and "seed" in spec:
             spec["seed"] = (spec["seed"] + index) % 2**53
-    loaded, all_systems = loaded_system(scenario), systems_of(scenario)
+    loaded, all_systems = get_loaded_system(scenario), get_all_systems(scenario)
     target = all_systems[0] if loaded is None and len(all_systems) == 1 else loaded
     if target is not None:
         spec.setdefault("selector", {"system": {"kind": target.kind, "name": target.name}})
     spec.setdefault("seed", seed + index)
-    return _owned(scenario, fault.kind, name, spec)
+    return _build_owned_manifest(scenario, fault.kind, name, spec)
 
 
-def everything(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
+def build_all_manifests(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
     """Returns the manifests of the scenario's systems, its load and the faults of its timeline."""
     faults = [
-        fault_manifest(scenario, index, fault_name(scenario.metadata.name, index), seed)
+        build_fault_manifest(scenario, index, format_fault_name(scenario.metadata.name, index), seed)
         for index in range(len(scenario.spec.timeline))
     ]
-    systems = [system_manifest(scenario, system) for system in scenario.spec.systems]
-    loads = [] if scenario.spec.load is None else [load_manifest(scenario, seed)]
+    systems = [build_system_manifest(scenario, system) for system in scenario.spec.systems]
+    loads = [] if scenario.spec.load is None else [build_load_manifest(scenario, seed)]
     return [*systems, *loads, *faults]
 
 
-def with_defaults(kind: str, spec: Mapping[str, Any]) -> dict[str, Any]:
+def fill_defaults(kind: str, spec: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the spec of one of the lab's resources with its defaults, as an API server stores it.
 
     Raises pydantic.ValidationError if the spec is invalid.
@@ -243,7 +248,7 @@ def with_defaults(kind: str, spec: Mapping[str, Any]) -> dict[str, Any]:
     return model.model_validate(spec).wire()
 
 
-def _owned(
+def _build_owned_manifest(
     scenario: Scenario,
     kind: str,
     name: str,

@@ -11,18 +11,18 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.state import is_finished, parse_fault
 from faultlab_operator.scenario.manifests import (
-    external_systems,
-    fault_keys,
-    load_name,
-    loaded_system,
+    get_external_systems,
+    get_load_name,
+    get_loaded_system,
+    get_own_systems,
+    list_fault_keys,
     loads_a_service,
-    own_systems,
 )
-from faultlab_operator.scenario.ownership import foreign_message, is_busy, whose
-from faultlab_operator.scenario.raw.manifests import not_rolled_out
+from faultlab_operator.scenario.ownership import classify_ownership, describe_name_conflict, is_busy
+from faultlab_operator.scenario.raw.manifests import describe_pending_rollout
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.spec_patches import given_to
-from faultlab_operator.scenario.world import FaultSeen, LoadSeen, SystemSeen
+from faultlab_operator.scenario.spec_patches import count_applied_changes
+from faultlab_operator.scenario.world import ObservedFault, ObservedLoad, ObservedSystem
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile
 
@@ -30,7 +30,7 @@ CANNOT_START: Final = ("ChildRefused", "PodCannotStart")
 """The reasons of a LoadTest that waits for more than a normal start."""
 
 
-class Plain(NamedTuple):
+class PlainObject(NamedTuple):
     """An object of one of Kubernetes' own kinds."""
 
     obj: Mapping[str, Any] | None
@@ -39,32 +39,34 @@ class Plain(NamedTuple):
     """The pods of the scenario's own StatefulSets and Deployments that may explain a delay."""
 
 
-def see_systems(scenario: Scenario, cache: Cache, plain: Mapping[Key, Plain]) -> dict[Key, SystemSeen]:
+def observe_systems(
+    scenario: Scenario, cache: Cache, plain: Mapping[Key, PlainObject]
+) -> dict[Key, ObservedSystem]:
     """Returns the state of the scenario's own and external systems.
 
     `plain` has its objects of Kubernetes' own kinds.
     """
-    systems: dict[Key, SystemSeen] = {}
-    for key in own_systems(scenario):
+    systems: dict[Key, ObservedSystem] = {}
+    for key in get_own_systems(scenario):
         if key in plain:
-            systems[key] = _plain(scenario, plain[key], cache)
+            systems[key] = _observe_plain(scenario, plain[key], cache)
         else:
-            systems[key] = _system(scenario, cache.get(*key), cache)
-    for key in external_systems(scenario):
-        systems[key] = _external_system(scenario, key, cache)
+            systems[key] = _observe_own_system(scenario, cache.get(*key), cache)
+    for key in get_external_systems(scenario):
+        systems[key] = _observe_external_system(scenario, key, cache)
     return systems
 
 
-def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> LoadSeen:
+def observe_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> ObservedLoad:
     """Returns the state of the scenario's load. `status` is what the load's pod last reported."""
-    obj = cache.get("LoadTest", scenario.metadata.namespace, load_name(scenario))
+    obj = cache.get("LoadTest", scenario.metadata.namespace, get_load_name(scenario))
     if obj is None:
-        return LoadSeen()
-    owner = whose(obj, scenario, cache)
+        return ObservedLoad()
+    owner = classify_ownership(obj, scenario, cache)
     if owner == "foreign":
-        return LoadSeen(foreign=foreign_message(obj, scenario, cache))
+        return ObservedLoad(foreign=describe_name_conflict(obj, scenario, cache))
     if owner == "leftover":
-        return LoadSeen()
+        return ObservedLoad()
     resource = obj.get("status") or {}
     failed, ready = "", _get_condition(obj, "Ready")
     if resource.get("phase") == "Failed":
@@ -75,7 +77,7 @@ def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> Loa
     # itself has started.
     trusted_status = status if resource.get("phase") not in (None, "Waiting", "Starting") else None
     profile = _load_profile(scenario, cache)
-    return LoadSeen(
+    return ObservedLoad(
         exists=True,
         status=trusted_status,
         failed=failed,
@@ -83,32 +85,38 @@ def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> Loa
         late_ms=profile.late_ms,
         min_operations_per_fault=profile.min_operations_per_fault,
         defers_writes=profile.defers_writes,
-        of_requests=loads_a_service(scenario, cache),
+        is_request_load=loads_a_service(scenario, cache),
     )
 
 
 def _load_profile(scenario: Scenario, cache: Cache) -> LoadProfile:
-    key = loaded_system(scenario)
+    key = get_loaded_system(scenario)
     if key is None or (system := cache.get(*key)) is None:
         return DEFAULT_PROFILE
     return SYSTEMS[key.kind].clients.load_profile(system.get("spec") or {})
 
 
-def see_faults(scenario: Scenario, cache: Cache) -> dict[str, FaultSeen]:
+def observe_faults(scenario: Scenario, cache: Cache) -> dict[str, ObservedFault]:
     """Returns the state of each of the run's faults that exists, by name."""
-    faults: dict[str, FaultSeen] = {}
-    for key in fault_keys(scenario):
+    faults: dict[str, ObservedFault] = {}
+    for key in list_fault_keys(scenario):
         obj = cache.get(*key)
-        if obj is not None and whose(obj, scenario, cache) == "ours" and (fault := parse_fault(obj)):
-            faults[key.name] = see_fault(fault)
+        if (
+            obj is not None
+            and classify_ownership(obj, scenario, cache) == "ours"
+            and (fault := parse_fault(obj))
+        ):
+            faults[key.name] = observe_fault(fault)
     return faults
 
 
-def deleted_faults(scenario: Scenario, seen: Mapping[str, FaultSeen]) -> dict[str, FaultSeen]:
+def observe_deleted_faults(
+    scenario: Scenario, existing: Mapping[str, ObservedFault]
+) -> dict[str, ObservedFault]:
     """Returns the faults of this run that somebody deleted. They count as over, and are not recreated."""
-    deleted: dict[str, FaultSeen] = {}
+    deleted: dict[str, ObservedFault] = {}
     for recorded in scenario.status.faults:
-        if recorded.name in seen:
+        if recorded.name in existing:
             continue
         record = FaultRecord(
             name=recorded.name,
@@ -123,26 +131,26 @@ def deleted_faults(scenario: Scenario, seen: Mapping[str, FaultSeen]) -> dict[st
         reason = (
             "" if recorded.heal_verified_at else f"{recorded.name} was deleted before its heal was proven"
         )
-        deleted[recorded.name] = FaultSeen(record, over=True, closed=True, interrupted=reason)
+        deleted[recorded.name] = ObservedFault(record, over=True, closed=True, interrupted=reason)
     return deleted
 
 
-def see_fault(fault: FaultResource) -> FaultSeen:
+def observe_fault(fault: FaultResource) -> ObservedFault:
     status = fault.status
     failed = [status.condition(name) for name in ("Selected", "Injected") if status.is_false(name)]
     over = is_finished(fault)
-    return FaultSeen(
-        record=_record(fault),
+    return ObservedFault(
+        record=_build_record(fault),
         selected_at=status.condition("Selected").last_transition_time if status.is_true("Selected") else None,
         over=over,
         closed=over and bool(failed or status.heal_verified_at or status.is_false("HealVerified")),
         refused=failed[0].message if failed else "",
-        interrupted=_interruption(fault),
+        interrupted=_describe_interruption(fault),
         kills=FAULTS[fault.kind_name].kills(fault),
     )
 
 
-def _interruption(fault: FaultResource) -> str:
+def _describe_interruption(fault: FaultResource) -> str:
     """Returns why the fault was not in effect for all of its time, or an empty string."""
     name, status = fault.metadata.name, fault.status
     if status.is_true("Interrupted"):
@@ -153,7 +161,7 @@ def _interruption(fault: FaultResource) -> str:
     return ""
 
 
-def _record(fault: FaultResource) -> FaultRecord:
+def _build_record(fault: FaultResource) -> FaultRecord:
     status, action = fault.status, getattr(fault.spec, "action", None)
     return FaultRecord(
         name=fault.metadata.name,
@@ -191,43 +199,45 @@ def _record(fault: FaultResource) -> FaultRecord:
     )
 
 
-def _plain(scenario: Scenario, found: Plain, cache: Cache) -> SystemSeen:
-    state = _system(scenario, found.obj, cache)
-    if found.obj is None or not state.exists:
+def _observe_plain(scenario: Scenario, plain: PlainObject, cache: Cache) -> ObservedSystem:
+    state = _observe_own_system(scenario, plain.obj, cache)
+    if plain.obj is None or not state.exists:
         return state
-    missing = not_rolled_out(found.obj)
+    missing = describe_pending_rollout(plain.obj)
     return replace(state, ready=not missing, message=missing)
 
 
-def _system(scenario: Scenario, obj: Mapping[str, Any] | None, cache: Cache) -> SystemSeen:
+def _observe_own_system(scenario: Scenario, obj: Mapping[str, Any] | None, cache: Cache) -> ObservedSystem:
     if obj is None:
-        return SystemSeen()
-    owner = whose(obj, scenario, cache)
+        return ObservedSystem()
+    owner = classify_ownership(obj, scenario, cache)
     if owner == "foreign":
-        return SystemSeen(foreign=foreign_message(obj, scenario, cache))
+        return ObservedSystem(foreign=describe_name_conflict(obj, scenario, cache))
     if owner == "leftover":
-        return SystemSeen(message="waits for that of an earlier run to go")
-    return replace(_standing(obj), changed=given_to(obj))
+        return ObservedSystem(message="waits for that of an earlier run to go")
+    return replace(_observe_readiness(obj), applied_changes=count_applied_changes(obj))
 
 
-def _external_system(scenario: Scenario, key: Key, cache: Cache) -> SystemSeen:
+def _observe_external_system(scenario: Scenario, key: Key, cache: Cache) -> ObservedSystem:
     """Returns the state of an external system. It is `foreign` while another run is using it."""
     obj = cache.get(*key)
-    if obj is None or whose(obj, scenario, cache) == "leftover":
-        return SystemSeen(external=True, message=f"there is no {key.kind} of this name any more")
+    if obj is None or classify_ownership(obj, scenario, cache) == "leftover":
+        return ObservedSystem(external=True, message=f"there is no {key.kind} of this name any more")
     busy = is_busy(obj, scenario, cache)
     return replace(
-        _standing(obj), external=True, foreign=foreign_message(obj, scenario, cache) if busy else ""
+        _observe_readiness(obj),
+        external=True,
+        foreign=describe_name_conflict(obj, scenario, cache) if busy else "",
     )
 
 
-def _standing(obj: Mapping[str, Any]) -> SystemSeen:
+def _observe_readiness(obj: Mapping[str, Any]) -> ObservedSystem:
     ready = _get_condition(obj, "Ready")
     is_ready = ready.get("status") == "True"
     generation = obj["metadata"].get("generation")
     if is_ready and generation is not None and (ready.get("observedGeneration") or generation) < generation:
-        return SystemSeen(exists=True, message="its latest change has not been reconciled yet")
-    return SystemSeen(exists=True, ready=is_ready, message=ready.get("message") or "")
+        return ObservedSystem(exists=True, message="its latest change has not been reconciled yet")
+    return ObservedSystem(exists=True, ready=is_ready, message=ready.get("message") or "")
 
 
 def _get_condition(obj: Mapping[str, Any], kind: str) -> Mapping[str, Any]:

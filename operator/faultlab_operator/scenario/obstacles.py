@@ -11,21 +11,21 @@ from faultlab_operator.common.controllers import Pod
 from faultlab_operator.common.pod_problems import find_first_problem, find_permanent_problems
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Cache, Key
-from faultlab_operator.scenario.observation import Plain
-from faultlab_operator.scenario.world import SystemSeen
+from faultlab_operator.scenario.observation import PlainObject
+from faultlab_operator.scenario.world import ObservedSystem
 from faultlab_operator.systems import SYSTEMS
 
-LEAST_WAIT: Final = timedelta(seconds=3)
+MIN_WAIT: Final = timedelta(seconds=3)
 """A repair that was applied just before the run needs a moment to show."""
 
 
-def with_obstacles(
-    systems: Mapping[Key, SystemSeen],
+def add_obstacles(
+    systems: Mapping[Key, ObservedSystem],
     cache: Cache,
-    plain: Mapping[Key, Plain],
+    plain: Mapping[Key, PlainObject],
     waiting_since: datetime,
     now: datetime,
-) -> dict[Key, SystemSeen]:
+) -> dict[Key, ObservedSystem]:
     """Returns the systems with a complaint for each that is held up by more than a normal start."""
     pods = {key: _list_pods(key, cache, plain) for key, state in systems.items() if state.exists}
     by_name = {pod["metadata"]["name"]: pod for pod in chain.from_iterable(pods.values())}
@@ -33,7 +33,7 @@ def with_obstacles(
         problem.pod: problem
         for problem in find_permanent_problems(list(by_name.values()), waiting_since, now)
     }
-    may_give_up = now - waiting_since >= LEAST_WAIT
+    may_give_up = now - waiting_since >= MIN_WAIT
     # Until the scenario's own workloads are up, a system may only be missing their pods.
     deployed = all(systems[key].ready for key in plain)
     result = dict(systems)
@@ -54,7 +54,7 @@ def with_obstacles(
                 hopeless=may_give_up and problem.pod in lost,
             )
         elif deployed and key not in plain:
-            refused = _with_refusal(key, state, cache, now)
+            refused = _add_refusal(key, state, cache, now)
             result[key] = replace(refused, hopeless=may_give_up and refused.hopeless)
         if problem is None:
             result[key] = replace(result[key], failing_probe=_describe_failing_probe(pods[key]))
@@ -76,7 +76,7 @@ def _describe_failing_probe(pods: list[Pod]) -> str:
     return ""
 
 
-def _list_pods(key: Key, cache: Cache, plain: Mapping[Key, Plain]) -> list[Pod]:
+def _list_pods(key: Key, cache: Cache, plain: Mapping[Key, PlainObject]) -> list[Pod]:
     if key in plain:
         return [pod for pod in plain[key].pods if pod["metadata"]["name"].startswith(f"{key.name}-")]
     names: tuple[str, ...] = ()
@@ -85,7 +85,7 @@ def _list_pods(key: Key, cache: Cache, plain: Mapping[Key, Plain]) -> list[Pod]:
     return [pod for name in names if (pod := cache.get("Pod", key.namespace, name))]
 
 
-def _with_refusal(key: Key, seen: SystemSeen, cache: Cache, now: datetime) -> SystemSeen:
+def _add_refusal(key: Key, state: ObservedSystem, cache: Cache, now: datetime) -> ObservedSystem:
     """Returns the state with a complaint if the system's own reconciler has not accepted it."""
     conditions = ((cache.get(*key) or {}).get("status") or {}).get("conditions") or ()
     patience_s = SYSTEMS[key.kind].topology.patience_s
@@ -94,9 +94,9 @@ def _with_refusal(key: Key, seen: SystemSeen, cache: Cache, now: datetime) -> Sy
         if is_refused and condition["reason"] in patience_s:
             lasted_s = (now - parse_time(condition["lastTransitionTime"])).total_seconds()
             return replace(
-                seen,
+                state,
                 complaint=f"{key.name}: {condition['message']}",
                 cause=f"{key}, {condition['reason']}",
                 hopeless=lasted_s >= patience_s[condition["reason"]],
             )
-    return seen
+    return state

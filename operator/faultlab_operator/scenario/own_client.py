@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from faultlab.contract.own_client import SPEAKS
-from faultlab_operator.judge.checks.contents import misfit
+from faultlab_operator.judge.checks.contents import explain_workload_mismatch
 from faultlab_operator.judge.declared import ANOMALIES
 from faultlab_operator.loads.own_code import describe_protocol_mismatch
 from faultlab_operator.scenario.resource import ScenarioSpec
@@ -14,7 +14,7 @@ def has_client(spec: ScenarioSpec) -> bool:
     return spec.load is not None and spec.load.client is not None
 
 
-def repeated_reads_s(spec: ScenarioSpec) -> float:
+def get_extra_final_read_s(spec: ScenarioSpec) -> float:
     """Returns how much longer the final reads of the user's own client may take than those of other loads.
 
     That covers their timeout, a last read that hangs, and ending the client's calls before and after them.
@@ -24,7 +24,7 @@ def repeated_reads_s(spec: ScenarioSpec) -> float:
     return 10 + 1.5 * spec.load.client.final_read_timeout.seconds + 3 * spec.load.operation_timeout.seconds
 
 
-def client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> Iterator[str]:
+def find_client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> Iterator[str]:
     """Yields a message for each mismatch between the client, the system and the expectations.
 
     `system` is the spec of the system under load, if that is known.
@@ -37,5 +37,7 @@ def client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> Itera
         yield problem
         return
     for index, entry in enumerate(spec.expect or ()):
-        if problem := misfit(ANOMALIES.get(str(entry.anomaly)) or str(entry.check), spec.load.workload):
+        if problem := explain_workload_mismatch(
+            ANOMALIES.get(str(entry.anomaly)) or str(entry.check), spec.load.workload
+        ):
             yield f"expect[{index}]: {problem}"

@@ -11,14 +11,14 @@ RUN_AGAIN: Final = "then run this one again: `faultlab run FILE`, or `kubectl re
 
 KIND: Final = "Scenario"
 
-Whose = Literal["ours", "leftover", "foreign"]
+Ownership = Literal["ours", "leftover", "foreign"]
 
 
 def _list_scenario_owners(obj: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     return [owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("kind") == KIND]
 
 
-def whose(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> Whose:
+def classify_ownership(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> Ownership:
     """Returns whether the object is this scenario's, a leftover, or somebody else's.
 
     A leftover is being deleted, or belongs to a scenario that no longer exists.
@@ -37,7 +37,7 @@ def whose(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> Whose:
 
 def is_busy(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> bool:
     """Returns whether the object belongs to another scenario that is still running."""
-    if whose(obj, scenario, cache) != "foreign":
+    if classify_ownership(obj, scenario, cache) != "foreign":
         return False
     for owner in _list_scenario_owners(obj):
         other = cache.get(KIND, scenario.metadata.namespace, owner["name"]) or {}
@@ -46,7 +46,7 @@ def is_busy(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> bool:
     return False
 
 
-def foreign_message(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> str:
+def describe_name_conflict(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> str:
     """Says why the scenario cannot use this object's name, and what to do about it."""
     kind, name = obj["kind"], obj["metadata"]["name"]
     owner = next(iter(_list_scenario_owners(obj)), None)

@@ -22,30 +22,34 @@ from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, Phase, Verdict
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.runs.record import describe_refused_fault
-from faultlab_operator.scenario.fault_length import extended_duration, extension_s, extensions_s
+from faultlab_operator.scenario.fault_length import (
+    choose_extended_duration,
+    collect_extensions_s,
+    get_extension_s,
+)
 from faultlab_operator.scenario.load_calibration import (
+    choose_reduced_rate,
     is_below_minimum,
     lacks_baseline,
-    reduced_rate,
     seems_behind,
 )
-from faultlab_operator.scenario.manifests import fault_name
-from faultlab_operator.scenario.nemesis.plan import Drawn, Scripted, planned_faults, scripted_ms
-from faultlab_operator.scenario.own_client import has_client, repeated_reads_s
+from faultlab_operator.scenario.manifests import format_fault_name
+from faultlab_operator.scenario.nemesis.plan import DrawnFault, ScriptedFault, get_scripted_ms, plan_faults
+from faultlab_operator.scenario.own_client import get_extra_final_read_s, has_client
 from faultlab_operator.scenario.resource import ScenarioSpec
-from faultlab_operator.scenario.spec_patches import Changed, changes_of
-from faultlab_operator.scenario.steady.audits import audits_limit_s, awaits_recovery
+from faultlab_operator.scenario.spec_patches import ChangeTarget, group_changes
+from faultlab_operator.scenario.steady.audits import awaits_recovery, get_audits_limit_s
 from faultlab_operator.scenario.steady.guards import (
-    abort_reason,
     awaits_readiness,
-    dead_start,
+    describe_dead_start,
+    find_abort_reason,
+    get_settle_s,
     lacks_requests,
-    settle_s,
 )
 from faultlab_operator.scenario.steady.last_periods import lacks_last_requests
 from faultlab_operator.scenario.steady.starved_start import awaits_starved_start
-from faultlab_operator.scenario.steady.timeouts import awaits_first_answers, awaits_last_answers
-from faultlab_operator.scenario.wait_reasons import hopeless_reason, timeout_reason
+from faultlab_operator.scenario.steady.timeouts import awaits_first_responses, awaits_last_responses
+from faultlab_operator.scenario.wait_reasons import explain_hopeless, explain_timeout
 from faultlab_operator.scenario.world import (
     MAX_REASONS,
     Action,
@@ -58,11 +62,11 @@ from faultlab_operator.scenario.world import (
     CollectHistory,
     CreateFault,
     DryRun,
-    FaultSeen,
     FinishLoad,
     HealFault,
     Judge,
     Observation,
+    ObservedFault,
     OfferAtMost,
     Progress,
 )
@@ -71,7 +75,7 @@ WARM_UP_TIMEOUT_S = 15.0
 """How much longer a warm-up may last until the load reaches its minimum."""
 FAULT_SLACK_S = 15.0
 """Extra time after the last fault's end, for injecting and healing it."""
-APART_S = 0.5
+GAP_TOLERANCE_S = 0.5
 """The gap between faults may be this much shorter than planned: the time to inject and verify one."""
 HEAL_TIMEOUT_S = 20.0
 RECOVERY_TIMEOUT_S = 360.0
@@ -84,7 +88,7 @@ SCANNED_PER_S = 50_000
 LAST_COLLECT_S = 5.0
 """How long the history of a load that failed or does not end is requested. Its pod may be gone."""
 CHECK_SLACK_S = 30.0
-AT_ONCE_S = 0.05
+IMMEDIATE_REQUEUE_S = 0.05
 """The requeue delay after an immediate action; not zero, to avoid a busy loop."""
 POLL_INTERVAL_S = 0.25
 """The poll interval while nothing is due."""
@@ -105,26 +109,26 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, observed: Observatio
     if progress.phase == "Done":
         return Step(progress, requeue_after_s=None)
     for fault in observed.faults.values():
-        progress = progress.because(fault.interrupted)
-    progress = progress.because(observed.lost)
+        progress = progress.add_reason(fault.interrupted)
+    progress = progress.add_reason(observed.lost)
     for change in observed.load.status.changes if observed.load.status is not None else ():
-        progress = progress.because(change.message if change.from_outside else "")
+        progress = progress.add_reason(change.message if change.from_outside else "")
     context = _Context(name, spec, progress, observed, now)
     if progress.phase in _BEFORE_HEAL:
-        ended = _must_break_off(context)
+        ended = _find_break_off_reason(context)
         if ended:
             return Step(progress.break_off(ended, now), requeue_after_s=0.0)
     return _PHASES[progress.phase](context)
 
 
-def expected_ms(spec: ScenarioSpec) -> int:
+def estimate_duration_ms(spec: ScenarioSpec) -> int:
     """Returns roughly how long the run takes if nothing goes wrong."""
-    return int(12_000 + spec.warm_up.duration.ms + timeline_ms(spec) + 1000 * settle_s(spec) + 8_000)
+    return int(12_000 + spec.warm_up.duration.ms + get_timeline_ms(spec) + 1000 * get_settle_s(spec) + 8_000)
 
 
-def timeline_ms(spec: ScenarioSpec) -> float:
+def get_timeline_ms(spec: ScenarioSpec) -> float:
     """Returns the time from the start of the Fault phase to the last change or planned end of a fault."""
-    return scripted_ms(spec) + (0.0 if spec.nemesis is None else spec.nemesis.duration.ms)
+    return get_scripted_ms(spec) + (0.0 if spec.nemesis is None else spec.nemesis.duration.ms)
 
 
 @dataclass(frozen=True)
@@ -135,7 +139,7 @@ class _Context:
     observed: Observation
     now: datetime
 
-    def seconds_in(self, phase: Phase) -> float:
+    def seconds_since(self, phase: Phase) -> float:
         started = self.progress.started_at(phase)
         assert started is not None, f"phase {phase} was never entered"
         return (self.now - started).total_seconds()
@@ -143,17 +147,17 @@ class _Context:
     @property
     def extended_s(self) -> float:
         """The time that has been added to the run's faults."""
-        return sum(extensions_s(self.name, self.spec, self.observed).values())
+        return sum(collect_extensions_s(self.name, self.spec, self.observed).values())
 
-    def on_to(self, phase: Phase, *reasons: str) -> Step:
+    def advance_to(self, phase: Phase, *reasons: str) -> Step:
         progress = self.progress
         for reason in reasons:
-            progress = progress.because(reason)
+            progress = progress.add_reason(reason)
         return Step(progress.enter(phase, self.now), requeue_after_s=0.0)
 
-    def refuse(self, why: Sequence[str], *, in_use: bool = False) -> Step:
+    def refuse(self, problems: Sequence[str], *, in_use: bool = False) -> Step:
         """Ends a run that cannot begin."""
-        reasons = tuple(why[:MAX_REASONS])
+        reasons = tuple(problems[:MAX_REASONS])
         refused = replace(self.progress, refused="; ".join(reasons), reasons=reasons, in_use=in_use)
         return Step(refused.enter("Done", self.now), requeue_after_s=None)
 
@@ -164,28 +168,30 @@ class _Context:
         return Step(self.progress.break_off(reason, self.now), requeue_after_s=0.0)
 
 
-def _must_break_off(context: _Context) -> str:
+def _find_break_off_reason(context: _Context) -> str:
     """Returns why the run cannot go on to further faults, or an empty string if it can."""
     spec, progress, observed = context.spec, context.progress, context.observed
-    if _timed_out(context):
-        return timeout_reason(spec, progress.phase, observed)
+    if _has_timed_out(context):
+        return explain_timeout(spec, progress.phase, observed)
     if observed.load.failed:
         return f"the load failed: {observed.load.failed}"
-    return (abort_reason(spec, observed) if progress.phase == "Fault" else "") or _history_full(observed)
+    return (find_abort_reason(spec, observed) if progress.phase == "Fault" else "") or _describe_full_history(
+        observed
+    )
 
 
-def _operations(observed: Observation) -> int:
+def _count_operations(observed: Observation) -> int:
     status = observed.load.status
     return 0 if status is None else status.ok + status.fail + status.info
 
 
-def _history_full(observed: Observation) -> str:
+def _describe_full_history(observed: Observation) -> str:
     """Returns the reason to end the load if its history is full; empty otherwise.
 
     The rate of a closed loop is not known in advance, so such a run cannot be refused for its length.
     """
-    limit = observed.most_operations
-    if limit is None or _operations(observed) < limit:
+    limit = observed.max_operations
+    if limit is None or _count_operations(observed) < limit:
         return ""
     return (
         f"the load was ended early, because the history has room for only {limit:,} operations: use a "
@@ -193,13 +199,13 @@ def _history_full(observed: Observation) -> str:
     )
 
 
-def _timed_out(context: _Context) -> bool:
+def _has_timed_out(context: _Context) -> bool:
     phases = context.progress.phases
     started = parse_time(phases[0].started_at) if phases else context.now
     return (context.now - started).total_seconds() > context.spec.timeout.seconds + context.extended_s
 
 
-def _pending(context: _Context) -> Step:
+def _plan_pending(context: _Context) -> Step:
     """Starts the run only if all objects that it will create would be accepted."""
     foreign = [system.foreign for system in context.observed.systems.values() if system.foreign]
     if context.observed.load.foreign:
@@ -207,41 +213,45 @@ def _pending(context: _Context) -> Step:
     if foreign:
         return context.refuse(foreign[:1], in_use=True)
     if context.observed.refusals is None:
-        return context.wait(DryRun(), requeue_after_s=AT_ONCE_S)
-    return context.refuse(context.observed.refusals) if context.observed.refusals else context.on_to("Deploy")
+        return context.wait(DryRun(), requeue_after_s=IMMEDIATE_REQUEUE_S)
+    return (
+        context.refuse(context.observed.refusals)
+        if context.observed.refusals
+        else context.advance_to("Deploy")
+    )
 
 
-def _deploy(context: _Context) -> Step:
+def _plan_deploy(context: _Context) -> Step:
     missing = [
         key for key, system in context.observed.systems.items() if not system.exists and not system.external
     ]
     if not missing:
-        return context.on_to("Healthy")
+        return context.advance_to("Healthy")
     foreign = [system.foreign for system in context.observed.systems.values() if system.foreign]
     if foreign:
         return context.break_off(foreign[0])
     return context.wait(*(ApplySystem(key) for key in missing))
 
 
-def _healthy(context: _Context) -> Step:
+def _plan_healthy(context: _Context) -> Step:
     unready = {key: system for key, system in context.observed.systems.items() if not system.ready}
     if not unready:
-        return context.on_to("Setup" if has_client(context.spec) else "WarmUp")
-    if reason := hopeless_reason(context.observed):
+        return context.advance_to("Setup" if has_client(context.spec) else "WarmUp")
+    if reason := explain_hopeless(context.observed):
         return context.break_off(reason)
     gone = [key for key, system in unready.items() if not system.exists and not system.external]
     return context.wait(*(ApplySystem(key) for key in gone))
 
 
-def _setup(context: _Context) -> Step:
+def _plan_setup(context: _Context) -> Step:
     """Starts the load, and waits while it sets the store up and tries the client."""
     load = context.observed.load
     if load.foreign or (load.status is not None and load.status.phase != "starting"):
-        return context.on_to("WarmUp")
+        return context.advance_to("WarmUp")
     return context.wait() if load.exists or context.observed.awaits_relays else context.wait(ApplyLoad())
 
 
-def _warm_up(context: _Context) -> Step:
+def _plan_warm_up(context: _Context) -> Step:
     """Starts the load and waits until it runs."""
     load = context.observed.load
     if load.foreign:
@@ -250,17 +260,17 @@ def _warm_up(context: _Context) -> Step:
     if status is not None and status.phase == "stopped":
         return context.break_off("the load was stopped before anything was broken")
     if status is not None and status.ended:
-        if _plan_has_begun(status):
+        if _has_plan_begun(status):
             # The warm-up was over, and a stop condition was met before the next status came.
-            return context.on_to("Fault")
+            return context.advance_to("Fault")
         return context.break_off(f"the load ended {status.ended}, before anything was broken")
     if status is None or status.phase != "running":
-        must_wait = context.observed.holds_load or context.observed.awaits_relays
+        must_wait = context.observed.awaits_head_start or context.observed.awaits_relays
         return context.wait() if load.exists or must_wait else context.wait(ApplyLoad())
-    return _warm_up_running(context, status)
+    return _plan_running_warm_up(context, status)
 
 
-def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
+def _plan_running_warm_up(context: _Context, status: LoadStatus) -> Step:
     """Lets the load run for the warm-up's `duration`, and up to WARM_UP_TIMEOUT_S longer while it is too slow
     or cannot write. A machine that cannot keep up gets less load.
 
@@ -269,20 +279,20 @@ def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
     load, spec = context.observed.load, context.spec
     left_s = _warm_up_left_s(spec, status)
     may_extend = -left_s < WARM_UP_TIMEOUT_S
-    if load.of_requests:
-        if reason := dead_start(spec, status, may_extend=may_extend):
+    if load.is_request_load:
+        if reason := describe_dead_start(spec, status, may_extend=may_extend):
             return context.break_off(reason)
-        if left_s <= 0 and awaits_first_answers(spec, status):
+        if left_s <= 0 and awaits_first_responses(spec, status):
             return context.wait()
-    elif may_extend and (lower := reduced_rate(spec, status, load.late_ms)) is not None:
+    elif may_extend and (lower := choose_reduced_rate(spec, status, load.late_ms)) is not None:
         return context.wait(OfferAtMost(lower))
     if left_s > 0 or (may_extend and (_is_too_slow(context, status) or load.write_problem)):
         return context.wait(requeue_after_s=min(max(left_s, 0.1), POLL_INTERVAL_S))
-    if load.write_problem and not load.of_requests:
+    if load.write_problem and not load.is_request_load:
         return context.break_off(f"no write succeeded during the warm-up: {status.write_problem}")
-    if _has_plan(spec) and not _plan_has_begun(status):
-        return context.wait(BeginPlan(), requeue_after_s=AT_ONCE_S)
-    return context.on_to("Fault")
+    if _has_plan(spec) and not _has_plan_begun(status):
+        return context.wait(BeginPlan(), requeue_after_s=IMMEDIATE_REQUEUE_S)
+    return context.advance_to("Fault")
 
 
 def _warm_up_left_s(spec: ScenarioSpec, status: LoadStatus) -> float:
@@ -299,7 +309,7 @@ def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
     """Returns whether the load is not yet good enough to be the run's baseline."""
     if is_below_minimum(context.spec, status):
         return True
-    if context.observed.load.of_requests:
+    if context.observed.load.is_request_load:
         return lacks_requests(context.spec, status)
     return seems_behind(status, context.observed.load.late_ms)
 
@@ -309,37 +319,37 @@ def _has_plan(spec: ScenarioSpec) -> bool:
     return spec.load is not None and (spec.load.shape is not None or spec.load.stop is not None)
 
 
-def _plan_has_begun(status: LoadStatus) -> bool:
+def _has_plan_begun(status: LoadStatus) -> bool:
     """Returns whether the load has been told to start its shape and its stop conditions."""
     return bool(status.told and status.told.begin)
 
 
-def _load_is_over(observed: Observation) -> bool:
+def _has_load_ended(observed: Observation) -> bool:
     """Returns whether one of the load's stop conditions was met, so that it sends no more requests."""
     return observed.load.status is not None and bool(observed.load.status.ended)
 
 
-def _fault(context: _Context) -> Step:
+def _plan_fault(context: _Context) -> Step:
     """Creates the timeline's faults and changes the systems as each is due, then starts the nemesis."""
-    if _load_is_over(context.observed):
-        return context.on_to("Heal")
-    elapsed = context.seconds_in("Fault")
+    if _has_load_ended(context.observed):
+        return context.advance_to("Heal")
+    elapsed = context.seconds_since("Fault")
     if (calibrating := _recalibrate(context, elapsed)) is not None:
         return calibrating
     actions: list[Action] = []
     waits = [POLL_INTERVAL_S]
     all_over = True
-    planned = planned_faults(context.spec, context.observed.seed)
-    scripted = [candidate for candidate in planned if isinstance(candidate, Scripted)]
+    planned = plan_faults(context.spec, context.observed.seed)
+    scripted = [candidate for candidate in planned if isinstance(candidate, ScriptedFault)]
     for index, scripted_fault in enumerate(scripted):
-        name = fault_name(context.name, index)
+        name = format_fault_name(context.name, index)
         fault = context.observed.faults.get(name)
         if fault is None:
             all_over = False
             due_in = _due_in_s(context, scripted_fault, elapsed)
             if due_in <= context.observed.lead_s:
                 begins_at = context.now + timedelta(seconds=due_in) if due_in > 0 else None
-                duration = extended_duration(context.spec, scripted_fault.entry, context.observed)
+                duration = choose_extended_duration(context.spec, scripted_fault.entry, context.observed)
                 actions.append(CreateFault(index, name, begins_at, duration and str(duration)))
             else:
                 waits.append(due_in)
@@ -347,31 +357,31 @@ def _fault(context: _Context) -> Step:
             return context.break_off(describe_refused_fault(name, fault.refused))
         else:
             all_over = all_over and fault.over
-    changes, unchanged = _changes(context, elapsed, waits)
+    changes, unchanged = _plan_changes(context, elapsed, waits)
     # A changed system is also unready under the nemesis's faults.
     if all_over and (not unchanged or len(context.observed.faults) > len(scripted)):
-        return context.on_to("Heal") if context.spec.nemesis is None else _nemesis(context, planned)
+        return context.advance_to("Heal") if context.spec.nemesis is None else _plan_nemesis(context, planned)
     if elapsed > _timeline_timeout_s(context, scripted):
         return context.break_off(unchanged if all_over else "the timeline did not end in time")
     actions += changes
     return context.wait(*actions, requeue_after_s=min(waits))
 
 
-def _due_in_s(context: _Context, fault: Scripted, elapsed_s: float) -> float:
+def _due_in_s(context: _Context, fault: ScriptedFault, elapsed_s: float) -> float:
     """Returns the time until a fault of the timeline is due; infinite while it waits for an earlier one."""
     if fault.after is None:
         at_s = fault.entry.at.seconds
-        return max(at_s - elapsed_s, _kept_apart(context, at_s))
-    rested_s = _rested_s(context, [fault.after])
+        return max(at_s - elapsed_s, _get_spacing_wait_s(context, at_s))
+    rested_s = _time_since_heal_s(context, [fault.after])
     return math.inf if rested_s is None else fault.rest_ms / 1000 - rested_s
 
 
-def _timeline_timeout_s(context: _Context, scripted: Sequence[Scripted]) -> float:
+def _timeline_timeout_s(context: _Context, scripted: Sequence[ScriptedFault]) -> float:
     """Returns how long the timeline's faults and changes may take, from the start of the Fault phase."""
     slack_s = CHANGE_TIMEOUT_S if context.spec.changes else WARM_UP_TIMEOUT_S + FAULT_SLACK_S
     slack_s += FAULT_SLACK_S * (len(scripted) - len(context.spec.timeline))
     slack_s += sum(_replacing_s(fault.record, context.now) for fault in context.observed.faults.values())
-    return scripted_ms(context.spec) / 1000 + context.extended_s + slack_s
+    return get_scripted_ms(context.spec) / 1000 + context.extended_s + slack_s
 
 
 def _replacing_s(fault: FaultRecord, now: datetime) -> float:
@@ -382,7 +392,7 @@ def _replacing_s(fault: FaultRecord, now: datetime) -> float:
     return (ended - parse_time(fault.injected_at)).total_seconds()
 
 
-def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
+def _plan_nemesis(context: _Context, planned: Sequence[ScriptedFault | DrawnFault]) -> Step:
     """Begins the next drawn fault, or ends the phase, once the last is healed and all have recovered."""
     observed, index = context.observed, len(context.observed.faults)
     if observed.refusals:
@@ -392,7 +402,7 @@ def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
             return context.break_off(describe_refused_fault(name, fault.refused))
         if fault.closed and not fault.record.heal_verified_at:
             return context.break_off(f"the nemesis stopped, because the heal of {name} was not verified")
-    rested_s, is_last = _rested_s(context, range(index)), index >= len(planned)
+    rested_s, is_last = _time_since_heal_s(context, range(index)), index >= len(planned)
     if rested_s is None:
         return context.wait()
     due_in = (0.0 if is_last else planned[index].rest_ms / 1000) - rested_s
@@ -400,22 +410,22 @@ def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
         return context.wait(requeue_after_s=min(due_in, POLL_INTERVAL_S))
     if observed.recovered_for == index:
         return (
-            context.on_to("Heal")
+            context.advance_to("Heal")
             if is_last
-            else context.wait(CreateFault(index, fault_name(context.name, index)))
+            else context.wait(CreateFault(index, format_fault_name(context.name, index)))
         )
     if observed.lagging and -due_in > RECOVERY_TIMEOUT_S:
         return context.break_off(f"the system did not recover within {rested_s:.0f} s: {observed.lagging}")
     return context.wait(
-        CheckRecovery(index), requeue_after_s=POLL_INTERVAL_S if observed.lagging else AT_ONCE_S
+        CheckRecovery(index), requeue_after_s=POLL_INTERVAL_S if observed.lagging else IMMEDIATE_REQUEUE_S
     )
 
 
-def _rested_s(context: _Context, indexes: Sequence[int]) -> float | None:
+def _time_since_heal_s(context: _Context, indexes: Sequence[int]) -> float | None:
     """Returns the time since the last of these faults healed, or None until all are closed."""
-    rested = [context.seconds_in("Fault")]
+    rested = [context.seconds_since("Fault")]
     for index in indexes:
-        fault = context.observed.faults.get(fault_name(context.name, index))
+        fault = context.observed.faults.get(format_fault_name(context.name, index))
         if fault is None or not fault.closed:
             return None
         if fault.record.healed_at:
@@ -433,7 +443,7 @@ def _recalibrate(context: _Context, elapsed_s: float) -> Step | None:
     if (
         status is None
         or context.observed.faults
-        or context.observed.load.of_requests
+        or context.observed.load.is_request_load
         or not (spec.timeline or spec.nemesis)
         or spec.changes
         or _has_plan(spec)
@@ -442,11 +452,11 @@ def _recalibrate(context: _Context, elapsed_s: float) -> Step | None:
     first_s = min((entry.at.seconds for entry in spec.timeline), default=WARM_UP_TIMEOUT_S)
     if elapsed_s > first_s + WARM_UP_TIMEOUT_S or not lacks_baseline(status, context.observed.load.late_ms):
         return None
-    lower = reduced_rate(spec, status, context.observed.load.late_ms)
+    lower = choose_reduced_rate(spec, status, context.observed.load.late_ms)
     return context.wait() if lower is None else context.wait(OfferAtMost(lower))
 
 
-def _kept_apart(context: _Context, at_s: float) -> float:
+def _get_spacing_wait_s(context: _Context, at_s: float) -> float:
     """Returns how long the fault at `at_s` must still wait to keep its distance from earlier faults.
 
     That is 0 if it need not wait, and infinite while an earlier one has not begun. A busy machine delays some
@@ -455,34 +465,34 @@ def _kept_apart(context: _Context, at_s: float) -> float:
     waits_s = [0.0]
     for index, entry in enumerate(context.spec.timeline):
         before_s = at_s - entry.at.seconds
-        fault = context.observed.faults.get(fault_name(context.name, index))
+        fault = context.observed.faults.get(format_fault_name(context.name, index))
         # Only real traffic proves a fault on outside hosts, and a later fault may be what causes it.
         unprobed = fault and (fault.over or fault.record.external_networks)
         began_at = fault and (fault.record.injected_at if unprobed else fault.record.observed_at)
         if (duration := entry.fault.spec.duration) is not None and before_s >= duration.seconds:
-            before_s += extension_s(entry, fault)  # Faults that were not to overlap still must not.
+            before_s += get_extension_s(entry, fault)  # Faults that were not to overlap still must not.
         if before_s > 0 and began_at:
-            waits_s.append(before_s - APART_S - (context.now - parse_time(began_at)).total_seconds())
+            waits_s.append(before_s - GAP_TOLERANCE_S - (context.now - parse_time(began_at)).total_seconds())
         elif before_s > 0 and not (fault and fault.over):
             return math.inf
     return max(waits_s)
 
 
-def _changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[list[Action], str]:
+def _plan_changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[list[Action], str]:
     """Returns the changes that are due, and a description of those still pending.
 
     Appends the time until each system's next change to `waits`.
     """
     actions: list[Action] = []
     unchanged = ""
-    by_system = changes_of(context.spec)
+    by_system = group_changes(context.spec)
     for key, system in context.observed.systems.items():
-        changes = by_system.get(Changed(key.kind, key.name), [])
-        if system.changed < len(changes):
+        changes = by_system.get(ChangeTarget(key.kind, key.name), [])
+        if system.applied_changes < len(changes):
             unchanged = f"{key.name} was not changed in time"
-            due_in = changes[system.changed].at.seconds - elapsed_s
+            due_in = changes[system.applied_changes].at.seconds - elapsed_s
             if due_in <= 0:
-                actions.append(ChangeSystem(key, system.changed))
+                actions.append(ChangeSystem(key, system.applied_changes))
             else:
                 waits.append(due_in)
         elif changes and not system.ready:
@@ -490,97 +500,105 @@ def _changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[l
     return actions, unchanged
 
 
-def _heal(context: _Context) -> Step:
+def _plan_heal(context: _Context) -> Step:
     open_faults = {name: fault for name, fault in context.observed.faults.items() if not fault.closed}
     if not open_faults:
         if not context.progress.broken_off:
-            return context.on_to("Settle")
-        return context.on_to("FinalRead" if context.observed.load.exists else "Check")
-    if context.seconds_in("Heal") > HEAL_TIMEOUT_S:
+            return context.advance_to("Settle")
+        return context.advance_to("FinalRead" if context.observed.load.exists else "Check")
+    if context.seconds_since("Heal") > HEAL_TIMEOUT_S:
         broken = replace(context, progress=replace(context.progress, broken_off=True))
         reasons = [f"the heal of {name} was not verified in time" for name in open_faults]
-        return broken.on_to("FinalRead" if context.observed.load.exists else "Check", *reasons)
+        return broken.advance_to("FinalRead" if context.observed.load.exists else "Check", *reasons)
     return context.wait(*(HealFault(name) for name, fault in open_faults.items() if _needs_heal(fault)))
 
 
-def _needs_heal(fault: FaultSeen) -> bool:
+def _needs_heal(fault: ObservedFault) -> bool:
     return not fault.over
 
 
-def _settle(context: _Context) -> Step:
-    left_s = 0.0 if _load_is_over(context.observed) else settle_s(context.spec) - context.seconds_in("Settle")
+def _plan_settle(context: _Context) -> Step:
+    left_s = (
+        0.0
+        if _has_load_ended(context.observed)
+        else get_settle_s(context.spec) - context.seconds_since("Settle")
+    )
     if context.observed.load.failed:
-        return context.on_to("FinalRead", f"the load failed: {context.observed.load.failed}")
-    cut_short = _history_full(context.observed)
-    if not cut_short and _timed_out(context):
-        cut_short = timeout_reason(context.spec, "Settle", context.observed)
+        return context.advance_to("FinalRead", f"the load failed: {context.observed.load.failed}")
+    cut_short = _describe_full_history(context.observed)
+    if not cut_short and _has_timed_out(context):
+        cut_short = explain_timeout(context.spec, "Settle", context.observed)
     if left_s <= 0:
         waits = awaits_readiness(context.spec, context.observed)
         waits = waits or (context.observed.awaits_members and -left_s < RECOVERY_TIMEOUT_S)
-        waits = waits or (context.observed.draining and not _load_is_over(context.observed))
+        waits = waits or (context.observed.draining and not _has_load_ended(context.observed))
         waits = waits or awaits_starved_start(context.spec, context.observed, -left_s)
-        waits = waits or awaits_last_answers(context.spec, context.observed.load.status, -left_s)
+        waits = waits or awaits_last_responses(context.spec, context.observed.load.status, -left_s)
         waits = waits or (
-            not _load_is_over(context.observed)
+            not _has_load_ended(context.observed)
             and lacks_last_requests(context.spec, context.observed, -left_s)
         )
-        return context.wait() if waits and not cut_short else context.on_to("FinalRead")
+        return context.wait() if waits and not cut_short else context.advance_to("FinalRead")
     if cut_short:
-        return context.on_to("FinalRead", cut_short)
+        return context.advance_to("FinalRead", cut_short)
     return context.wait(requeue_after_s=min(left_s, POLL_INTERVAL_S))
 
 
-def _final_read(context: _Context) -> Step:
+def _plan_final_read(context: _Context) -> Step:
     """Tells the load to finish, and collects its history, even from a load that does not finish in time."""
-    observed, elapsed_s = context.observed, context.seconds_in("FinalRead") - context.observed.transfer_s
+    observed, elapsed_s = context.observed, context.seconds_since("FinalRead") - context.observed.transfer_s
     if observed.transferring:
         return context.wait(CollectHistory(context.progress))
-    limit_s = FINAL_READ_TIMEOUT_S + _operations(observed) // SCANNED_PER_S + audits_limit_s(context.spec)
-    limit_s += repeated_reads_s(context.spec)
+    limit_s = (
+        FINAL_READ_TIMEOUT_S + _count_operations(observed) // SCANNED_PER_S + get_audits_limit_s(context.spec)
+    )
+    limit_s += get_extra_final_read_s(context.spec)
     late = () if elapsed_s <= limit_s else (f"the final read took longer than {limit_s:.0f} s",)
     if observed.history_collected:
-        return context.on_to("Check", *late, *_unread(observed))
+        return context.advance_to("Check", *late, *_describe_unread_keys(observed))
     if observed.history_refused:
-        return context.on_to("Check", *late, observed.history_refused)
+        return context.advance_to("Check", *late, observed.history_refused)
     timeout_s = LAST_COLLECT_S + (0.0 if observed.load.failed else limit_s)
     if elapsed_s > timeout_s:
-        return context.on_to("Check", *late, "the load's history could not be fetched")
+        return context.advance_to("Check", *late, "the load's history could not be fetched")
     phase = observed.load.status.phase if observed.load.status is not None else None
     if phase == "finished" or observed.load.failed or late:
         return context.wait(CollectHistory(context.progress))
-    may_go_on = context.progress.started_at("Fault") is not None and not _history_full(observed)
+    may_go_on = context.progress.started_at("Fault") is not None and not _describe_full_history(observed)
     if may_go_on and awaits_recovery(context.spec, observed, elapsed_s):
         return context.wait()
     # A load that ended by itself has stopped, and waits to be finished.
     return (
-        context.wait() if phase == "finishing" and not _load_is_over(observed) else context.wait(FinishLoad())
+        context.wait()
+        if phase == "finishing" and not _has_load_ended(observed)
+        else context.wait(FinishLoad())
     )
 
 
-def _unread(observed: Observation) -> tuple[str, ...]:
+def _describe_unread_keys(observed: Observation) -> tuple[str, ...]:
     """Returns a reason against a Pass if the final read missed keys: they could hide a lost write."""
     unread = observed.load.status.unread if observed.load.status is not None else 0
     return (f"the final read did not reach {unread} of the keys",) if unread else ()
 
 
-def _check(context: _Context) -> Step:
+def _plan_check(context: _Context) -> Step:
     observed = context.observed
     if observed.verdict is not None:
-        return _done(context.on_to("Done"), cleans_up(context.spec, observed.verdict))
-    if observed.awaits_chatter and not context.progress.reasons:
+        return _finish(context.advance_to("Done"), should_clean_up(context.spec, observed.verdict))
+    if observed.awaits_background_traffic and not context.progress.reasons:
         return context.wait()
-    limit_s = observed.check_timeout_s + CHECK_SLACK_S + observed.awaited_chatter_s
-    if observed.judge_error or context.seconds_in("Check") > limit_s:
+    limit_s = observed.check_timeout_s + CHECK_SLACK_S + observed.background_traffic_wait_s
+    if observed.judge_error or context.seconds_since("Check") > limit_s:
         reason = observed.judge_error or f"the judge took longer than {limit_s:.0f} s"
-        return _done(context.on_to("Done", reason), cleans_up(context.spec, None))
+        return _finish(context.advance_to("Done", reason), should_clean_up(context.spec, None))
     return context.wait(Judge(context.progress))
 
 
-def _done(step: Step, clean: bool) -> Step:
+def _finish(step: Step, clean: bool) -> Step:
     return replace(step, actions=(Cleanup(),) if clean else (), requeue_after_s=None)
 
 
-def cleans_up(spec: ScenarioSpec, verdict: Verdict | None) -> bool:
+def should_clean_up(spec: ScenarioSpec, verdict: Verdict | None) -> bool:
     """Returns whether the systems and the load are deleted after this verdict."""
     return spec.cleanup == "always" or (spec.cleanup == "onPass" and verdict == "Pass")
 
@@ -588,14 +606,14 @@ def cleans_up(spec: ScenarioSpec, verdict: Verdict | None) -> bool:
 _BEFORE_HEAL = frozenset({"Deploy", "Healthy", "Setup", "WarmUp", "Fault"})
 
 _PHASES: dict[Phase, Callable[[_Context], Step]] = {
-    "Pending": _pending,
-    "Deploy": _deploy,
-    "Healthy": _healthy,
-    "Setup": _setup,
-    "WarmUp": _warm_up,
-    "Fault": _fault,
-    "Heal": _heal,
-    "Settle": _settle,
-    "FinalRead": _final_read,
-    "Check": _check,
+    "Pending": _plan_pending,
+    "Deploy": _plan_deploy,
+    "Healthy": _plan_healthy,
+    "Setup": _plan_setup,
+    "WarmUp": _plan_warm_up,
+    "Fault": _plan_fault,
+    "Heal": _plan_heal,
+    "Settle": _plan_settle,
+    "FinalRead": _plan_final_read,
+    "Check": _plan_check,
 }

@@ -5,8 +5,8 @@ from pathlib import Path
 from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab_operator.runs.record import ARTIFACTS, REPORT_FILE
 from faultlab_operator.scenario.resource import (
-    LONGEST_CHECK_NAME,
-    MOST_CHECKS,
+    MAX_CHECK_NAME_LENGTH,
+    MAX_CHECKS,
     ScenarioCheck,
     ScenarioFault,
     ScenarioPhase,
@@ -14,11 +14,11 @@ from faultlab_operator.scenario.resource import (
 )
 from faultlab_operator.scenario.world import Observation, Progress
 
-TEXT_LIMIT = 1000
+MAX_TEXT_LENGTH = 1000
 """The longest reason or message in the status, in characters. verdict.json has the whole text."""
 
 
-def progress_of(status: ScenarioStatus) -> Progress:
+def read_progress(status: ScenarioStatus) -> Progress:
     """Returns the progress that `set_progress` stored in the status."""
     return Progress(
         phase=status.phase or "Pending",
@@ -34,7 +34,7 @@ def set_progress(status: ScenarioStatus, progress: Progress, observed: Observati
         ScenarioPhase(name=phase.name, started_at=phase.started_at, ended_at=phase.ended_at)
         for phase in progress.phases
     ]
-    status.reasons = [reason[:TEXT_LIMIT] for reason in progress.reasons]
+    status.reasons = [reason[:MAX_TEXT_LENGTH] for reason in progress.reasons]
     status.broken_off = progress.broken_off or None
     if progress.phases:
         status.started_at = progress.phases[0].started_at
@@ -67,7 +67,7 @@ def set_verdict(
         status.verdict = "Inconclusive"
         return
     status.verdict = document.verdict
-    status.reasons = [reason[:TEXT_LIMIT] for reason in document.reasons][:32]
+    status.reasons = [reason[:MAX_TEXT_LENGTH] for reason in document.reasons][:32]
     status.failover_ms = document.failover_ms
     status.failover = None if document.failover_ms is None else f"{document.failover_ms:.0f}ms"
     status.unavailability_ms = document.unavailability_ms
@@ -76,17 +76,17 @@ def set_verdict(
     status.operations = {"ok": operations.ok, "fail": operations.fail, "info": operations.info}
     status.checks = [
         ScenarioCheck(
-            name=check.name[:LONGEST_CHECK_NAME],
+            name=check.name[:MAX_CHECK_NAME_LENGTH],
             result=check.result,
-            message=check.message[:TEXT_LIMIT],
+            message=check.message[:MAX_TEXT_LENGTH],
             operations=check.operations,
             time_ms=check.time_ms,
         )
-        for check in document.checks[:MOST_CHECKS]
+        for check in document.checks[:MAX_CHECKS]
     ]
 
 
-def report_url(pages_url: str, uid: str, document: VerdictDocument | None) -> str | None:
+def build_report_url(pages_url: str, uid: str, document: VerdictDocument | None) -> str | None:
     """Returns the URL of the run's report; None if there is no report or browsers cannot reach it."""
     return (
         f"{pages_url}/v1/runs/{uid}/artifacts/{REPORT_FILE}" if pages_url and document is not None else None

@@ -22,21 +22,21 @@ from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.cleanup import clean_up
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
-from faultlab_operator.scenario.kubernetes import KubernetesWorld
-from faultlab_operator.scenario.phases import Step, cleans_up, plan
-from faultlab_operator.scenario.progress import progress_of, report_url, set_progress, set_verdict
+from faultlab_operator.scenario.kubernetes import KubernetesEnvironment
+from faultlab_operator.scenario.phases import Step, plan, should_clean_up
+from faultlab_operator.scenario.progress import build_report_url, read_progress, set_progress, set_verdict
 from faultlab_operator.scenario.resource import MAX_WARNINGS, Scenario, ScenarioStatus
-from faultlab_operator.scenario.retention import begun
+from faultlab_operator.scenario.retention import make_initial_summary
 from faultlab_operator.scenario.run import OngoingRun
-from faultlab_operator.scenario.wait_reasons import waits_for
+from faultlab_operator.scenario.wait_reasons import describe_unready_systems
 from faultlab_operator.scenario.world import Observation, Progress
 from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
 
 KIND = "Scenario"
-TIDY_AGAIN_S = 1.0
-NO_ROOM_AGAIN_S = 5.0
+CLEANUP_RETRY_S = 1.0
+STORAGE_RETRY_S = 5.0
 ACTION_TIMEOUT_S = 45.0
 """Longer than any request that an action makes."""
 
@@ -73,7 +73,7 @@ class ScenarioReconciler:
         self._uids[key] = scenario.metadata.uid
         if scenario.status.phase == "Done":
             await self._close_run(scenario.metadata.uid)
-            return await self._tidy(scenario)
+            return await self._retry_cleanup(scenario)
         return await self._advance(scenario)
 
     async def _advance(self, scenario: Scenario) -> float | None:
@@ -83,65 +83,67 @@ class ScenarioReconciler:
         if status.seed is None:
             status.seed = random.SystemRandom().randrange(2**32)
         try:
-            run = await self._run(scenario)
+            run = await self._get_or_create_run(scenario)
         except StorageError as error:
             return await self._wait_for_room(scenario, error)
-        before = progress_of(status)
-        environment = KubernetesWorld(self._services, scenario, run, status.seed)
+        before = read_progress(status)
+        environment = KubernetesEnvironment(self._services, scenario, run, status.seed)
         observed = await environment.observe()
-        await run.find_secrets()
+        await run.refresh_secrets()
         run.note_faults(fault.record for fault in observed.faults.values())
         step = plan(scenario.metadata.name, scenario.spec, before, observed, self._services.clock.now())
         problem = await self._perform(environment, step)
-        step = replace(step, progress=_masked(step.progress, run.secrets.masker))
+        step = replace(step, progress=_mask_progress(step.progress, run.secrets.masker))
         now = format_rfc3339(self._services.clock.now())
         record_step(run.recorder, scenario, before, step.progress, observed, now)
         if step.progress.phase == "Fault" and (new := record_warnings(run.recorder, scenario, observed, now)):
             status.warnings = list(dict.fromkeys([*(status.warnings or ()), *new]))[:MAX_WARNINGS]
-        await self._write(scenario, run, step, observed, problem)
+        await self._write_status(scenario, run, step, observed, problem)
         if step.progress.phase == "Done":
             await self._close_run(scenario.metadata.uid)
         return step.requeue_after_s
 
     async def _wait_for_room(self, scenario: Scenario, error: StorageError) -> float:
         """Waits for space in the artifact store; a run cannot start or resume without it."""
-        self._set_conditions(scenario, progress_of(scenario.status), str(error))
+        self._set_conditions(scenario, read_progress(scenario.status), str(error))
         metadata = scenario.metadata
         await self._services.kube.patch_status(
             KIND, metadata.namespace, metadata.name, scenario.status.wire(), uid=metadata.uid
         )
-        return NO_ROOM_AGAIN_S
+        return STORAGE_RETRY_S
 
-    async def _tidy(self, scenario: Scenario) -> float | None:
+    async def _retry_cleanup(self, scenario: Scenario) -> float | None:
         """Repeats the cleanup of a finished run, and returns when to check again if something was left."""
-        if not cleans_up(scenario.spec, scenario.status.verdict):
+        if not should_clean_up(scenario.spec, scenario.status.verdict):
             return None
-        return TIDY_AGAIN_S if await clean_up(self._services, scenario) else None
+        return CLEANUP_RETRY_S if await clean_up(self._services, scenario) else None
 
-    async def _perform(self, world: KubernetesWorld, step: Step) -> str:
+    async def _perform(self, environment: KubernetesEnvironment, step: Step) -> str:
         """Performs the step's actions, and describes those that failed, which will be retried."""
         problems: list[str] = []
         for action in step.actions:
             try:
                 async with asyncio.timeout(ACTION_TIMEOUT_S):
-                    await world.perform(action)
+                    await environment.perform(action)
             except (OperatorError, TimeoutError, OSError) as error:
                 problems.append(f"{type(action).__name__}: {error or type(error).__name__}")
                 log.warning("%s", problems[-1])
         return "; ".join(problems)
 
-    async def _write(
+    async def _write_status(
         self, scenario: Scenario, run: OngoingRun, step: Step, observed: Observation, problem: str
     ) -> None:
         status = scenario.status
         status.observed_generation = scenario.metadata.generation
         set_progress(status, step.progress, observed)
-        document = run.verdict() if step.progress.phase == "Done" else None
+        document = run.read_verdict() if step.progress.phase == "Done" else None
         if step.progress.phase == "Done":
             set_verdict(status, step.progress, document, run.directory)
-            status.report_url = report_url(self._services.settings.pages_url, scenario.metadata.uid, document)
+            status.report_url = build_report_url(
+                self._services.settings.pages_url, scenario.metadata.uid, document
+            )
         if step.progress.phase == "Healthy":
-            problem = problem or waits_for(observed)
+            problem = problem or describe_unready_systems(observed)
         problem = run.secrets.masker.mask(problem)
         self._set_conditions(scenario, step.progress, problem, () if document is None else document.notes)
         metadata = scenario.metadata
@@ -149,7 +151,7 @@ class ScenarioReconciler:
             KIND, metadata.namespace, metadata.name, status.wire(), uid=metadata.uid
         )
         if changed and step.progress.phase == "Done":
-            await self._announce(scenario, status, document)
+            await self._emit_verdict_event(scenario, status, document)
 
     def _set_conditions(
         self, scenario: Scenario, progress: Progress, problem: str, notes: tuple[str, ...] = ()
@@ -195,7 +197,7 @@ class ScenarioReconciler:
                 now=now,
             )
 
-    async def _announce(
+    async def _emit_verdict_event(
         self, scenario: Scenario, status: ScenarioStatus, document: VerdictDocument | None
     ) -> None:
         obj = self._services.cache.get(KIND, scenario.metadata.namespace, scenario.metadata.name)
@@ -206,11 +208,13 @@ class ScenarioReconciler:
         failover = f", failover {status.failover}" if document is not None and status.failover else ""
         await self._services.kube.create_event(obj, kind, f"Verdict{status.verdict}", f"{summary}{failover}")
 
-    async def _run(self, scenario: Scenario) -> OngoingRun:
+    async def _get_or_create_run(self, scenario: Scenario) -> OngoingRun:
         uid = scenario.metadata.uid
         if uid not in self._runs:
             secrets = await asyncio.to_thread(ManifestSecrets, scenario.spec.wire())
-            directory = self._store.open(begun(scenario, self._services.clock.now(), secrets.masker))
+            directory = self._store.open(
+                make_initial_summary(scenario, self._services.clock.now(), secrets.masker)
+            )
             self._runs[uid] = OngoingRun(self._services, scenario, directory, secrets, self._agents)
         return self._runs[uid]
 
@@ -220,7 +224,7 @@ class ScenarioReconciler:
             await run.close()
 
 
-def _masked(progress: Progress, masker: Masker) -> Progress:
+def _mask_progress(progress: Progress, masker: Masker) -> Progress:
     """Returns the progress with its reasons masked and without duplicates.
 
     The status has masked reasons, so the next step does not recognise an unmasked one and adds it again.

@@ -43,8 +43,8 @@ MAX_EXTENDED: Final = Duration("1h")
 """The limit of `extendUpTo`, and of any fault's duration."""
 MIN_OPERATIONS_PER_FAULT: Final = 10
 MAX_WARNINGS: Final = 16
-MOST_CHECKS: Final = 32
-LONGEST_CHECK_NAME: Final = 63
+MAX_CHECKS: Final = 32
+MAX_CHECK_NAME_LENGTH: Final = 63
 """Limits of the status. verdict.json has all checks, with their whole names."""
 
 PLAIN_KINDS: Final = {
@@ -65,12 +65,12 @@ def _kinds_of_faults() -> Iterable[str]:
     return FAULTS
 
 
-def _writers() -> list[str]:
+def _list_history_writing_kinds() -> list[str]:
     """Returns the kinds of systems whose members write their own histories."""
     return [kind for kind, system in SYSTEMS.items() if system.clients.histories is not None]
 
 
-def _maybe_services() -> list[str]:
+def _list_external_kinds() -> list[str]:
     """Returns the kinds of systems whose pods the lab did not create."""
     return [kind for kind, system in SYSTEMS.items() if system.topology.selects is not None]
 
@@ -233,7 +233,7 @@ class SystemChange(Model):
     spec: SystemSpec = Field(description="The fields of its spec to change; the rest stays.")
 
 
-def _replicas_left_out() -> dict[str, int]:
+def _get_default_replicas() -> dict[str, int]:
     """Returns the default number of members of each kind of system that is scaled by `replicas`."""
     resources = {kind: system.resource for kind, system in SYSTEMS.items()}
     specs = {
@@ -244,13 +244,11 @@ def _replicas_left_out() -> dict[str, int]:
     return {kind: spec.model_fields["replicas"].default for kind, spec in specs.items() if spec is not None}
 
 
-_LEFT_OUT: Final = str(_replicas_left_out())
-_MEMBERS: Final = (
-    f"(s.kind in {_LEFT_OUT} ? (has(s.spec.replicas) ? s.spec.replicas : {_LEFT_OUT}[s.kind]) : 99)"
-)
-_NAMES_ITS_OWN: Final = "has(e.fault.spec.selector) && has(e.fault.spec.selector.system)"
+_DEFAULT_REPLICAS: Final = str(_get_default_replicas())
+_MEMBERS: Final = f"(s.kind in {_DEFAULT_REPLICAS} ? (has(s.spec.replicas) ? s.spec.replicas : {_DEFAULT_REPLICAS}[s.kind]) : 99)"
+_NAMES_A_SYSTEM: Final = "has(e.fault.spec.selector) && has(e.fault.spec.selector.system)"
 _IS_AIMED_AT: Final = (
-    f"({_NAMES_ITS_OWN} ? s.kind == e.fault.spec.selector.system.kind && "
+    f"({_NAMES_A_SYSTEM} ? s.kind == e.fault.spec.selector.system.kind && "
     "s.metadata.name == e.fault.spec.selector.system.name : "
     "has(self.load) && s.kind == self.load.system.kind && s.metadata.name == self.load.system.name)"
 )
@@ -359,13 +357,13 @@ class ScenarioSpec(Model):
             transition=True,
         ),
         Rule(
-            f"has(self.load) || self.systems.exists(s, s.kind in {_writers()}) || self.timeline.exists(e, "
-            f"{_NAMES_ITS_OWN} && e.fault.spec.selector.system.kind in {_writers()})",
+            f"has(self.load) || self.systems.exists(s, s.kind in {_list_history_writing_kinds()}) || self.timeline.exists(e, "
+            f"{_NAMES_A_SYSTEM} && e.fault.spec.selector.system.kind in {_list_history_writing_kinds()})",
             "a scenario is judged by what clients saw, and here are none: write load: {system: {kind: KIND, "
             "name: NAME}}",
         ),
         Rule(
-            f"has(self.expect) || (has(self.load) && self.load.system.kind in {_maybe_services()})",
+            f"has(self.expect) || (has(self.load) && self.load.system.kind in {_list_external_kinds()})",
             "spec.expect: Required, except for a service: write for example expect: [{check: linearizable}]",
         ),
         Rule(
@@ -488,7 +486,7 @@ class ScenarioCheck(Model):
     """One check's result in short; verdict.json has the evidence."""
 
     name: str = Field(
-        max_length=LONGEST_CHECK_NAME, description="The check or anomaly, with its endpoint and period."
+        max_length=MAX_CHECK_NAME_LENGTH, description="The check or anomaly, with its endpoint and period."
     )
     result: Literal["pass", "fail", "unknown"] = Field(description="Whether the expectation was met.")
     message: Text = Field(default="", description="What was found, in words.")
@@ -547,7 +545,7 @@ class ScenarioStatus(Status):
     )
     checks: list[ScenarioCheck] = Field(
         default_factory=list,
-        max_length=MOST_CHECKS,
+        max_length=MAX_CHECKS,
         description="The result of each expectation and invariant.",
     )
     artifacts: list[Annotated[str, Field(max_length=128)]] = Field(

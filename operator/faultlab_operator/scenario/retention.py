@@ -20,21 +20,21 @@ from faultlab.masking import Masker
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key, Settings
 from faultlab_operator.runs.record import read_verdict
-from faultlab_operator.runs.store import RunStore, StoredRun, started
-from faultlab_operator.scenario.phases import expected_ms
+from faultlab_operator.runs.store import RunStore, StoredRun, start_order_key
+from faultlab_operator.scenario.phases import estimate_duration_ms
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
 
-TIDY_S: Final = 60.0
+PRUNE_INTERVAL_S: Final = 60.0
 """The interval for checking runs' age."""
 
 MAX_REASONS: Final = 8
 
 
 @dataclass(frozen=True, slots=True)
-class Bounds:
+class RetentionLimits:
     """The retention limits for finished runs."""
 
     runs: int
@@ -44,24 +44,24 @@ class Bounds:
     """The time since a run's end."""
 
 
-def longest_history(settings: Settings) -> int:
+def get_max_history_bytes(settings: Settings) -> int:
     """Returns the size limit of one history: the whole volume, which is 1.5 times the retention limit."""
     return settings.keep_bytes * 3 // 2
 
 
-def beyond(finished: Sequence[StoredRun], bounds: Bounds, now: datetime) -> list[StoredRun]:
+def select_expired(finished: Sequence[StoredRun], limits: RetentionLimits, now: datetime) -> list[StoredRun]:
     """Returns the runs to delete, oldest first: those too old, and those displaced by newer ones."""
     expired: list[StoredRun] = []
     count, size, full = 0, 0, False
-    for run in sorted(finished, key=_ended, reverse=True):
+    for run in sorted(finished, key=_end_order_key, reverse=True):
         count, size = count + 1, size + run.size
-        full = full or count > bounds.runs or (size > bounds.size and count > 1)
-        if full or (now - _ended(run)[0]).total_seconds() > bounds.age_s:
+        full = full or count > limits.runs or (size > limits.size and count > 1)
+        if full or (now - _end_order_key(run)[0]).total_seconds() > limits.age_s:
             expired.append(run)
     return expired[::-1]
 
 
-def begun(scenario: Scenario, now: datetime, masker: Masker) -> RunSummary:
+def make_initial_summary(scenario: Scenario, now: datetime, masker: Masker) -> RunSummary:
     """Returns the summary of a run that has just started."""
     metadata = scenario.metadata
     return RunSummary(
@@ -70,26 +70,26 @@ def begun(scenario: Scenario, now: datetime, masker: Masker) -> RunSummary:
         uid=metadata.uid,
         started_at=format_time(now),
         title=masker.mask(scenario.spec.title),
-        expected_ms=expected_ms(scenario.spec),
+        expected_ms=estimate_duration_ms(scenario.spec),
     )
 
 
-def under_way(run: StoredRun, scenario: Mapping[str, Any] | None) -> bool:
+def is_in_progress(run: StoredRun, scenario: Mapping[str, Any] | None) -> bool:
     """Returns whether the Scenario of this run still exists and is not done."""
     if scenario is None or scenario["metadata"].get("uid") != run.summary.uid:
         return False
     return bool((scenario.get("status") or {}).get("phase") != "Done")
 
 
-def as_of_now(run: StoredRun, scenario: Mapping[str, Any] | None) -> RunSummary:
+def get_current_summary(run: StoredRun, scenario: Mapping[str, Any] | None) -> RunSummary:
     """Returns a run's summary, with its Scenario's current phase if it is still in progress."""
-    if run.summary.ended_at is not None or not under_way(run, scenario) or scenario is None:
+    if run.summary.ended_at is not None or not is_in_progress(run, scenario) or scenario is None:
         return run.summary
     phase = (scenario.get("status") or {}).get("phase") or "Pending"
     return msgspec.structs.replace(run.summary, phase=phase)
 
 
-def ending(run: StoredRun, scenario: Mapping[str, Any] | None, now: datetime) -> RunSummary:
+def make_final_summary(run: StoredRun, scenario: Mapping[str, Any] | None, now: datetime) -> RunSummary:
     """Returns the summary of a run that has ended, from its Scenario's status or else from its verdict."""
     document = read_verdict(run.path)
     if scenario is not None and scenario["metadata"].get("uid") == run.summary.uid:
@@ -100,7 +100,7 @@ def ending(run: StoredRun, scenario: Mapping[str, Any] | None, now: datetime) ->
             verdict=status.get("verdict"),
             reasons=tuple(status.get("reasons") or ())[:MAX_REASONS],
             ended_at=status.get("endedAt") or format_time(now),
-            headline=None if document is None else _headline(document),
+            headline=None if document is None else _build_headline(document),
             lesson=None if document is None else document.lesson,
         )
     if document is not None:
@@ -110,7 +110,7 @@ def ending(run: StoredRun, scenario: Mapping[str, Any] | None, now: datetime) ->
             verdict=document.verdict,
             reasons=document.reasons[:MAX_REASONS],
             ended_at=document.ended_at,
-            headline=_headline(document),
+            headline=_build_headline(document),
             lesson=document.lesson,
         )
     return msgspec.structs.replace(run.summary, phase="Abandoned", ended_at=format_time(now))
@@ -126,40 +126,44 @@ class RunRetention:
         settings = services.settings
         self._services = services
         self._store = store
-        self._bounds = Bounds(settings.keep_runs, settings.keep_bytes, settings.keep_age_s)
+        self._bounds = RetentionLimits(settings.keep_runs, settings.keep_bytes, settings.keep_age_s)
         self._changed = asyncio.Event()
-        services.cache.listen(self._notice)
+        services.cache.listen(self._on_change)
 
     async def run(self) -> None:
         """Prunes at the start, after a run ends or is deleted, and periodically, until it is cancelled."""
         while True:
             self._changed.clear()
             try:
-                await self.tidy()
+                await self.prune()
             except OSError as error:
-                log.warning("tidying the artifacts: %s; again in %d s", error, TIDY_S)
+                log.warning("tidying the artifacts: %s; again in %d s", error, PRUNE_INTERVAL_S)
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(TIDY_S):
+                async with asyncio.timeout(PRUNE_INTERVAL_S):
                     await self._changed.wait()
 
-    async def tidy(self) -> list[StoredRun]:
+    async def prune(self) -> list[StoredRun]:
         """Records the end of finished runs, removes those beyond the limits, and returns the removed ones."""
         stored = await asyncio.to_thread(self._store.list_runs)
         # Read before the cache, so a run that begins now is not among them.
-        finished = [await self._settled(run) for run in stored if not under_way(run, self._scenario(run))]
-        removed = beyond(finished, self._bounds, self._services.clock.now())
+        finished = [
+            await self._record_end(run) for run in stored if not is_in_progress(run, self._scenario(run))
+        ]
+        removed = select_expired(finished, self._bounds, self._services.clock.now())
         for run in removed:
             summary = run.summary
             log.info("removing the artifacts of %s/%s (%s)", summary.namespace, summary.name, summary.uid)
             await asyncio.to_thread(self._store.remove, run)
         return removed
 
-    async def _settled(self, run: StoredRun) -> StoredRun:
+    async def _record_end(self, run: StoredRun) -> StoredRun:
         if run.summary.ended_at is not None:
             return run
-        summary = await asyncio.to_thread(ending, run, self._scenario(run), self._services.clock.now())
+        summary = await asyncio.to_thread(
+            make_final_summary, run, self._scenario(run), self._services.clock.now()
+        )
         try:
-            await asyncio.to_thread(self._store.settle, run, summary)
+            await asyncio.to_thread(self._store.write_final_summary, run, summary)
         except OSError as error:
             log.warning("%s: its end cannot be written down: %s", run.path, error)
         return StoredRun(run.path, summary, run.size)
@@ -167,12 +171,12 @@ class RunRetention:
     def _scenario(self, run: StoredRun) -> Mapping[str, Any] | None:
         return self._services.cache.get("Scenario", run.summary.namespace, run.summary.name)
 
-    def _notice(self, key: Key, _before: object, now: Mapping[str, Any] | None) -> None:
+    def _on_change(self, key: Key, _before: object, now: Mapping[str, Any] | None) -> None:
         if key.kind == "Scenario" and (now is None or (now.get("status") or {}).get("phase") == "Done"):
             self._changed.set()
 
 
-def _headline(document: VerdictDocument) -> Headline:
+def _build_headline(document: VerdictDocument) -> Headline:
     return Headline(
         failover_ms=document.failover_ms,
         unavailability_ms=document.unavailability_ms,
@@ -182,5 +186,5 @@ def _headline(document: VerdictDocument) -> Headline:
     )
 
 
-def _ended(run: StoredRun) -> tuple[datetime, tuple[str, str]]:
-    return parse_time(run.summary.ended_at or run.summary.started_at), started(run)
+def _end_order_key(run: StoredRun) -> tuple[datetime, tuple[str, str]]:
+    return parse_time(run.summary.ended_at or run.summary.started_at), start_order_key(run)

@@ -44,8 +44,8 @@ from faultlab_operator.runs.record import (
     VERDICT_FILE,
     MachineCpu,
     history_bytes,
+    mask_secrets,
     read_record,
-    without_secrets,
     write_record,
 )
 from faultlab_operator.runs.recorder import Recorder
@@ -53,26 +53,31 @@ from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.collection.cpu_sampler import CpuSampler
 from faultlab_operator.scenario.collection.endpoints import EndpointsSampler
 from faultlab_operator.scenario.collection.event_collector import EventCollector
-from faultlab_operator.scenario.collection.external_histories import Writers
+from faultlab_operator.scenario.collection.external_histories import HistoryWriters
 from faultlab_operator.scenario.collection.programs import ProgramCollector
 from faultlab_operator.scenario.collection.restarts import RestartLog
 from faultlab_operator.scenario.collection.run_relays import RunRelays
 from faultlab_operator.scenario.collection.run_traffic import RunTraffic
-from faultlab_operator.scenario.collection.transfer import Transfer
+from faultlab_operator.scenario.collection.transfer import HistoryTransfer
 from faultlab_operator.scenario.collection.usage_sampler import UsageSampler
 from faultlab_operator.scenario.diagnostics.collector import DiagnosticsCollector
 from faultlab_operator.scenario.judge_process import JudgeProcess
-from faultlab_operator.scenario.manifests import load_name, loaded_system, systems_of
-from faultlab_operator.scenario.nemesis.abilities import describe_left_out, impossible_faults
-from faultlab_operator.scenario.nemesis.recovery import Recovery
+from faultlab_operator.scenario.manifests import get_all_systems, get_load_name, get_loaded_system
+from faultlab_operator.scenario.nemesis.abilities import describe_left_out, find_impossible_faults
+from faultlab_operator.scenario.nemesis.recovery import CatchUpCheck
 from faultlab_operator.scenario.nemesis.spec import Nemesis
-from faultlab_operator.scenario.observation import Plain, see_faults
+from faultlab_operator.scenario.observation import PlainObject, observe_faults
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.run_record import LoadAccount, corrupted_pods, names_of, run_record
+from faultlab_operator.scenario.run_record import (
+    LoadInfo,
+    build_run_record,
+    find_corrupted_pods,
+    name_systems,
+)
 from faultlab_operator.scenario.serving import BASELINE_FILE, ServingMonitor
-from faultlab_operator.scenario.steady.guards import settle_s
+from faultlab_operator.scenario.steady.guards import get_settle_s
 from faultlab_operator.scenario.steady.last_periods import LastPeriods
-from faultlab_operator.scenario.world import FaultSeen, Progress
+from faultlab_operator.scenario.world import ObservedFault, Progress
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
@@ -96,10 +101,10 @@ class OngoingRun:
         self.directory = directory
         self.recorder = Recorder(directory)
         self.recorder.masker = secrets.masker
-        self.listening = EventCollector(services, self.recorder)
+        self.collector = EventCollector(services, self.recorder)
         self.programs = ProgramCollector(services)
-        self.cpu = CpuSampler(agents, lambda: self._pods(scenario))
-        self.traffic = RunTraffic(services, agents, scenario, self.listening.found)
+        self.cpu = CpuSampler(agents, lambda: self._iter_all_pods(scenario))
+        self.traffic = RunTraffic(services, agents, scenario, self.collector.systems)
         self.relays = RunRelays(services, agents, scenario)
         self.endpoints = EndpointsSampler(services.kube, scenario.metadata.namespace)
         self.diagnostics = DiagnosticsCollector(services, scenario, directory)
@@ -109,18 +114,18 @@ class OngoingRun:
         self.history_complete = False
         self.missed = 0
         self._shaped = False
-        self.kubernetes = ""
+        self.kubernetes_version = ""
         """The API server's version. Empty until it has been fetched."""
         self.history_refused = ""
         """Why the history is permanently unavailable; otherwise empty."""
-        self.plain: dict[Key, Plain] = {}
+        self.plain: dict[Key, PlainObject] = {}
         """The scenario's objects of Kubernetes' own kinds, as last looked up."""
         self.refusals: tuple[str, ...] | None = None
         """The result of the dry run; see `Observation.refusals`."""
-        self.unjudged = ""
+        self.judge_error = ""
         """Why the judge cannot be started; empty while it may."""
-        self.writers = Writers(services, scenario.metadata.namespace)
-        self.recovery = Recovery()
+        self.writers = HistoryWriters(services, scenario.metadata.namespace)
+        self.recovery = CatchUpCheck()
         self.serving = ServingMonitor(directory / BASELINE_FILE)
         self.not_serving: dict[str, str] = {}
         """See `RunRecord.not_serving`."""
@@ -132,7 +137,7 @@ class OngoingRun:
         self.fault_durations: dict[str, str | None] = {}
         """The first `CreateFault.duration` of each fault, by its name."""
         self.last_periods = LastPeriods()
-        self.transfer = Transfer()
+        self.transfer = HistoryTransfer()
         self._agents = agents
         self._spec = scenario.spec.wire()
         usage_agents = agents if scenario.spec.keeps_resource_usage else None
@@ -145,8 +150,8 @@ class OngoingRun:
         self._services = services
         self._namespace = scenario.metadata.namespace
         self._fast_polling = contextlib.ExitStack()
-        self._load_hurried = False
-        self._has_awaited_chatter = False
+        self._is_load_polled_fast = False
+        self._has_awaited_background_traffic = False
         self._has_awaited_drain = False
         self._first_effects: dict[str, str] = {}
         """What each fault did when it began."""
@@ -159,10 +164,10 @@ class OngoingRun:
         self._earlier_traffic: tuple[FaultTraffic, ...] = ()
         self._earlier_calls: tuple[CallsRecord, ...] = ()
         self._restore()
-        for key in systems_of(scenario):
+        for key in get_all_systems(scenario):
             self._fast_polling.enter_context(services.members.fast_polling(key))
 
-    async def find_secrets(self) -> None:
+    async def refresh_secrets(self) -> None:
         """Brings `secrets` up to date. Await this before anything of the run is stored."""
         if self._secrets_outdated:
             self.secrets = await asyncio.to_thread(ManifestSecrets, self._spec, self._secret_settings)
@@ -175,32 +180,34 @@ class OngoingRun:
         """
         if status is None:
             return
-        if name and not self._load_hurried:
+        if name and not self._is_load_polled_fast:
             self._fast_polling.enter_context(self._services.loads.fast_polling(self._namespace, name))
-            self._load_hurried = True
+            self._is_load_polled_fast = True
         if self._secret_settings is None and status.secret_settings is not None:
             self._secret_settings, self._secrets_outdated = status.secret_settings, True
         self.missed = max(self.missed, status.missed)
         self._shaped = self._shaped or bool(status.shaped_by)
         if self.load_started_at is None and status.phase not in ("starting", "failed"):
-            self.load_started(compute_load_start_ns(status))
+            self.set_load_start(compute_load_start_ns(status))
 
     def note_faults(self, faults: Iterable[FaultRecord]) -> None:
         for fault in faults:
             if fault.injected_at:
                 self._first_effects.setdefault(fault.name, fault.does)
 
-    def watch_pods(self, scenario: Scenario, faults: Iterable[FaultSeen]) -> None:
+    def watch_pods(self, scenario: Scenario, faults: Iterable[ObservedFault]) -> None:
         """Records restarts, and the endpoints of the load's Service. Call it while the load runs."""
         killed = list(chain.from_iterable(fault.kills for fault in faults))
-        self._restarts.add(time.time_ns(), self._member_pods(), killed)
-        key = loaded_system(scenario)
-        if key is not None and (system := self.listening.found.get(key)) is not None:
+        self._restarts.add(time.time_ns(), self._list_member_pods(), killed)
+        key = get_loaded_system(scenario)
+        if key is not None and (system := self.collector.systems.get(key)) is not None:
             port = SYSTEMS[key.kind].topology.client_port(system)
             if port is not None and port.service is not None:
                 self.endpoints.start(port.service)
 
-    async def ask_nodes(self, nemesis: Nemesis, namespace: str, members: Iterable[str]) -> None:
+    async def update_impossible_faults(
+        self, nemesis: Nemesis, namespace: str, members: Iterable[str]
+    ) -> None:
         """Adds the faults that the members' nodes cannot do to `left_out`.
 
         It is called before each fault, because a pod may have moved to another node.
@@ -209,7 +216,7 @@ class OngoingRun:
             return
         pods = filter(None, (self._services.cache.get("Pod", namespace, name) for name in members))
         nodes = {node for pod in pods if (node := pod["spec"].get("nodeName"))}
-        impossible = await impossible_faults(self._agents, nemesis, nodes)
+        impossible = await find_impossible_faults(self._agents, nemesis, nodes)
         new = {name: reason for name, reason in impossible.items() if name not in self.left_out}
         self.left_out |= new
         for sentence in describe_left_out(new):
@@ -217,15 +224,15 @@ class OngoingRun:
 
     def note_programs(self) -> None:
         plain_pods = chain.from_iterable(plain.pods for plain in self.plain.values())
-        self.programs.refresh(self.listening.found, plain_pods)
+        self.programs.refresh(self.collector.systems, plain_pods)
 
-    def _pods(self, scenario: Scenario) -> Iterator[Object]:
+    def _iter_all_pods(self, scenario: Scenario) -> Iterator[Object]:
         """Yields the pods of the run's systems and of its load, and those that its faults are removing."""
-        keys = [(self._namespace, get_load_pod_name(load_name(scenario)))]
-        for fault in see_faults(scenario, self._services.cache).values():
+        keys = [(self._namespace, get_load_pod_name(get_load_name(scenario)))]
+        for fault in observe_faults(scenario, self._services.cache).values():
             removed = fault.record.replacement.removed if fault.record.replacement else ()
             keys += [(self._namespace, pod.name) for pod in removed]
-        for key, manifest in self.listening.found.items():
+        for key, manifest in self.collector.systems.items():
             keys += [(key.namespace, name) for name in SYSTEMS[key.kind].topology.members(manifest)]
         return filter(None, (self._services.cache.get("Pod", *pod_key) for pod_key in dict.fromkeys(keys)))
 
@@ -235,11 +242,11 @@ class OngoingRun:
         if healed is None or not (onsets := [parse_time(fault.onset) for fault in faults if fault.onset]):
             return ()
         now = self._services.clock.now()
-        return find_newly_unready(self._existing_pods(), min(onsets), healed, now, self._standbys)
+        return find_newly_unready(self._list_external_pods(), min(onsets), healed, now, self._standbys)
 
     def find_serving_problems(self) -> dict[str, str]:
         """Returns why each member of the system under load does not serve, by name."""
-        pods = {pod["metadata"]["name"]: pod for pod in self._member_pods()}
+        pods = {pod["metadata"]["name"]: pod for pod in self._list_member_pods()}
         return self.serving.find_problems(pods, self._services.clock.now())
 
     def check_members(self, scenario: Scenario, progress: Progress, faults: Sequence[FaultRecord]) -> bool:
@@ -249,9 +256,9 @@ class OngoingRun:
         if progress.phase != "Settle" or since is None or not all(fault.heal_verified_at for fault in faults):
             return False
         self.not_serving = self.find_serving_problems()
-        expect = [expectation.entry() for expectation in scenario.spec.expectations]
-        required = select_required(self.not_serving, expect, corrupted_pods(faults))
-        if (self._services.clock.now() - since).total_seconds() >= settle_s(scenario.spec):
+        expect = [expectation.to_entry() for expectation in scenario.spec.expectations]
+        required = select_required(self.not_serving, expect, find_corrupted_pods(faults))
+        if (self._services.clock.now() - since).total_seconds() >= get_settle_s(scenario.spec):
             self.report_waiting(required)
         return any(self.serving.may_recover(member) for member in required)
 
@@ -262,23 +269,23 @@ class OngoingRun:
             self._report(f"waiting for {describe_members(problems)} to serve again")
 
     def note_standbys(self) -> None:
-        pods = self._existing_pods()
+        pods = self._list_external_pods()
         self._standbys = {pod["metadata"]["name"] for pod in pods} - find_ready_pods(pods)
 
     def _list_workload_pods(self) -> Iterator[tuple[str, Object]]:
         """Yields the pods of the run's systems, as (name of the workload or else the system, pod)."""
-        for key, manifest in self.listening.found.items():
+        for key, manifest in self.collector.systems.items():
             for name in SYSTEMS[key.kind].topology.members(manifest):
                 if pod := self._services.cache.get("Pod", key.namespace, name):
-                    yield self.listening.workloads.get(name, key.name), pod
+                    yield self.collector.workloads.get(name, key.name), pod
 
-    def _existing_pods(self) -> list[Object]:
-        return self._member_pods(EXTERNAL_SYSTEM_KIND)
+    def _list_external_pods(self) -> list[Object]:
+        return self._list_member_pods(EXTERNAL_SYSTEM_KIND)
 
-    def _member_pods(self, kind: str | None = None) -> list[Object]:
+    def _list_member_pods(self, kind: str | None = None) -> list[Object]:
         """Returns the pods of the run's systems, optionally only of the systems of one kind."""
         keys: set[tuple[str, str]] = set()
-        for key, manifest in self.listening.found.items():
+        for key, manifest in self.collector.systems.items():
             if kind in (None, key.kind):
                 keys.update((key.namespace, name) for name in SYSTEMS[key.kind].topology.members(manifest))
         return [pod for pod_key in sorted(keys) if (pod := self._services.cache.get("Pod", *pod_key))]
@@ -287,7 +294,7 @@ class OngoingRun:
     def history_collected(self) -> bool:
         return (self.directory / HISTORY_FILE).exists()
 
-    def verdict(self) -> VerdictDocument | None:
+    def read_verdict(self) -> VerdictDocument | None:
         """Returns the judge's verdict, or None if it has not been written yet."""
         try:
             return msgspec.json.decode((self.directory / VERDICT_FILE).read_bytes(), type=VerdictDocument)
@@ -309,11 +316,11 @@ class OngoingRun:
                 size = sum(file.stat().st_size for file in self.directory.glob(f"{HISTORY_FILE}*"))
                 self._report(f"fetching the history: {size >> 20:,} MiB")
 
-    def awaits_chatter(self, faults: Sequence[FaultRecord]) -> bool:
+    def awaits_background_traffic(self, faults: Sequence[FaultRecord]) -> bool:
         """Returns `RunTraffic.needs_more_time`, and tells the user the first time why the run waits."""
         waits = self.traffic.needs_more_time(faults)
-        if waits and not self._has_awaited_chatter:
-            self._has_awaited_chatter = True
+        if waits and not self._has_awaited_background_traffic:
+            self._has_awaited_background_traffic = True
             self._report("a fault met only a few messages: watching whether they go on without the load")
         return waits
 
@@ -340,37 +347,39 @@ class OngoingRun:
                 msgspec.structs.replace(fault, does=self._first_effects.get(fault.name, fault.does))
                 for fault in faults
             )
-        record = run_record(
+        record = build_run_record(
             scenario,
             progress,
             faults,
-            LoadAccount(self.load_started_at, self.missed, self.history_complete, self._shaped),
+            LoadInfo(self.load_started_at, self.missed, self.history_complete, self._shaped),
             world=self._services.settings.world,
             seed=seed,
-            found=self.listening.found,
-            active=self.listening.active,
-            versions=self._versions(scenario),
+            systems=self.collector.systems,
+            active=self.collector.active_members,
+            versions=self._collect_versions(scenario),
         )
         members = set[str]().union(*record.members.values())
         record = msgspec.structs.replace(
             record,
             substitutions=(*sorted(self.programs.substitutions), *describe_left_out(self.left_out)),
-            workloads=self.listening.workloads | record.workloads,
+            workloads=self.collector.workloads | record.workloads,
             check_deadline_s=self.check_timeout_s,
-            cpu=self._earlier_cpu + self.cpu.records(),
-            traffic=self.traffic.records(faults) or self._earlier_traffic,
-            calls=self._earlier_calls or self.relays.records(),
-            crashes=find_crashes([pod for pod in self._pods(scenario) if pod["metadata"]["name"] in members]),
+            cpu=self._earlier_cpu + self.cpu.to_records(),
+            traffic=self.traffic.to_records(faults) or self._earlier_traffic,
+            calls=self._earlier_calls or self.relays.to_records(),
+            crashes=find_crashes(
+                [pod for pod in self._iter_all_pods(scenario) if pod["metadata"]["name"] in members]
+            ),
             unready=self.find_unready(progress, faults),
             not_serving=self.not_serving,
-            endpoints=self.endpoints.record() or self._earlier_endpoints,
-            restarts=self._restarts.record() or self._earlier_restarts,
-            corrupted=corrupted_pods(faults),
+            endpoints=self.endpoints.to_record() or self._earlier_endpoints,
+            restarts=self._restarts.to_record() or self._earlier_restarts,
+            corrupted=find_corrupted_pods(faults),
             history_bytes=history_bytes(self.directory),
             event_count=self.recorder.written,
         )
         self.usage.save()
-        write_record(self.directory, without_secrets(record, self.secrets))
+        write_record(self.directory, mask_secrets(record, self.secrets))
 
     async def close(self, *, is_over: bool = True) -> None:
         """Stops the run's background work. Unless `is_over`, saves what the next operator needs to go on."""
@@ -387,15 +396,15 @@ class OngoingRun:
             await self.diagnostics.finish(self.secrets, read_rest=False)
         await self.diagnostics.close()
         self.writers.close()
-        self.listening.close()
+        self.collector.close()
         self._fast_polling.close()
         self.recorder.close()
         if self.judge is not None:
             await self.judge.close()
 
-    def load_started(self, moment_ns: int) -> None:
+    def set_load_start(self, time_ns: int) -> None:
         """Records the origin of the history, in wall-clock nanoseconds."""
-        self.load_started_at = format_wall_ns(moment_ns)
+        self.load_started_at = format_wall_ns(time_ns)
         self.recorder.load_start_ns = parse_wall_ns(self.load_started_at)
 
     def _restore(self) -> None:
@@ -405,26 +414,26 @@ class OngoingRun:
         with contextlib.suppress(RecordError):
             record = read_record(self.directory)
             if record.load_started_at is not None:
-                self.load_started(parse_wall_ns(record.load_started_at))
+                self.set_load_start(parse_wall_ns(record.load_started_at))
             self.history_complete, self._earlier_cpu = record.history_complete, record.cpu
             self._earlier_traffic, self._earlier_calls = record.traffic, record.calls
             self._earlier_endpoints, self._earlier_restarts = record.endpoints, record.restarts
             self.not_serving = record.not_serving
             self.missed, self._shaped = record.missed, record.load_shaped
 
-    def _versions(self, scenario: Scenario) -> dict[str, str]:
+    def _collect_versions(self, scenario: Scenario) -> dict[str, str]:
         """Returns the versions of all participants; several for a system whose members differ."""
         versions = {
             "faultlab": __version__,
             "python": platform.python_version(),
             "kernel": platform.release(),
         }
-        if self.kubernetes:
-            versions["kubernetes"] = self.kubernetes
+        if self.kubernetes_version:
+            versions["kubernetes"] = self.kubernetes_version
         if scenario.spec.load is not None:
             with contextlib.suppress(importlib.metadata.PackageNotFoundError):
                 versions["locust"] = importlib.metadata.version("locust")
-        for key, name in names_of(systems_of(scenario)).items():
+        for key, name in name_systems(get_all_systems(scenario)).items():
             if programs := self.programs.by_system[key]:
                 versions[name] = ", ".join(sorted(programs))
         return versions

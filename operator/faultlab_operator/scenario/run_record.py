@@ -9,12 +9,12 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.scenario.manifests import (
-    external_systems,
-    loaded_system,
-    own_systems,
-    system_manifest,
-    systems_of,
-    with_defaults,
+    build_system_manifest,
+    fill_defaults,
+    get_all_systems,
+    get_external_systems,
+    get_loaded_system,
+    get_own_systems,
 )
 from faultlab_operator.scenario.raw.manifests import is_plain
 from faultlab_operator.scenario.resource import Scenario
@@ -24,7 +24,7 @@ from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 
 @dataclass(frozen=True)
-class LoadAccount:
+class LoadInfo:
     """Information about the load that its history does not contain."""
 
     started_at: str | None = None
@@ -34,15 +34,15 @@ class LoadAccount:
     shaped: bool = False
 
 
-def run_record(
+def build_run_record(
     scenario: Scenario,
     progress: Progress,
     faults: Sequence[FaultRecord],
-    load: LoadAccount,
+    load: LoadInfo,
     *,
     world: str,
     seed: int,
-    found: Mapping[Key, Mapping[str, Any]],
+    systems: Mapping[Key, Mapping[str, Any]],
     active: Mapping[Key, Set[str]],
     versions: Mapping[str, str],
 ) -> RunRecord:
@@ -50,8 +50,8 @@ def run_record(
 
     `systems` has the systems' current manifests, and `active` the members that emitted events in the run.
     """
-    manifests = {**_as_written(scenario), **found}
-    names = names_of(systems_of(scenario))
+    manifests = {**_build_own_manifests(scenario), **systems}
+    names = name_systems(get_all_systems(scenario))
     members = {
         names[key]: SYSTEMS[key.kind].topology.members(manifests[key]) for key in names if key in manifests
     }
@@ -60,14 +60,14 @@ def run_record(
         for key, reporters in active.items()
         if key in names and (gone := reporters - {*members.get(names[key], ())})
     }
-    loaded = loaded_system(scenario)
+    loaded = get_loaded_system(scenario)
     sides: dict[str, tuple[tuple[str, ...], ...]] = {}
     if loaded is not None:
         under_load, serves = members.get(names[loaded], ()), SYSTEMS[loaded.kind].clients.serves_clients
         if loaded.kind == EXTERNAL_SYSTEM_KIND:  # A Deployment's pods may have had other names under a fault.
             under_load += passing.get(names[loaded], ())
         for fault in faults:
-            fault_sides = client_sides(fault, under_load)
+            fault_sides = compute_client_sides(fault, under_load)
             sides[fault.name] = tuple(side for side in fault_sides if any(map(serves, side)))
     sticky = SYSTEMS[loaded.kind].clients.sticky(manifests[loaded]) if loaded and loaded in manifests else ()
     workloads: dict[str, str] = {}
@@ -81,13 +81,13 @@ def run_record(
         world=world,
         seed=seed,
         started_at=progress.phases[0].started_at,
-        spec=_as_it_ran(scenario, manifests),
+        spec=_build_recorded_spec(scenario, manifests),
         phases=progress.phases,
         faults=tuple(faults),
         members=members,
         passing=passing,
         kinds={names[key]: key.kind for key in names},
-        existing=tuple(names[key] for key in external_systems(scenario)),
+        existing=tuple(names[key] for key in get_external_systems(scenario)),
         client_sides=sides,
         reasons=progress.reasons,
         load_started_at=load.started_at,
@@ -100,13 +100,13 @@ def run_record(
     )
 
 
-def names_of(systems: Sequence[Key]) -> dict[Key, str]:
+def name_systems(systems: Sequence[Key]) -> dict[Key, str]:
     """Returns each system's name in the record, prefixed with its kind if two kinds share the name."""
     names = [key.name for key in systems]
     return {key: key.name if names.count(key.name) == 1 else f"{key.kind}/{key.name}" for key in systems}
 
 
-def corrupted_pods(faults: Sequence[FaultRecord]) -> tuple[str, ...]:
+def find_corrupted_pods(faults: Sequence[FaultRecord]) -> tuple[str, ...]:
     """Returns the pods whose files a fault corrupted: the targets of actions that need checksums."""
     pods: set[str] = set()
     for fault in faults:
@@ -118,7 +118,7 @@ def corrupted_pods(faults: Sequence[FaultRecord]) -> tuple[str, ...]:
     return tuple(sorted(pods))
 
 
-def client_sides(fault: FaultRecord, members: tuple[str, ...]) -> tuple[tuple[str, ...], ...]:
+def compute_client_sides(fault: FaultRecord, members: tuple[str, ...]) -> tuple[tuple[str, ...], ...]:
     """Returns the sets of members that clients were meant to reach during the fault.
 
     `members` are those of the system under load. If a cut does not split them in two, each member is a side
@@ -131,18 +131,18 @@ def client_sides(fault: FaultRecord, members: tuple[str, ...]) -> tuple[tuple[st
     return tuple(side for side in (fault.cut_off, rest) if set(side) - kept_from)
 
 
-def _as_written(scenario: Scenario) -> dict[Key, dict[str, Any]]:
+def _build_own_manifests(scenario: Scenario) -> dict[Key, dict[str, Any]]:
     """Returns the manifests of the scenario's own systems, with their defaults filled in."""
     manifests: dict[Key, dict[str, Any]] = {}
-    for key, system in own_systems(scenario).items():
+    for key, system in get_own_systems(scenario).items():
         if is_plain(key.kind):
             continue
-        manifest = system_manifest(scenario, system)
-        manifests[key] = {**manifest, "spec": with_defaults(system.kind, manifest["spec"])}
+        manifest = build_system_manifest(scenario, system)
+        manifests[key] = {**manifest, "spec": fill_defaults(system.kind, manifest["spec"])}
     return manifests
 
 
-def _as_it_ran(scenario: Scenario, manifests: Mapping[Key, Mapping[str, Any]]) -> dict[str, Any]:
+def _build_recorded_spec(scenario: Scenario, manifests: Mapping[Key, Mapping[str, Any]]) -> dict[str, Any]:
     """Returns the scenario's spec with all defaults, and with the external systems after its own."""
     spec = {
         **scenario.spec.wire(),
@@ -150,12 +150,12 @@ def _as_it_ran(scenario: Scenario, manifests: Mapping[Key, Mapping[str, Any]]) -
     }
     for system in spec["systems"]:
         if not is_plain(system["kind"]):
-            system["spec"] = with_defaults(system["kind"], system["spec"])
-    for key in external_systems(scenario):
+            system["spec"] = fill_defaults(system["kind"], system["spec"])
+    for key in get_external_systems(scenario):
         if key in manifests:
             manifest = manifests[key]
             system = {"apiVersion": manifest["apiVersion"], "kind": key.kind, "metadata": {"name": key.name}}
             spec["systems"].append({**system, "spec": manifest.get("spec") or {}})
     for entry in spec["timeline"]:
-        entry["fault"]["spec"] = with_defaults(entry["fault"]["kind"], entry["fault"]["spec"])
+        entry["fault"]["spec"] = fill_defaults(entry["fault"]["kind"], entry["fault"]["spec"])
     return spec

@@ -5,13 +5,13 @@ from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.world import Observation
 
 
-def waits_for(observed: Observation) -> str:
+def describe_unready_systems(observed: Observation) -> str:
     """Names the systems that are not ready, with their messages. Empty if all are ready."""
     unready = [(key.name, system.message) for key, system in observed.systems.items() if not system.ready]
     return "; ".join(f"{name}: {message or 'no status yet'}" for name, message in unready)
 
 
-def hopeless_reason(observed: Observation) -> str:
+def explain_hopeless(observed: Observation) -> str:
     """Returns why the systems cannot become ready, or an empty string while they may."""
     for system in observed.systems.values():
         if system.hopeless:
@@ -22,15 +22,17 @@ def hopeless_reason(observed: Observation) -> str:
     return ""
 
 
-def timeout_reason(spec: ScenarioSpec, phase: Phase, observed: Observation) -> str:
+def explain_timeout(spec: ScenarioSpec, phase: Phase, observed: Observation) -> str:
     """Returns the reason for a run that timed out, which names what it was waiting for."""
     within = f"within the timeout of {spec.timeout}"
     missing = [key.name for key, system in observed.systems.items() if not system.exists]
     if phase == "Deploy" and missing:
         return f"{', '.join(missing)} could not be created {within}"
-    if phase == "Healthy" and waits_for(observed):
+    if phase == "Healthy" and describe_unready_systems(observed):
         probes = dict.fromkeys(system.failing_probe for system in observed.systems.values())
-        return f"not healthy {within}: {'; '.join(filter(None, (waits_for(observed), *probes)))}"
+        return (
+            f"not healthy {within}: {'; '.join(filter(None, (describe_unready_systems(observed), *probes)))}"
+        )
     status = observed.load.status
     if phase == "WarmUp" and status is not None and status.setup_ns and not status.since_setup_ns:
         return (

@@ -38,7 +38,7 @@ class Progress:
         record = next((candidate for candidate in self.phases if candidate.name == phase), None)
         return None if record is None else parse_time(record.started_at)
 
-    def because(self, reason: str) -> "Progress":
+    def add_reason(self, reason: str) -> "Progress":
         """Returns the progress with this reason added, unless it is already there."""
         if not reason or reason in self.reasons or len(self.reasons) >= MAX_REASONS:
             return self
@@ -56,11 +56,11 @@ class Progress:
 
     def break_off(self, reason: str, now: datetime) -> "Progress":
         """Aborts the current phase and goes on to Heal."""
-        return replace(self.because(reason), broken_off=True).enter("Heal", now)
+        return replace(self.add_reason(reason), broken_off=True).enter("Heal", now)
 
 
 @dataclass(frozen=True)
-class SystemSeen:
+class ObservedSystem:
     """The observed state of one of the scenario's systems."""
 
     exists: bool = False
@@ -80,12 +80,12 @@ class SystemSeen:
     foreign: str = ""
     """Why the system of this name is not this scenario's. Empty if it is, or does not exist."""
     message: str = ""
-    changed: int = 0
+    applied_changes: int = 0
     """The number of the scenario's changes that have been applied to the system."""
 
 
 @dataclass(frozen=True)
-class LoadSeen:
+class ObservedLoad:
     """The observed state of the scenario's load."""
 
     exists: bool = False
@@ -101,7 +101,7 @@ class LoadSeen:
     """See `LoadProfile.min_operations_per_fault`."""
     defers_writes: bool = False
     """See `LoadProfile.defers_writes`."""
-    of_requests: bool = False
+    is_request_load: bool = False
     """Whether the load sends requests to a service, at a rate that the user chooses."""
 
     @property
@@ -111,7 +111,7 @@ class LoadSeen:
 
 
 @dataclass(frozen=True)
-class FaultSeen:
+class ObservedFault:
     """The observed state of one of the run's faults, from its resource."""
 
     record: FaultRecord
@@ -132,11 +132,11 @@ class FaultSeen:
 class Observation:
     """Everything that the state machine knows about a run at one time."""
 
-    systems: dict[Key, SystemSeen] = field(default_factory=dict)
+    systems: dict[Key, ObservedSystem] = field(default_factory=dict)
     refusals: tuple[str, ...] | None = None
     """Why the scenario cannot run as written. None until the dry run has been made."""
-    load: LoadSeen = LoadSeen()
-    faults: dict[str, FaultSeen] = field(default_factory=dict)
+    load: ObservedLoad = ObservedLoad()
+    faults: dict[str, ObservedFault] = field(default_factory=dict)
     seed: int = 0
     """The run's seed, from which its faults are planned."""
     lead_s: float = 0.0
@@ -155,13 +155,13 @@ class Observation:
     """How many requests have completed in the periods `after` and `settle`, where the world counts them."""
     draining: bool = False
     """Whether `noLeaks` waits for a container's resource usage to return to its level."""
-    holds_load: bool = False
+    awaits_head_start: bool = False
     """Whether the load must wait, because the pods' traffic is still being measured without it."""
     awaits_relays: bool = False
     """Whether the relays of the timeline's HTTP faults are not yet in place."""
-    awaits_chatter: bool = False
+    awaits_background_traffic: bool = False
     """Whether the run is still measuring if some sparse traffic goes on after the load has ended."""
-    awaited_chatter_s: float = 0.0
+    background_traffic_wait_s: float = 0.0
     """How long the run has waited for that measurement."""
     history_collected: bool = False
     history_refused: str = ""
@@ -169,7 +169,7 @@ class Observation:
     transfer_s: float = 0.0
     """Time spent on fetching the history, which has a limit of its own."""
     transferring: bool = False
-    most_operations: int | None = None
+    max_operations: int | None = None
     """The capacity of the history; None if only the disk limits it."""
     check_timeout_s: float = 60.0
     verdict: Verdict | None = None
@@ -280,7 +280,7 @@ Action: TypeAlias = (
 )
 
 
-class World(Protocol):
+class Environment(Protocol):
     """The environment in which a scenario runs."""
 
     async def observe(self) -> Observation:

@@ -21,10 +21,10 @@ from faultlab_cli.main import app
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.run import simulate_scenario
-from faultlab_operator.judge.lesson.remedies import remedies
+from faultlab_operator.judge.lesson.remedies import find_remedies
 from faultlab_operator.runs.scenario_spec import read_spec
-from faultlab_operator.scenario.dry_run import unsupported_expectations
-from faultlab_operator.scenario.manifests import everything
+from faultlab_operator.scenario.dry_run import find_unsupported_expectations
+from faultlab_operator.scenario.manifests import build_all_manifests
 from faultlab_operator.scenario.resource import Scenario
 
 from tests.unit.cli.runs.test_run import VERDICT
@@ -101,12 +101,12 @@ def test_each_alternative_is_a_valid_scenario_and_its_command_runs_it(
     for alternative, variant in zip(LIBRARY[name]["spec"]["alternatives"], variants, strict=True):
         admitted = admission.admit(variant.document)
         scenario = Scenario.parse(admitted | {"metadata": admitted["metadata"] | {"uid": "test"}})
-        assert unsupported_expectations(scenario) == []
-        for manifest in everything(scenario, 0):
+        assert find_unsupported_expectations(scenario) == []
+        for manifest in build_all_manifests(scenario, 0):
             admission.admit(manifest)
         if "set" in alternative:
             only_this = LIBRARY[name]["spec"] | {"alternatives": [alternative]}
-            (remedy,), _ = remedies(name, read_spec(only_this), alternative["prevents"])
+            (remedy,), _ = find_remedies(name, read_spec(only_this), alternative["prevents"])
             assert requested(name, *shlex.split(remedy.command)[4::2]) == variant.document["spec"]
             assert any(variant.document["spec"][part] != only_this[part] for part in ("systems", "load"))
 
@@ -155,7 +155,7 @@ def test_the_command_for_another_scenario_says_where_it_is(file: str, arguments:
     request = Request(written("my dir/a.yaml", alternatives=[alternative]), only="stale")
     written(file, "other")
     spec = as_requested(request.load()[0], request).document["spec"]
-    (remedy,), _ = remedies("stale", read_spec(spec), ["staleRead"])
+    (remedy,), _ = find_remedies("stale", read_spec(spec), ["staleRead"])
     assert remedy.command == f"faultlab run {arguments}"
 
 
@@ -166,7 +166,7 @@ def test_a_pipe_is_not_read_a_second_time_for_another_scenario() -> None:
             yaml.safe_dump(LIBRARY["cap"], stream)
         request = Request(Path(f"/dev/fd/{reading}"))
         spec = as_requested(request.load()[0], request).document["spec"]
-    (remedy,), _ = remedies("cap", read_spec(spec), ["staleRead"])
+    (remedy,), _ = find_remedies("cap", read_spec(spec), ["staleRead"])
     assert remedy.command == "faultlab run cap-raft"
 
 

@@ -114,8 +114,8 @@ def test_the_examples_are_admitted(kind: str, pages: dict[str, str], admission: 
         stored = admission.admit(example)
         if kind == SCENARIO:
             scenario = Scenario.parse(stored)
-            assert dry_run.unsupported_expectations(scenario) == []
-            for nested in manifests.everything(scenario, seed=1):
+            assert dry_run.find_unsupported_expectations(scenario) == []
+            for nested in manifests.build_all_manifests(scenario, seed=1):
                 admission.admit({**nested, "metadata": {"name": nested["metadata"]["name"]}})
 
 

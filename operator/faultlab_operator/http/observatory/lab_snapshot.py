@@ -50,10 +50,10 @@ from faultlab_operator.replay.view_model import (
     get_workload_names,
     parse_unix_ms,
 )
-from faultlab_operator.scenario.collection.external_histories import seen_by
-from faultlab_operator.scenario.collection.history_merge import as_one
-from faultlab_operator.scenario.manifests import systems_of
-from faultlab_operator.scenario.phases import expected_ms
+from faultlab_operator.scenario.collection.external_histories import get_writer_statuses
+from faultlab_operator.scenario.collection.history_merge import merge_statuses
+from faultlab_operator.scenario.manifests import get_all_systems
+from faultlab_operator.scenario.phases import estimate_duration_ms
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -106,7 +106,7 @@ class LabSnapshots:
             if status is not None:
                 statuses[format_id(key)] = status
         for key, pods in self._iter_history_writers():
-            merged = as_one(seen_by(hub, key.namespace, pods))
+            merged = merge_statuses(get_writer_statuses(hub, key.namespace, pods))
             if merged is not None:
                 statuses[_make_clients_load_id(key)] = merged
         return statuses
@@ -314,13 +314,13 @@ def _build_run(scenario: Scenario, masked: MaskedScenario) -> Run:
         ),
         began_ms=parse_unix_ms(status.started_at),
         ended_ms=parse_unix_ms(status.ended_at),
-        expected_ms=expected_ms(scenario.spec),
+        expected_ms=estimate_duration_ms(scenario.spec),
         expects=tuple(map(format_expectation, expect)),
         intended=describe_intended_anomalies(expect),
         meanings=describe_expectations(expect, (check.name for check in status.checks)),
         verdict=status.verdict,
         reasons=tuple(status.reasons),
         checks=tuple(CheckResult(check.name, check.result, check.message) for check in status.checks),
-        systems=tuple(format_id(key) for key in systems_of(scenario)),
+        systems=tuple(format_id(key) for key in get_all_systems(scenario)),
         files=dict.fromkeys(status.artifacts, 0),
     )

@@ -140,7 +140,7 @@ class CourseHandlers:
     async def get_live_result(self, request: web.Request) -> web.Response:
         lesson, settings = await _parse_lesson_request(request)
         uid = request.match_info["uid"]
-        stored = await asyncio.to_thread(self._store.by_uid, uid) if is_name(uid) else None
+        stored = await asyncio.to_thread(self._store.find_by_uid, uid) if is_name(uid) else None
         if stored is None or VERDICT_FILE not in stored.summary.files:
             return _json_response(await self._get_progress(uid, stored), status=202)
         manifest = await asyncio.to_thread(

@@ -56,7 +56,7 @@ class ReplayHandlers:
 
     async def _find(self, uid: str) -> StoredRun:
         """Returns a finished run. Raises HTTPNotFound, or HTTPConflict if it is still running."""
-        run = await asyncio.to_thread(self._store.by_uid, uid) if is_name(uid) else None
+        run = await asyncio.to_thread(self._store.find_by_uid, uid) if is_name(uid) else None
         if run is None:
             raise web.HTTPNotFound(
                 text=f"there is no run {uid[:100]!r} here (any more): /v1/runs lists those that are kept\n"
@@ -80,10 +80,10 @@ class ReplayHandlers:
 
 def _compare_settings(before: Path, after: Path) -> Differences:
     # Imported late to keep the report renderer out of start-up.
-    from faultlab_operator.report.comparison import changed_settings
+    from faultlab_operator.report.comparison import compare_settings
 
     verdicts = read_verdict(before), read_verdict(after)
-    changes = changed_settings(*(None if verdict is None else verdict.settings for verdict in verdicts))
+    changes = compare_settings(*(None if verdict is None else verdict.settings for verdict in verdicts))
     return Differences(tuple(Difference(change.name, change.before, change.after) for change in changes))
 
 

@@ -10,30 +10,33 @@ from faultlab.contract.clocks import host_labels
 from faultlab.contract.run import TableRecord
 from faultlab_operator.common.formatting import format_count, format_duration, join_names
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.judge.causality.order import Inversion, Order, Stamped
+from faultlab_operator.judge.causality.order import CausalOrder, Inversion, StampedEvent
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.systems.contract import ReportSection
 
-MOST_SHOWN: Final = 9
-MOST_OF_A_HOST: Final = 3
+MAX_SHOWN: Final = 9
+MAX_PER_HOST: Final = 3
 NEAR_NS: Final = 2 * NS_PER_S
 
-Lettered = Sequence[tuple[str, Stamped]]
+LetteredEvents = Sequence[tuple[str, StampedEvent]]
 """Events, each with the letter that stands for it in the tables."""
 
 
-def account(order: Order, since_ns: int) -> ReportSection:
+def build_section(order: CausalOrder, since_ns: int) -> ReportSection:
     """Returns sentences about all events, and tables of a few from `since_ns` on the history's clock."""
-    total, inversion = format_count(len(order.events), "event"), worst(order.by_wall_clock)
+    total, inversion = (
+        format_count(len(order.events), "event"),
+        find_widest_inversion(order.wall_clock_inversions),
+    )
     if inversion is None:
         by_wall = f"Sorted by wall clock, none of the members' {total} comes before one of its causes."
     else:
-        wrong = len(order.by_wall_clock)
+        wrong = len(order.wall_clock_inversions)
         by_wall = (
             f"Sorted by wall clock, {wrong:,} of the members' {total} {'comes' if wrong == 1 else 'come'} "
             f"before a cause: {describe_inversion(inversion)}."
         )
-    wrong = len(order.by_lamport_time)
+    wrong = len(order.lamport_inversions)
     verb = "come" if wrong > 1 else "comes"
     by_lamport = f"Sorted by Lamport time, {wrong or 'none'} of them {verb} before a cause."
     by_vector = (
@@ -41,17 +44,17 @@ def account(order: Order, since_ns: int) -> ReportSection:
         f"{format_count(order.pairs, 'pair')}."
     )
     sample = sorted(
-        _sample(order, inversion, since_ns), key=lambda event: (event.wall_ns, event.clocks.lamport)
+        _choose_events(order, inversion, since_ns), key=lambda event: (event.wall_ns, event.clocks.lamport)
     )
     lettered = list(zip(ascii_uppercase, sample, strict=False))
     return ReportSection(
         story=(by_wall, by_lamport, by_vector),
         headline=(by_wall, by_vector),
-        tables=(_events(lettered), _orders(lettered)),
+        tables=(_build_events_table(lettered), _build_orders_table(lettered)),
     )
 
 
-def worst(inversions: Sequence[Inversion]) -> Inversion | None:
+def find_widest_inversion(inversions: Sequence[Inversion]) -> Inversion | None:
     """Returns the inversion with the widest gap, which is where the effect followed most directly."""
     return max(inversions, key=lambda inversion: inversion.gap_ns, default=None)
 
@@ -61,12 +64,12 @@ def describe_inversion(inversion: Inversion) -> str:
     return f'"{effect}" is stamped {format_duration(inversion.gap_ns)} earlier than "{cause}", which happened before it'
 
 
-def clock_time(event: Stamped) -> str:
+def format_clock_time(event: StampedEvent) -> str:
     """Returns the time of day that the member's wall clock showed, in UTC."""
     return event.clocks.wall_time[11:23]
 
 
-def _sample(order: Order, inversion: Inversion | None, since_ns: int) -> list[Stamped]:
+def _choose_events(order: CausalOrder, inversion: Inversion | None, since_ns: int) -> list[StampedEvent]:
     """Chooses the inversion and a few events of each host around it.
 
     Elections come first and details last. No message is chosen twice.
@@ -74,57 +77,63 @@ def _sample(order: Order, inversion: Inversion | None, since_ns: int) -> list[St
     recent = [stamped for stamped in order.events if (stamped.event.time_ns or 0) >= since_ns] or order.events
     focus_ns = (inversion.effect.event.time_ns or 0) if inversion else since_ns
 
-    def distance_ns(each: Stamped) -> int:
-        return abs((each.event.time_ns or 0) - focus_ns)
+    def distance_ns(stamped: StampedEvent) -> int:
+        return abs((stamped.event.time_ns or 0) - focus_ns)
 
-    def rank(each: Stamped) -> tuple[bool, bool, int]:
-        return not is_election(each.event), each.event.weight == "detail", distance_ns(each)
+    def rank(stamped: StampedEvent) -> tuple[bool, bool, int]:
+        return not is_election(stamped.event), stamped.event.weight == "detail", distance_ns(stamped)
 
     ranked = sorted([stamped for stamped in recent if distance_ns(stamped) <= NEAR_NS] or recent, key=rank)
     chosen = list(inversion or ())
-    for per_host in range(1, MOST_OF_A_HOST + 1):
+    for per_host in range(1, MAX_PER_HOST + 1):
         for candidate in ranked:
             taken = Counter(other.clocks.host for other in chosen)
             is_new = all(other.event.message != candidate.event.message for other in chosen)
-            if len(chosen) < MOST_SHOWN and taken[candidate.clocks.host] < per_host and is_new:
+            if len(chosen) < MAX_SHOWN and taken[candidate.clocks.host] < per_host and is_new:
                 chosen.append(candidate)
     return chosen
 
 
-def _events(shown: Lettered) -> TableRecord:
-    hosts = host_labels(stamped.clocks.host for _, stamped in shown)
+def _build_events_table(events: LetteredEvents) -> TableRecord:
+    hosts = host_labels(stamped.clocks.host for _, stamped in events)
     rows: list[tuple[str, ...]] = []
-    for letter, stamped in shown:
+    for letter, stamped in events:
         vector = ", ".join(str(stamped.clocks.vector.get(host, 0)) for host in hosts)
         rows.append(
-            (letter, stamped.event.message, clock_time(stamped), str(stamped.clocks.lamport), f"[{vector}]")
+            (
+                letter,
+                stamped.event.message,
+                format_clock_time(stamped),
+                str(stamped.clocks.lamport),
+                f"[{vector}]",
+            )
         )
     heads = ("event", "what happened", "wall clock", "Lamport", f"vector [{', '.join(hosts.values())}]")
     return TableRecord("Some events with their clocks, sorted by wall clock", heads, tuple(rows))
 
 
-def _orders(shown: Lettered) -> TableRecord:
-    by_lamport = sorted(shown, key=lambda pair: (pair[1].clocks.lamport, pair[1].clocks.host))
+def _build_orders_table(events: LetteredEvents) -> TableRecord:
+    by_lamport = sorted(events, key=lambda pair: (pair[1].clocks.lamport, pair[1].clocks.host))
     concurrent = [
         (a, b)
-        for (a, first), (b, second) in combinations(shown, 2)
+        for (a, first), (b, second) in combinations(events, 2)
         if first.clocks.concurrent_with(second.clocks)
     ]
     caveat = f", but it does not show that {join_names(concurrent[0])} are concurrent" if concurrent else ""
-    unordered = _grouped(concurrent, lambda first, others: f"{first} with {others}")
+    unordered = _format_grouped(concurrent, lambda first, others: f"{first} with {others}")
     rows = (
-        ("wall clock", " ".join(letter for letter, _ in shown), _judged(shown, caveat)),
-        ("Lamport time", " ".join(letter for letter, _ in by_lamport), _judged(by_lamport, caveat)),
+        ("wall clock", " ".join(letter for letter, _ in events), _assess_order(events, caveat)),
+        ("Lamport time", " ".join(letter for letter, _ in by_lamport), _assess_order(by_lamport, caveat)),
         (
             "vector clocks",
-            "; ".join(" → ".join(chain) for chain in _chains(by_lamport)),
+            "; ".join(" → ".join(chain) for chain in _find_chains(by_lamport)),
             f"right: → is happened-before. Concurrent: {unordered or 'none'}",
         ),
     )
     return TableRecord("The same events in three orders", ("ordered by", "order", "is it true?"), rows)
 
 
-def _judged(ordered: Lettered, silent: str) -> str:
+def _assess_order(ordered: LetteredEvents, caveat: str) -> str:
     """Says whether an order puts an event before its cause. `caveat` is appended if it does not."""
     wrong = [
         (a, b)
@@ -132,19 +141,19 @@ def _judged(ordered: Lettered, silent: str) -> str:
         if second.clocks.happened_before(first.clocks)
     ]
     if not wrong:
-        return f"possible: no event comes before a cause{silent}"
-    return "wrong: " + _grouped(wrong, lambda first, others: f"{first} really happened after {others}")
+        return f"possible: no event comes before a cause{caveat}"
+    return "wrong: " + _format_grouped(wrong, lambda first, others: f"{first} really happened after {others}")
 
 
-def _grouped(pairs: Sequence[tuple[str, str]], words: Callable[[str, str], str]) -> str:
+def _format_grouped(pairs: Sequence[tuple[str, str]], format_group: Callable[[str, str], str]) -> str:
     """Groups pairs of letters by their first letter, and formats each group with `format_group`."""
     partners: dict[str, list[str]] = {}
     for first, second in pairs:
         partners.setdefault(first, []).append(second)
-    return "; ".join(words(first, join_names(others)) for first, others in partners.items())
+    return "; ".join(format_group(first, join_names(others)) for first, others in partners.items())
 
 
-def _chains(causal: Lettered) -> list[list[str]]:
+def _find_chains(causal: LetteredEvents) -> list[list[str]]:
     """Covers the direct links of happened-before with chains. `causal` has causes before their effects."""
     links = [
         (a, b)

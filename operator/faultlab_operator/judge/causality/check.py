@@ -9,8 +9,13 @@ import msgspec
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import format_duration
-from faultlab_operator.judge.causality.account import account, clock_time, describe_inversion, worst
-from faultlab_operator.judge.causality.order import Order
+from faultlab_operator.judge.causality.account import (
+    build_section,
+    describe_inversion,
+    find_widest_inversion,
+    format_clock_time,
+)
+from faultlab_operator.judge.causality.order import CausalOrder
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.damage import counted_damage
 
@@ -23,7 +28,7 @@ class EventOrders:
 
     def __init__(self, systems: Callable[[], Sequence[SystemRun]]) -> None:
         self._systems = systems
-        self.accounts: list[ReportSection] = []
+        self.sections: list[ReportSection] = []
         """The sections for the report. Empty unless the check was run."""
 
     def check(self) -> CheckRecord:
@@ -31,19 +36,19 @@ class EventOrders:
 
         The result is unknown unless some event happened before an event of another member.
         """
-        orders = [(order, run) for run in self._systems() if (order := Order(run.events)).events]
-        self.accounts = [account(order, min(run.faults, default=(0, 0))[0]) for order, run in orders]
+        orders = [(order, run) for run in self._systems() if (order := CausalOrder(run.events)).events]
+        self.sections = [build_section(order, min(run.faults, default=(0, 0))[0]) for order, run in orders]
         events = list(chain.from_iterable(order.events for order, _ in orders))
         if not events:
             reason = "no event carries logical clocks: set logicalClocks: true in the system's spec"
             return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, reason)
-        inversions = list(chain.from_iterable(order.by_wall_clock for order, _ in orders))
+        inversions = list(chain.from_iterable(order.wall_clock_inversions for order, _ in orders))
         figures = (Figure("eventsMisordered", "Events stamped before a cause", len(inversions), harm=True),)
-        if inversion := worst(inversions):
+        if inversion := find_widest_inversion(inversions):
             cause, effect = inversion
             evidence = {
                 "why": f"By their vector clocks the first of these happened before the second. But the wall "
-                f"clock showed {clock_time(cause)} at the first and {clock_time(effect)} at the second, "
+                f"clock showed {format_clock_time(cause)} at the first and {format_clock_time(effect)} at the second, "
                 f"{format_duration(inversion.gap_ns)} earlier.",
                 "events": msgspec.to_builtins([cause.event, effect.event]),
             }

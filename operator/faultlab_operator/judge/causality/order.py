@@ -11,7 +11,7 @@ from faultlab.contract.run import RunEvent
 from faultlab_operator.common.times import parse_wall_ns
 
 
-class Stamped(NamedTuple):
+class StampedEvent(NamedTuple):
     """An event that has clocks."""
 
     event: RunEvent
@@ -23,8 +23,8 @@ class Stamped(NamedTuple):
 class Inversion(NamedTuple):
     """`cause` happened before `effect`, but a clock does not say so."""
 
-    cause: Stamped
-    effect: Stamped
+    cause: StampedEvent
+    effect: StampedEvent
 
     @property
     def gap_ns(self) -> int:
@@ -32,38 +32,41 @@ class Inversion(NamedTuple):
         return self.cause.wall_ns - self.effect.wall_ns
 
 
-class Order:
+class CausalOrder:
     """The events of one system that carry clocks, without checkpoints."""
 
     def __init__(self, events: Iterable[RunEvent]) -> None:
         self.events = [
-            Stamped(event, event.clocks, parse_wall_ns(event.clocks.wall_time))
+            StampedEvent(event, event.clocks, parse_wall_ns(event.clocks.wall_time))
             for event in events
             if event.clocks is not None and event.weight != "checkpoint"
         ]
-        self._by_host: dict[str, list[Stamped]] = defaultdict(list)
+        self._by_host: dict[str, list[StampedEvent]] = defaultdict(list)
         for stamped in sorted(self.events, key=lambda stamped: stamped.clocks.step):
             self._by_host[stamped.clocks.host].append(stamped)
         self._steps: dict[str, list[int]] = {}
         for host, host_events in self._by_host.items():
             self._steps[host] = [stamped.clocks.step for stamped in host_events]
         self.pairs = len(self.events) * (len(self.events) - 1) // 2
-        ordered_pairs = sum(sum(self._past(stamped).values()) for stamped in self.events)
+        ordered_pairs = sum(sum(self._count_predecessors(stamped).values()) for stamped in self.events)
         self.concurrent_pairs = self.pairs - ordered_pairs
-        self.by_wall_clock = self._inversions(lambda stamped: stamped.wall_ns, ties=False)
+        self.wall_clock_inversions = self._find_inversions(lambda stamped: stamped.wall_ns, ties=False)
         """Each event that is stamped earlier than a cause, with the cause that is stamped latest."""
-        self.by_lamport_time = self._inversions(lambda stamped: stamped.clocks.lamport, ties=True)
+        self.lamport_inversions = self._find_inversions(lambda stamped: stamped.clocks.lamport, ties=True)
         """The inversions by Lamport time. Empty unless the clocks are broken."""
 
     @property
     def spans_hosts(self) -> bool:
         """Whether any event happened before one of another host."""
         for stamped in self.events:
-            if any(count and host != stamped.clocks.host for host, count in self._past(stamped).items()):
+            if any(
+                count and host != stamped.clocks.host
+                for host, count in self._count_predecessors(stamped).items()
+            ):
                 return True
         return False
 
-    def _past(self, event: Stamped) -> dict[str, int]:
+    def _count_predecessors(self, event: StampedEvent) -> dict[str, int]:
         """Returns how many events of each host happened before this one.
 
         They are that host's first events.
@@ -74,19 +77,21 @@ class Order:
             for host, steps in self._steps.items()
         }
 
-    def _inversions(self, time: Callable[[Stamped], int], *, ties: bool) -> list[Inversion]:
+    def _find_inversions(self, time: Callable[[StampedEvent], int], *, ties: bool) -> list[Inversion]:
         """Returns each event whose `time` is before that of a cause.
 
         With `ties`, an equal time counts too.
         """
 
-        def later(previous: Stamped, each: Stamped) -> Stamped:
-            return max(each, previous, key=time)
+        def later(previous: StampedEvent, current: StampedEvent) -> StampedEvent:
+            return max(current, previous, key=time)
 
         latest = {host: list(accumulate(host_events, later)) for host, host_events in self._by_host.items()}
         inversions: list[Inversion] = []
         for effect in self.events:
-            causes = [latest[host][count - 1] for host, count in self._past(effect).items() if count]
+            causes = [
+                latest[host][count - 1] for host, count in self._count_predecessors(effect).items() if count
+            ]
             if causes and time(cause := max(causes, key=time)) + ties > time(effect):
                 inversions.append(Inversion(cause, effect))
         return inversions

@@ -14,25 +14,25 @@ from faultlab.contract.run import CheckRecord
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count
-from faultlab_operator.judge.checks.of_systems import INCOMPLETE
-from faultlab_operator.judge.checks.sessions import reads_going_back, reads_missing_own_writes
-from faultlab_operator.judge.linearizability import as_evidence
+from faultlab_operator.judge.checks.of_systems import INCOMPLETE_HISTORY
+from faultlab_operator.judge.checks.sessions import find_non_monotonic_reads, find_reads_missing_own_writes
+from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.damage import counted_damage
 
 _RESULTS: dict[str, Literal["pass", "fail"]] = {"valid": "pass", "invalid": "fail"}
 _SHARE_OF_TIME = 0.5
 """The share of the remaining time that one model may use. It must leave time for the checks after it."""
-_COUNTED: Final = {
+_COUNTABLE_MODELS: Final = {
     "readYourWrites": (
-        reads_missing_own_writes,
+        find_reads_missing_own_writes,
         "read missed its client's own write",
         "reads missed their client's own write",
     ),
     "monotonicReads": (
-        reads_going_back,
+        find_non_monotonic_reads,
         "read was older than one that its client had made before",
         "reads were older than one that their client had made before",
     ),
@@ -45,7 +45,7 @@ _COUNT_FIGURES: Final = {
     "readYourWrites": ("ownWritesMissed", "Reads without the client's own write"),
     "monotonicReads": ("ownReadsUndone", "Reads older than the client's earlier one"),
 }
-_FIRST_PROOF: Final = {
+_FIRST_PROOF_CLAUSES: Final = {
     "sequential": "read fits no order that all clients share",
     "causalConvergence": "read fits no causal order that all clients share",
     "causalMemory": "client's reads fit no single causal order",
@@ -57,7 +57,7 @@ _FIRST_PROOF: Final = {
     "readCommitted": "read contradicts the order of commits",
 }
 """The text that follows "at least 1" for the models whose search stops at the first violation."""
-STOP_AT_FIRST_PROOF: Final = frozenset({"linearizable", *_FIRST_PROOF})
+STOP_AT_FIRST_PROOF: Final = frozenset({"linearizable", *_FIRST_PROOF_CLAUSES})
 """The checks whose damage is dated by a single instance, however many there are."""
 
 
@@ -69,76 +69,81 @@ def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None,
     if not run.operations or run.record.load_started_at is None:
         return CheckRecord(model, "unknown", 0, 0.0, "there is no history")
     if gap_ns is not None or not run.record.history_complete:
-        return CheckRecord(model, "unknown", 0, 0.0, INCOMPLETE)
+        return CheckRecord(model, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
     limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
     try:
         run.require_well_formed()
         outcome = check_consistency(
-            run.operations, model, time_limit_s=limit_s, healed_ns=_healed_ns(run.record)
+            run.operations, model, time_limit_s=limit_s, healed_ns=_find_last_heal_ns(run.record)
         )
     except HistoryError as error:
         return CheckRecord(model, "unknown", 0, 0.0, f"the history is not well formed: {error}")
     evidence = {
         "anomaly": outcome.anomaly,
         "operations": [
-            {**as_evidence(operation), "label": describe_operation(operation)} for operation in outcome.window
+            {**serialize_operation(operation), "label": describe_operation(operation)}
+            for operation in outcome.window
         ],
         "cycle": msgspec.to_builtins(list(outcome.cycle)),
         "premises": msgspec.to_builtins(list(outcome.premises)),
     }
     result = _RESULTS.get(outcome.result) or "unknown"
-    counted_reads = _COUNTED[model][0](run.operations) if model in _COUNTED and result != "unknown" else []
+    counted_reads = (
+        _COUNTABLE_MODELS[model][0](run.operations)
+        if model in _COUNTABLE_MODELS and result != "unknown"
+        else []
+    )
     return CheckRecord(
         model,
         result,
         outcome.operations,
         outcome.elapsed_ms,
-        _short_message(outcome),
+        _format_short_message(outcome),
         evidence if outcome.window else None,
-        damage=_damage(outcome, counted_reads) if result == "fail" else None,
+        damage=_measure_damage(outcome, counted_reads) if result == "fail" else None,
         figures=_build_figures(outcome, len(counted_reads)) if result != "unknown" else (),
     )
 
 
-def _short_message(found: ConsistencyResult) -> str:
+def _format_short_message(outcome: ConsistencyResult) -> str:
     """Returns a message that names only the step that closes a cycle. The evidence has the whole cycle."""
-    if not found.cycle:
-        return found.message
-    by_index, last = {operation.index: operation for operation in found.window}, found.cycle[-1]
+    if not outcome.cycle:
+        return outcome.message
+    by_index, last = {operation.index: operation for operation in outcome.window}, outcome.cycle[-1]
     culprit, cycle = (
         describe_operation(by_index[last.before]),
-        f"a cycle of {format_count(len(found.cycle), 'operation')}",
+        f"a cycle of {format_count(len(outcome.cycle), 'operation')}",
     )
     if last.kind == "rw":
-        return f"{found.anomaly}: {culprit}, but had to see that {describe_operation(by_index[last.after])} ({cycle})"
-    return f"{found.anomaly}: {culprit}, which closes {cycle}"
+        return f"{outcome.anomaly}: {culprit}, but had to see that {describe_operation(by_index[last.after])} ({cycle})"
+    return f"{outcome.anomaly}: {culprit}, which closes {cycle}"
 
 
-def _build_figures(found: ConsistencyResult, counted_reads: int) -> tuple[Figure, ...]:
-    if found.consistency == "eventual":
-        return (Figure("keysDiverged", "Keys that differ in the end", found.diverged_keys, harm=True),)
+def _build_figures(outcome: ConsistencyResult, counted_reads: int) -> tuple[Figure, ...]:
+    if outcome.consistency == "eventual":
+        return (Figure("keysDiverged", "Keys that differ in the end", outcome.diverged_keys, harm=True),)
     # The count is a lower bound, so a zero beside a violation would mislead.
-    if found.consistency in _COUNT_FIGURES and bool(counted_reads) == (found.result == "invalid"):
-        name, label = _COUNT_FIGURES[found.consistency]
+    if outcome.consistency in _COUNT_FIGURES and bool(counted_reads) == (outcome.result == "invalid"):
+        name, label = _COUNT_FIGURES[outcome.consistency]
         return (Figure(name, label, counted_reads, harm=True),)
     return ()
 
 
-def _damage(found: ConsistencyResult, counted_reads: Sequence[Operation]) -> Damage:
-    if found.consistency == "eventual":
+def _measure_damage(outcome: ConsistencyResult, counted_reads: Sequence[Operation]) -> Damage:
+    if outcome.consistency == "eventual":
         ended = "ended with different values at different members"
-        return counted_damage(found.diverged_keys, f"key {ended}", f"keys {ended}")
+        return counted_damage(outcome.diverged_keys, f"key {ended}", f"keys {ended}")
     # The violation is complete once the last operation of its proof has begun.
-    starts_ns = [max((operation.start for operation in found.window), default=None)]
-    if found.consistency in _COUNTED:
-        _, singular, plural = _COUNTED[found.consistency]
+    starts_ns = [max((operation.start for operation in outcome.window), default=None)]
+    if outcome.consistency in _COUNTABLE_MODELS:
+        _, singular, plural = _COUNTABLE_MODELS[outcome.consistency]
         starts_ns = [read.start for read in counted_reads] or starts_ns
     else:
-        singular = plural = _FIRST_PROOF[found.consistency]
+        singular = plural = _FIRST_PROOF_CLAUSES[outcome.consistency]
     return counted_damage(len(starts_ns), singular, plural, starts_ns, at_least=True)
 
 
-def _healed_ns(record: RunRecord) -> float:
+def _find_last_heal_ns(record: RunRecord) -> float:
     """Returns when the last heal was verified: +inf if one never was, and -inf without faults."""
     heals = [fault.heal_verified_at for fault in record.faults if fault.injected_at]
-    return max((history_ns(record, at) if at else math.inf for at in heals), default=-math.inf)
+    return max((to_history_ns(record, at) if at else math.inf for at in heals), default=-math.inf)

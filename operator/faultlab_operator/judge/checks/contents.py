@@ -9,18 +9,18 @@ from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import join_names
-from faultlab_operator.judge.checks.isolation import ISOLATION
+from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
-from faultlab_operator.judge.checks.of_systems import INCOMPLETE
-from faultlab_operator.judge.checks.outcomes import as_record
-from faultlab_operator.judge.linearizability import as_evidence
+from faultlab_operator.judge.checks.of_systems import INCOMPLETE_HISTORY
+from faultlab_operator.judge.checks.outcomes import outcome_to_record
+from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.own_client.contents import DUPLICATES, LOG_ORDER, OFFSETS, UNEXPECTED
 from faultlab_operator.systems.checks import Check, CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage
 
 
-class OfContents(NamedTuple):
+class ContentsRule(NamedTuple):
     """Decides a check from what the user's own client found in the store."""
 
     workloads: tuple[str, ...]
@@ -29,7 +29,7 @@ class OfContents(NamedTuple):
     plural: str
 
 
-_ALL: Final = ("set", "queue", "log")
+_COLLECTION_WORKLOADS: Final = ("set", "queue", "log")
 _NEEDS_ANY: Final = "Needs your own client with the workload `set`, `queue` or `log`."
 _NEEDS_A_LOG: Final = "Needs your own client with the workload `log`."
 
@@ -43,7 +43,7 @@ CONTENT_CHECKS: Final = {
             held="every value had been written",
             violated="the store returned values that nobody had written",
             anomaly="unexpectedValues",
-            by=OfContents(_ALL, "value came from nobody", "values came from nobody"),
+            by=ContentsRule(_COLLECTION_WORKLOADS, "value came from nobody", "values came from nobody"),
         ),
         Check(
             name=DUPLICATES,
@@ -52,7 +52,7 @@ CONTENT_CHECKS: Final = {
             held="no value came twice",
             violated="values came more than once",
             anomaly="duplicatedValues",
-            by=OfContents(_ALL, "value came more than once", "values came more than once"),
+            by=ContentsRule(_COLLECTION_WORKLOADS, "value came more than once", "values came more than once"),
         ),
         Check(
             name=OFFSETS,
@@ -61,7 +61,7 @@ CONTENT_CHECKS: Final = {
             held="each offset held one message",
             violated="offsets held different messages",
             anomaly="offsetReused",
-            by=OfContents(("log",), "message took another's offset", "messages took the offsets of others"),
+            by=ContentsRule(("log",), "message took another's offset", "messages took the offsets of others"),
         ),
         Check(
             name=LOG_ORDER,
@@ -70,7 +70,7 @@ CONTENT_CHECKS: Final = {
             held="no poll skipped a message",
             violated="operations skipped messages or went back",
             anomaly="logOutOfOrder",
-            by=OfContents(
+            by=ContentsRule(
                 ("log",),
                 "operation skipped a message or went back",
                 "operations skipped messages or went back",
@@ -78,27 +78,27 @@ CONTENT_CHECKS: Final = {
         ),
     )
 }
-_OF_ORDERS: Final[dict[str, Collection[str]]] = {
+_ORDER_CHECK_WORKLOADS: Final[dict[str, Collection[str]]] = {
     **dict.fromkeys(CONSISTENCY_MODELS, ("register", "list-append")),
     **dict.fromkeys(LEVEL_CHECKS, ("list-append",)),
     **dict.fromkeys(("linearizable", "promisedReads"), ("register",)),
 }
 """The checks that search for an order of operations, each with the workloads that it fits."""
-_FITTING: Final[dict[str, Collection[str]]] = {
-    **_OF_ORDERS,
+_WORKLOADS_BY_CHECK: Final[dict[str, Collection[str]]] = {
+    **_ORDER_CHECK_WORKLOADS,
     **{name: check.by.workloads for name, check in CONTENT_CHECKS.items()},
-    **dict.fromkeys(ISOLATION, ()),
+    **dict.fromkeys(ISOLATION_CHECKS, ()),
     "freshReads": ("set", "register", "list-append"),
 }
 """The workloads that each check fits. Checks that are not listed fit every workload."""
 
 
-def misfit(name: str, workload: str | None) -> str:
+def explain_workload_mismatch(name: str, workload: str | None) -> str:
     """Returns why a load with this `workload` cannot decide the check, or an empty string if it can."""
     if workload is None:
         needed = join_names(CONTENT_CHECKS[name].by.workloads) if name in CONTENT_CHECKS else ""
         return needed and f"{name} is for your own client, and its workloads {needed}"
-    if workload in _FITTING.get(name, CLIENT_WORKLOADS):
+    if workload in _WORKLOADS_BY_CHECK.get(name, CLIENT_WORKLOADS):
         return ""
     instead = ", ".join(CLIENT_WORKLOADS[workload].checks)
     return f"the workload {workload} cannot show {name}: write for example {instead}"
@@ -110,25 +110,30 @@ def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckR
     From `gap_ns` on, operations may be missing, such as the write of a value that was read.
     """
     if run.contents is None:
-        return CheckRecord(name, "unknown", 0, 0.0, misfit(name, None), exercised=False)
+        return CheckRecord(name, "unknown", 0, 0.0, explain_workload_mismatch(name, None), exercised=False)
     violations, rule = run.contents.violations.get(name), CONTENT_CHECKS[name].by
     if gap_ns is not None:
-        return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE)
+        return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
     if violations is None:
-        return as_record(name, CheckOutcome(run.contents.checked), 0.0, "operation", None)
+        return outcome_to_record(name, CheckOutcome(run.contents.checked), 0.0, "operation", None)
     damage = counted_damage(violations.total, rule.singular, rule.plural, [violations.proof[-1].start])
     outcome = CheckOutcome(run.contents.checked, Violation(violations.message, violations.proof, damage))
-    return as_record(
-        name, outcome, 0.0, "operation", {"operations": list(map(as_evidence, violations.proof))}
+    return outcome_to_record(
+        name, outcome, 0.0, "operation", {"operations": list(map(serialize_operation, violations.proof))}
     )
 
 
-def unless_the_client_is_suspect(found: CheckRecord, name: str, run: RecordedRun) -> CheckRecord:
+def downgrade_if_client_is_suspect(record: CheckRecord, name: str, run: RecordedRun) -> CheckRecord:
     """Turns a failed order check into `unknown` if a write that the client called failed was read.
 
     No order explains such a read, but the client may have been wrong about the failure.
     """
-    if found.result != "fail" or name not in _OF_ORDERS or run.contents is None or not run.contents.refuted:
-        return found
-    message = f"a write that the client called failed was read, which may be why {found.message}"
-    return replace(found, result="unknown", message=message, damage=None)
+    if (
+        record.result != "fail"
+        or name not in _ORDER_CHECK_WORKLOADS
+        or run.contents is None
+        or not run.contents.failed_write_read
+    ):
+        return record
+    message = f"a write that the client called failed was read, which may be why {record.message}"
+    return replace(record, result="unknown", message=message, damage=None)

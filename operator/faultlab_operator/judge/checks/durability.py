@@ -21,10 +21,10 @@ from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.linearizability import as_evidence
+from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.lost_writes import MAX_SHOWN, Covered, Kept, Staleness
-from faultlab_operator.judge.lost_writes.key_types import StaleRead, end_of
+from faultlab_operator.judge.lost_writes import MAX_SHOWN, DurabilityResult, OverwrittenMiss, Staleness
+from faultlab_operator.judge.lost_writes.key_types import StaleRead, get_end_ns
 from faultlab_operator.judge.lost_writes.losses import Losses
 from faultlab_operator.judge.own_client.ending import explain_rejected_reads
 from faultlab_operator.judge.own_client.workloads import COLLECTIONS
@@ -32,11 +32,11 @@ from faultlab_operator.systems.damage import counted_damage, sample_onsets
 
 NOT_SEEN_AGAIN: Final = "notSeenAgain"
 """The key in the evidence of a pass for the number of writes that may or may not have been lost."""
-_REVEAL: Final = (
+_ADVICE_TO_REVEAL_LOSS: Final = (
     "use a load that overwrites nothing, such as mix: {read: 20, write: 0, append: 80}, or for a store "
     "without lists keys: {distribution: sequential, count: 20000}"
 )
-_REVEAL_WITH_A_CLIENT: Final = {
+_ADVICE_BY_WORKLOAD: Final = {
     **dict.fromkeys(CLIENT_WORKLOADS, "give writes more weight in the mix"),
     "register": "use the workload set, which overwrites nothing",
 }
@@ -49,63 +49,65 @@ class DurabilityChecks:
     run: RecordedRun
     faults: Sequence[Window]
 
-    def writes_kept(self) -> CheckRecord:
+    def check_writes_kept(self) -> CheckRecord:
         """Checks that no acknowledged write was lost. Passes only if a loss would have shown."""
         name, started = "acknowledgedWritesKept", time.perf_counter()
-        durability = self.run.kept
+        durability = self.run.durability
         elapsed_ms = (time.perf_counter() - started) * 1000
         if not self.lost.total and durability.skipped:
             return _describe_divergence(
                 CheckRecord(name, "fail", durability.judged, elapsed_ms), durability.skipped
             )
-        if not self.lost.total and (reason := self._why_unknown(durability)):
+        if not self.lost.total and (reason := self._explain_unknown(durability)):
             return CheckRecord(name, "unknown", durability.judged, elapsed_ms, reason)
         message = "the last reads show every acknowledged write, or what was written later"
         figures = self.lost.to_figures(compute_totals(self.run.operations).last_end_ns)
         record = CheckRecord(name, "pass", durability.judged, elapsed_ms, message, figures=figures)
         if self.lost.total:
-            evidence, damage = self._evidence(durability), self.lost.damage()
-            return replace(record, result="fail", message=self.losses(), evidence=evidence, damage=damage)
+            evidence, damage = self._build_evidence(durability), self.lost.to_damage()
+            return replace(
+                record, result="fail", message=self.describe_losses(), evidence=evidence, damage=damage
+            )
         if durability.excused:
-            clause = f"{_excused(durability.excused)} missing, and no other"
+            clause = f"{_describe_excused(durability.excused)} missing, and no other"
             return replace(record, message=clause, held="nothing was provably lost")
-        if not durability.covered:
+        if not durability.overwritten_misses:
             return record
-        message += f"; {_missed(durability.covered)}, which looks the same whether a copy lagged or lost it"
+        message += f"; {_describe_missed_write(durability.overwritten_misses)}, which looks the same whether a copy lagged or lost it"
         return replace(
             record,
             message=message,
-            evidence={NOT_SEEN_AGAIN: len(durability.covered)},
+            evidence={NOT_SEEN_AGAIN: len(durability.overwritten_misses)},
             held="every key ended with its latest write",
         )
 
     @cached_property
     def lost(self) -> Losses:
         """The writes that are missing in the end, and those whose loss later writes have hidden."""
-        durability = self.run.kept
-        covered = [loss.write for loss in self.run.covered_losses if loss.write.index not in self.run.gone]
-        writes = [*durability.gone, *self.run.dropped, *covered]
-        return Losses(writes, durability.uncounted, durability.is_complete)
+        durability = self.run.durability
+        covered = [
+            loss.write for loss in self.run.covered_losses if loss.write.index not in self.run.missing_writes
+        ]
+        writes = [*durability.lost, *self.run.dropped_writes, *covered]
+        return Losses(writes, durability.lost_increments, durability.is_complete)
 
-    def _why_unknown(self, kept: Kept) -> str:
+    def _explain_unknown(self, durability: DurabilityResult) -> str:
         """Returns why the check for lost writes is undecided, or an empty string if it is decided."""
-        if self.run.rivals:
+        if self.run.rival_leaders:
             return (
-                f"{join_names(self.run.rivals)} each claimed to be the leader during the final reads, so "
+                f"{join_names(self.run.rival_leaders)} each claimed to be the leader during the final reads, so "
                 "nobody can tell whose data will survive: set a longer settle"
             )
-        if kept.undecided:
-            return explain_rejected_reads(self.run.operations, self.run.client_notes) or kept.undecided
-        advice = _REVEAL_WITH_A_CLIENT.get(self.run.record.workload, _REVEAL)
-        if kept.unread:
-            return (
-                f"{format_count(kept.unread, 'acknowledged write')} cannot be judged: nobody read them later"
-            )
-        if not kept.judged:
+        if durability.undecided:
+            return explain_rejected_reads(self.run.operations, self.run.client_notes) or durability.undecided
+        advice = _ADVICE_BY_WORKLOAD.get(self.run.record.workload, _ADVICE_TO_REVEAL_LOSS)
+        if durability.unread:
+            return f"{format_count(durability.unread, 'acknowledged write')} cannot be judged: nobody read them later"
+        if not durability.judged:
             return "no write was acknowledged on a key that can be judged"
-        if kept.covered and not self.run.record.copies_may_lag:
-            return f"{_missed(kept.covered)}, so it was either lost or the read was stale: {advice}"
-        untested = [name for name, point in self.run.moments.items() if point not in kept.tested]
+        if durability.overwritten_misses and not self.run.record.copies_may_lag:
+            return f"{_describe_missed_write(durability.overwritten_misses)}, so it was either lost or the read was stale: {advice}"
+        untested = [name for name, point in self.run.loss_points.items() if point not in durability.tested]
         if untested and self.run.record.workload in COLLECTIONS:
             return (
                 f"a loss could not have shown: the store held nothing during {join_names(untested)}: {advice}"
@@ -117,7 +119,7 @@ class DurabilityChecks:
             )
         return ""
 
-    def reads_fresh(self) -> CheckRecord:
+    def check_reads_fresh(self) -> CheckRecord:
         """Checks that each read shows at least what had been acknowledged before it began."""
         name, started = "freshReads", time.perf_counter()
         reads = self.run.staleness
@@ -132,8 +134,8 @@ class DurabilityChecks:
             text = "every read reflects all writes acknowledged before it began"
             return CheckRecord(name, "pass", count, elapsed_ms, text, figures=figures)
         evidence = {
-            "stale": [_stale_evidence(stale_read) for stale_read in reads.first],
-            "stalest": _stale_evidence(reads.worst),
+            "stale": [_serialize_stale_read(stale_read) for stale_read in reads.first],
+            "stalest": _serialize_stale_read(reads.worst),
             "count": reads.stale,
         }
         figures += (
@@ -144,56 +146,63 @@ class DurabilityChecks:
             reads.stale, f"read was {how_stale}", f"reads were {how_stale}", reads.starts_ns
         )
         return CheckRecord(
-            name, "fail", count, elapsed_ms, _stale(reads), evidence, damage=damage, figures=figures
+            name,
+            "fail",
+            count,
+            elapsed_ms,
+            _describe_stale_reads(reads),
+            evidence,
+            damage=damage,
+            figures=figures,
         )
 
-    def losses(self) -> str:
+    def describe_losses(self) -> str:
         """Says how many acknowledged writes were lost, and when.
 
         Returns an empty string if none is known to be.
         """
-        durability = self.run.kept
-        text = [self._gone(durability.gone)] if durability.gone else []
-        deletes = sum(write.f == "delete" for write in durability.gone)
-        if 0 < deletes < len(durability.gone):
+        durability = self.run.durability
+        text = [self._describe_missing(durability.lost)] if durability.lost else []
+        deletes = sum(write.f == "delete" for write in durability.lost)
+        if 0 < deletes < len(durability.lost):
             text.append(f"{deletes:,} of these {'is a delete' if deletes == 1 else 'are deletes'}")
         if self.run.covered_losses:
-            text.append(_covered(self.run.covered_losses, besides=bool(durability.gone)))
-        if dropped := len(self.run.dropped):
+            text.append(_describe_hidden_losses(self.run.covered_losses, besides=bool(durability.lost)))
+        if dropped := len(self.run.dropped_writes):
             text.append(f"{dropped:,} more {'was' if dropped == 1 else 'were'} dropped on arrival")
-        if durability.gone and durability.excused:
-            text.append(f"{_excused(durability.excused)} missing too")
-        if durability.uncounted:
-            increments = format_count(durability.uncounted, "acknowledged increment")
-            text.append(f"{increments} of counters {_are(durability.uncounted)} gone")
+        if durability.lost and durability.excused:
+            text.append(f"{_describe_excused(durability.excused)} missing too")
+        if durability.lost_increments:
+            increments = format_count(durability.lost_increments, "acknowledged increment")
+            text.append(f"{increments} of counters {_is_or_are(durability.lost_increments)} gone")
         return "; ".join(text)
 
-    def _gone(self, gone: Sequence[Operation]) -> str:
-        noun = "delete" if all(write.f == "delete" for write in gone) else "write"
-        text = f"{format_count(len(gone), f'acknowledged {noun}')} {_are(len(gone))} gone: {_span(gone)}"
-        later = sum(1 for write in gone if self._after_a_heal(write))
+    def _describe_missing(self, writes: Sequence[Operation]) -> str:
+        noun = "delete" if all(write.f == "delete" for write in writes) else "write"
+        text = f"{format_count(len(writes), f'acknowledged {noun}')} {_is_or_are(len(writes))} gone: {_format_time_span(writes)}"
+        later = sum(1 for write in writes if self._is_after_heal(write))
         if not later:
             return text
-        which = "" if len(gone) == 1 else "all of them " if later == len(gone) else f"{later:,} of them "
+        which = "" if len(writes) == 1 else "all of them " if later == len(writes) else f"{later:,} of them "
         cut = any(fault.cut_edges for fault in self.run.record.faults)
         return f"{text}, {which}after {'the network was healed' if cut else 'the fault was over'}"
 
-    def _after_a_heal(self, write: Operation) -> bool:
+    def _is_after_heal(self, write: Operation) -> bool:
         """Returns whether the write was acknowledged after a fault had ended, while no other was active."""
         at = write.completed or write.start
         return any(fault.end_ns <= at for fault in self.faults) and not any(
             fault.contains(at) for fault in self.faults
         )
 
-    def _evidence(self, kept: Kept) -> dict[str, Any]:
+    def _build_evidence(self, durability: DurabilityResult) -> dict[str, Any]:
         covered = self.run.covered_losses
-        lost = [*kept.gone, *(loss.write for loss in covered)]
+        lost = [*durability.lost, *(loss.write for loss in covered)]
         return {
-            "gone": [as_evidence(write) for write in lost[:MAX_SHOWN]],
+            "gone": [serialize_operation(write) for write in lost[:MAX_SHOWN]],
             "count": len(lost),
-            "missedBy": [as_evidence(loss.read) for loss in covered[:MAX_SHOWN]],
-            "uncounted": kept.uncounted,
-            "afterHeal": sum(1 for write in lost if self._after_a_heal(write)),
+            "missedBy": [serialize_operation(loss.read) for loss in covered[:MAX_SHOWN]],
+            "uncounted": durability.lost_increments,
+            "afterHeal": sum(1 for write in lost if self._is_after_heal(write)),
             "acknowledgedBy": dict(Counter(write.last_member or "?" for write in lost)),
         }
 
@@ -206,41 +215,39 @@ def _describe_divergence(record: CheckRecord, skipped: Mapping[str, Sequence[Ope
         count = format_count(len(member_writes), "acknowledged write")
         clauses.append(f"{member} is missing {count} that another member has")
         by_index.update((write.index, write) for write in member_writes)
-    writes = sorted(by_index.values(), key=end_of)
+    writes = sorted(by_index.values(), key=get_end_ns)
     damage = Damage(
         len(writes), "count", join_names(clauses), sample_onsets(write.completed for write in writes)
     )
     subject = "It" if len(skipped) == 1 else "Each"
-    message = f"{damage.clause}: {_span(writes)}. {subject} has later writes, and has stopped catching up"
+    message = f"{damage.clause}: {_format_time_span(writes)}. {subject} has later writes, and has stopped catching up"
     evidence = {
-        "operations": [as_evidence(write) for write in writes[:MAX_SHOWN]],
+        "operations": [serialize_operation(write) for write in writes[:MAX_SHOWN]],
         "count": len(writes),
         "diverged": sorted(skipped),
     }
     return replace(record, message=message, evidence=evidence, damage=damage)
 
 
-def _stale_evidence(found: StaleRead) -> dict[str, Any]:
-    return {**as_evidence(found.read), "newer": as_evidence(found.newer)}
+def _serialize_stale_read(stale_read: StaleRead) -> dict[str, Any]:
+    return {**serialize_operation(stale_read.read), "newer": serialize_operation(stale_read.newer)}
 
 
-def _excused(count: int) -> str:
-    return (
-        f"{format_count(count, 'message')} that dequeues with an unknown outcome may have taken {_are(count)}"
-    )
+def _describe_excused(count: int) -> str:
+    return f"{format_count(count, 'message')} that dequeues with an unknown outcome may have taken {_is_or_are(count)}"
 
 
-def _are(count: int) -> str:
+def _is_or_are(count: int) -> str:
     return "is" if count == 1 else "are"
 
 
-def _covered(covered: Sequence[Covered], *, besides: bool) -> str:
+def _describe_hidden_losses(covered: Sequence[OverwrittenMiss], *, besides: bool) -> str:
     writes = format_count(len(covered), "other acknowledged write" if besides else "acknowledged write")
     were, them = ("was", "it") if len(covered) == 1 else ("were", "them")
     return f"{writes} {were} gone when clients read {them}, and later writes covered the loss"
 
 
-def _missed(covered: Sequence[Covered]) -> str:
+def _describe_missed_write(covered: Sequence[OverwrittenMiss]) -> str:
     read = covered[0].read
     others = f" (likewise {format_count(len(covered) - 1, 'other')})" if len(covered) > 1 else ""
     return (
@@ -249,16 +256,16 @@ def _missed(covered: Sequence[Covered]) -> str:
     )
 
 
-def _span(gone: Sequence[Operation]) -> str:
-    first, last = (write.completed or write.start for write in (gone[0], gone[-1]))
+def _format_time_span(writes: Sequence[Operation]) -> str:
+    first, last = (write.completed or write.start for write in (writes[0], writes[-1]))
     return (
         f"from {format_history_time(first)} to {format_history_time(last)}"
-        if len(gone) > 1
+        if len(writes) > 1
         else f"the one at {format_history_time(first)}"
     )
 
 
-def _stale(reads: Staleness) -> str:
+def _describe_stale_reads(reads: Staleness) -> str:
     read = reads.first[0].read
     return (
         f"{format_count(reads.stale, 'read')} returned a value out of date by up to {format_duration(reads.worst_ns)}; "

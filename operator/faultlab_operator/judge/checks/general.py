@@ -11,24 +11,24 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import format_duration, format_milliseconds, format_term_suffix
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
-from faultlab_operator.judge.availability import Measure, Window
+from faultlab_operator.judge.availability import MeasuredDuration, Window
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
 from faultlab_operator.judge.checks.consistency import run_consistency_check
 from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_check
-from faultlab_operator.judge.checks.isolation import ISOLATION, run_isolation_check
+from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS, run_level_check
 from faultlab_operator.judge.checks.of_systems import run_system_check
 from faultlab_operator.judge.figures.bounds import FigureChecks
 from faultlab_operator.judge.figures.catalog import FIGURES
-from faultlab_operator.judge.invariants import check_invariants, system_runs
+from faultlab_operator.judge.invariants import check_invariants, iter_system_runs
 from faultlab_operator.judge.leaks.check import check_leaks
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.amplification import check_amplification
-from faultlab_operator.judge.steady.audits import all_audits
-from faultlab_operator.judge.steady.catalog import AMPLIFICATION, AUDIT, OF_PODS, STEADY
+from faultlab_operator.judge.steady.audits import select_worst_audit
+from faultlab_operator.judge.steady.catalog import AMPLIFICATION, AUDIT, POD_CHECKS, STEADY_CHECKS
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.steady.pod_checks import check_pods
 from faultlab_operator.resources.duration import Duration
@@ -43,13 +43,13 @@ MIN_ELECTION_DELAY_NS: Final = 300 * NS_PER_MS
 """A heartbeat that the machine delays by this much can start an election."""
 
 
-class Findings:
+class CheckContext:
     """What the checks of one run share, so that none of it is computed twice."""
 
     def __init__(
         self,
         measured: Measurements,
-        times: Mapping[str, Measure],
+        times: Mapping[str, MeasuredDuration],
         steady_state: SteadyState,
         checker: Checker,
         deadline: float,
@@ -68,75 +68,75 @@ class Findings:
         self.starvation = steady_state.starvation
         self.figures = FigureChecks(run, self.starvation)
         self.orders = EventOrders(
-            lambda: [system_run for _, _, system_run in system_runs(run, measured.faults)]
+            lambda: [system_run for _, _, system_run in iter_system_runs(run, measured.faults)]
         )
 
 
-class Expected(NamedTuple):
+class ExpectationRule(NamedTuple):
     """Decides a check that runs if a scenario expects it or its anomaly."""
 
-    run: Callable[[ExpectEntry, Findings], CheckRecord]
+    run: Callable[[ExpectEntry, CheckContext], CheckRecord]
     """Evaluates an entry of `spec.expect`."""
     safety: bool = False
     """Whether a failure of the check proves a safety violation, even in a run that is otherwise invalid."""
 
 
-def _linearizable(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_linearizable(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Checks the configured consistency, or strict linearizability if an anomaly is expected."""
-    return findings.history.linearizable if entry.anomaly else _promised(entry, findings)
+    return findings.history.linearizable if entry.anomaly else _check_promised_reads(entry, findings)
 
 
-def _promised(entry: ExpectEntry, findings: Findings) -> CheckRecord:
-    return msgspec.structs.replace(findings.history.promised, name=str(entry.check))
+def _check_promised_reads(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    return msgspec.structs.replace(findings.history.promised_consistency, name=str(entry.check))
 
 
-def _writes_kept(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
-    return findings.measured.durability.writes_kept()
+def _check_writes_kept(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    return findings.measured.durability.check_writes_kept()
 
 
-def _reads_fresh(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
-    return findings.measured.durability.reads_fresh()
+def _check_reads_fresh(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    return findings.measured.durability.check_reads_fresh()
 
 
-def _consistent(model: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_consistency_model(model: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     return run_consistency_check(findings.measured.run, findings.deadline, findings.measured.gap_ns, model)
 
 
-def _isolated(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_isolation_anomaly(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     return run_isolation_check(findings.measured.run, findings.measured.gap_ns, name)
 
 
-def _at_level(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_isolation_level(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     return run_level_check(findings.measured.run, findings.deadline, findings.measured.gap_ns, name)
 
 
-def _of_contents(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_contents(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     return run_content_check(findings.measured.run, findings.measured.gap_ns, name)
 
 
-def _own_check(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _run_system_history_check(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     measured = findings.measured
     return run_system_check(measured.run, measured.faults, measured.gap_ns, name)
 
 
-def _figure(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_figure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     steady_state = findings.steady_state
-    return steady_state.check(entry) if steady_state.handles(entry) else findings.figures.check(entry)
+    return steady_state.check(entry) if steady_state.can_check(entry) else findings.figures.check(entry)
 
 
-def _of_pods(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_pod_expectation(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     return check_pods(entry, findings.measured.record, findings.steady_state.timeline, findings.starvation)
 
 
-def _amplification(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_call_amplification(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     return check_amplification(entry, findings.measured.run, findings.steady_state.timeline)
 
 
-def _check_leaks(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     return check_leaks(entry, findings.measured.run, findings.starvation)
 
 
-def _leader_changed(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_leader_changed(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
     before = elections.leader_before(injected_ns)
     if injected_ns is None or before is None:
@@ -146,14 +146,14 @@ def _leader_changed(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
     if others:
         message = f"{others[0].subject} took over from {before}{format_term_suffix(others[0].term)}"
         return CheckRecord("leaderChanged", "pass", len(later), 0.0, message)
-    if (aimed_at := _deposed_target(findings.measured.record, before)) is not None:
+    if (aimed_at := _find_deposed_target(findings.measured.record, before)) is not None:
         message = f"the fault hit {aimed_at}, but {before} had taken over just before it: run it again"
         return CheckRecord("leaderChanged", "unknown", len(later), 0.0, message)
     message = f"no member but {before} was elected after the fault began"
     return CheckRecord("leaderChanged", "fail", len(later), 0.0, message)
 
 
-def _deposed_target(record: RunRecord, leader: str) -> str | None:
+def _find_deposed_target(record: RunRecord, leader: str) -> str | None:
     """Returns the former leader if the first fault hit it and spared `leader`, which had just been elected.
 
     A busy machine can cause an election between the choice of a fault's targets and its injection.
@@ -165,7 +165,7 @@ def _deposed_target(record: RunRecord, leader: str) -> str | None:
     return first.leader if first.leader in targets and leader not in targets else None
 
 
-def _leader_unchanged(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_leader_unchanged(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
     before = elections.leader_before(injected_ns)
     if injected_ns is None or before is None:
@@ -186,20 +186,20 @@ def _leader_unchanged(entry: ExpectEntry, findings: Findings) -> CheckRecord:
     return findings.starvation.excuse(failed, windows[:1], "just before that")
 
 
-def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _check_duration_limit(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Checks a measured duration, such as the failover, against the entry's `atMost`.
 
     The result is unknown if sparse writes or a busy machine leave it open whether the limit was exceeded.
     """
     name = str(entry.check)
-    measure, prefix = findings.times[name], MEASURES[name].by.lasted
+    measure, prefix = findings.times[name], MEASURES[name].by.clause_prefix
     try:
         limit = Duration(entry.at_most or "")
     except ValueError as error:
         raise SpecError(f"expect {name} needs atMost: {error}") from error
     expected = f"at most {format_milliseconds(limit.ms)} expected"
     if measure.longer_than_ms is not None and measure.longer_than_ms > limit.ms:
-        damage = _too_long(f"{prefix} longer than", measure.longer_than_ms, measure)
+        damage = _make_duration_damage(f"{prefix} longer than", measure.longer_than_ms, measure)
         return CheckRecord(name, "fail", 0, 0.0, f"{measure.reason}; {expected}", damage=damage)
     if measure.at_most_ms is not None and measure.at_most_ms <= limit.ms:
         message = (
@@ -207,13 +207,13 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
         )
         return CheckRecord(name, "pass", 0, 0.0, message)
     if measure.ms is not None:
-        length_ms, damage = measure.ms, _too_long(prefix, measure.ms, measure)
+        length_ms, damage = measure.ms, _make_duration_damage(prefix, measure.ms, measure)
         message = f"{format_milliseconds(length_ms)}, {measure.reason}; {expected}"
         if length_ms <= limit.ms:
             return CheckRecord(name, "pass", 0, 0.0, message, held=damage.clause)
     elif measure.at_least_ms is not None:
         length_ms = max(measure.at_least_ms, 0.0)
-        damage = _too_long(f"{prefix} at least", length_ms, measure)
+        damage = _make_duration_damage(f"{prefix} at least", length_ms, measure)
         message = f"between {length_ms:,.0f} and {measure.at_most_ms:,.0f} ms; {expected}"
     else:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
@@ -227,26 +227,31 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
     return CheckRecord(name, "fail", 0, 0.0, message, damage=damage)
 
 
-def _too_long(words: str, length_ms: float, measure: Measure) -> Damage:
+def _make_duration_damage(prefix: str, length_ms: float, measure: MeasuredDuration) -> Damage:
     return Damage(
         length_ms,
         "ms",
-        f"{words} {format_duration(round(length_ms * NS_PER_MS))}",
+        f"{prefix} {format_duration(round(length_ms * NS_PER_MS))}",
         sample_onsets([measure.fault_ns]),
     )
 
 
-def own_checks() -> dict[str, Check[Expected]]:
+def collect_system_checks() -> dict[str, Check[ExpectationRule]]:
     """Returns all systems' checks of the clients' operations."""
-    checks: dict[str, Check[Expected]] = {}
+    checks: dict[str, Check[ExpectationRule]] = {}
     for system in SYSTEMS.values():
         for name, check in system.checks.decided_by(OfHistory).items():
-            checks[name] = check.with_decider(Expected(partial(_own_check, name), safety=True))
+            checks[name] = check.with_decider(
+                ExpectationRule(partial(_run_system_history_check, name), safety=True)
+            )
     return checks
 
 
-def _model(name: str, held: str, violated: str) -> Check[Expected]:
-    question, by = CONSISTENCY_MODELS[name].question, Expected(partial(_consistent, name), safety=True)
+def _declare_model_check(name: str, held: str, violated: str) -> Check[ExpectationRule]:
+    question, by = (
+        CONSISTENCY_MODELS[name].question,
+        ExpectationRule(partial(_check_consistency_model, name), safety=True),
+    )
     return Check(name=name, question=question, held=held, violated=violated, anomaly=f"{name}Violated", by=by)
 
 
@@ -257,7 +262,7 @@ _DECLARED: Final = (
         held="every successful operation was correct",
         violated="clients got answers that cannot be correct",
         anomaly="nonLinearizable",
-        by=Expected(_linearizable, safety=True),
+        by=ExpectationRule(_check_linearizable, safety=True),
     ),
     Check(
         name="promisedReads",
@@ -265,7 +270,7 @@ _DECLARED: Final = (
         details="The history is checked at the level that the system's or the load's `reads` sets.",
         held="reads were as fresh as promised",
         violated="reads were older than promised",
-        by=Expected(_promised, safety=True),
+        by=ExpectationRule(_check_promised_reads, safety=True),
     ),
     Check(
         name="acknowledgedWritesKept",
@@ -279,7 +284,7 @@ _DECLARED: Final = (
         held="nothing was lost",
         violated="acknowledged writes were lost",
         anomaly="acknowledgedWritesLost",
-        by=Expected(_writes_kept, safety=True),
+        by=ExpectationRule(_check_writes_kept, safety=True),
     ),
     Check(
         name="freshReads",
@@ -287,14 +292,14 @@ _DECLARED: Final = (
         held="no read was out of date",
         violated="reads were out of date",
         anomaly="staleRead",
-        by=Expected(_reads_fresh, safety=True),
+        by=ExpectationRule(_check_reads_fresh, safety=True),
     ),
     Check(
         name="leaderChanged",
         question="Did another member take over?",
         held="another member took over",
         violated="no other member took over",
-        by=Expected(_leader_changed),
+        by=ExpectationRule(_check_leader_changed),
     ),
     Check(
         name="leaderUnchanged",
@@ -302,31 +307,49 @@ _DECLARED: Final = (
         held="the leader did not change",
         violated="the leader changed",
         anomaly="leaderDisrupted",
-        by=Expected(_leader_unchanged),
+        by=ExpectationRule(_check_leader_unchanged),
     ),
-    *(check.with_decider(Expected(_at_most)) for check in MEASURES.values()),
-    _model("sequential", "all clients saw one order", "no single order explains what clients saw"),
-    _model("causalConvergence", "all clients saw one causal order", "clients saw no common causal order"),
-    _model("causalMemory", "each client kept to one causal order", "a client kept to no causal order"),
-    _model("causal", "causes were seen before their effects", "an effect was seen without its cause"),
-    _model("session", "all session guarantees held", "a session guarantee was broken"),
-    _model("readYourWrites", "clients saw their own writes", "a client missed its own write"),
-    _model("monotonicReads", "reads never went back", "a client's reads went back"),
-    _model("monotonicWrites", "writes were seen in order", "a client's writes were seen out of order"),
-    _model("writesFollowReads", "writes followed what their writers had read", "a write overtook its cause"),
-    _model("eventual", "all members ended with the same data", "members ended with different data"),
-    _model("readAtomic", "transactions were seen whole", "a transaction was missed or seen in part"),
-    _model("readCommitted", "only committed data was read", "a read contradicts the order of commits"),
+    *(check.with_decider(ExpectationRule(_check_duration_limit)) for check in MEASURES.values()),
+    _declare_model_check(
+        "sequential", "all clients saw one order", "no single order explains what clients saw"
+    ),
+    _declare_model_check(
+        "causalConvergence", "all clients saw one causal order", "clients saw no common causal order"
+    ),
+    _declare_model_check(
+        "causalMemory", "each client kept to one causal order", "a client kept to no causal order"
+    ),
+    _declare_model_check(
+        "causal", "causes were seen before their effects", "an effect was seen without its cause"
+    ),
+    _declare_model_check("session", "all session guarantees held", "a session guarantee was broken"),
+    _declare_model_check("readYourWrites", "clients saw their own writes", "a client missed its own write"),
+    _declare_model_check("monotonicReads", "reads never went back", "a client's reads went back"),
+    _declare_model_check(
+        "monotonicWrites", "writes were seen in order", "a client's writes were seen out of order"
+    ),
+    _declare_model_check(
+        "writesFollowReads", "writes followed what their writers had read", "a write overtook its cause"
+    ),
+    _declare_model_check(
+        "eventual", "all members ended with the same data", "members ended with different data"
+    ),
+    _declare_model_check(
+        "readAtomic", "transactions were seen whole", "a transaction was missed or seen in part"
+    ),
+    _declare_model_check(
+        "readCommitted", "only committed data was read", "a read contradicts the order of commits"
+    ),
     *(
-        check.with_decider(Expected(partial(_at_level, name), safety=True))
+        check.with_decider(ExpectationRule(partial(_check_isolation_level, name), safety=True))
         for name, check in LEVEL_CHECKS.items()
     ),
     *(
-        check.with_decider(Expected(partial(_isolated, name), safety=True))
-        for name, check in ISOLATION.items()
+        check.with_decider(ExpectationRule(partial(_check_isolation_anomaly, name), safety=True))
+        for name, check in ISOLATION_CHECKS.items()
     ),
     *(
-        check.with_decider(Expected(partial(_of_contents, name), safety=True))
+        check.with_decider(ExpectationRule(partial(_check_contents, name), safety=True))
         for name, check in CONTENT_CHECKS.items()
     ),
     Check(
@@ -335,14 +358,17 @@ _DECLARED: Final = (
         held="timestamps put causes first",
         violated="timestamps put effects before their causes",
         anomaly=WALL_CLOCKS_MISLEAD,
-        by=Expected(lambda _, findings: findings.orders.check()),
+        by=ExpectationRule(lambda _, findings: findings.orders.check()),
     ),
-    *own_checks().values(),
-    *(check.with_decider(Expected(_figure)) for check in (*FIGURES.values(), *STEADY.values())),
-    *(check.with_decider(Expected(_of_pods)) for check in OF_PODS.values()),
-    AMPLIFICATION.with_decider(Expected(_amplification)),
-    NO_LEAKS.with_decider(Expected(_check_leaks)),
-    AUDIT.with_decider(Expected(lambda _, findings: all_audits(findings.audits), safety=True)),
+    *collect_system_checks().values(),
+    *(
+        check.with_decider(ExpectationRule(_check_figure))
+        for check in (*FIGURES.values(), *STEADY_CHECKS.values())
+    ),
+    *(check.with_decider(ExpectationRule(_check_pod_expectation)) for check in POD_CHECKS.values()),
+    AMPLIFICATION.with_decider(ExpectationRule(_check_call_amplification)),
+    NO_LEAKS.with_decider(ExpectationRule(_check_leaks)),
+    AUDIT.with_decider(ExpectationRule(lambda _, findings: select_worst_audit(findings.audits), safety=True)),
 )
-CHECKS: Final[Mapping[str, Check[Expected]]] = {check.name: check for check in _DECLARED}
+CHECKS: Final[Mapping[str, Check[ExpectationRule]]] = {check.name: check for check in _DECLARED}
 """The checks that run if a scenario expects them, by name."""

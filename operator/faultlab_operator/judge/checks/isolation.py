@@ -16,9 +16,9 @@ from faultlab.contract.load import ABORTS, ENTRY_DOLLARS, LIST_APPEND, Pattern, 
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_dollars, format_history_time
-from faultlab_operator.judge.checks.of_systems import INCOMPLETE
-from faultlab_operator.judge.checks.outcomes import as_record
-from faultlab_operator.judge.linearizability import as_evidence
+from faultlab_operator.judge.checks.of_systems import INCOMPLETE_HISTORY
+from faultlab_operator.judge.checks.outcomes import outcome_to_record
+from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.systems.checks import Check, CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage, sample_onsets
@@ -27,15 +27,15 @@ NO_OVERLAP: Final = (
     "no transactions overlapped as an anomaly needs: raise transactions.pause, or lower keys.count"
 )
 
-Group = Sequence[Operation]
+TransactionGroup = Sequence[Operation]
 """The transactions on one group of lists that committed or were aborted for a conflict, by start."""
 
 
-class OfPattern(NamedTuple):
+class PatternRule(NamedTuple):
     """Decides a check by the transactions of one pattern."""
 
     pattern: Pattern
-    run: Callable[[Sequence[Group]], CheckOutcome]
+    run: Callable[[Sequence[TransactionGroup]], CheckOutcome]
     cycle: str
     """The name of the cycle through the transactions of a proof."""
     edges: tuple[tuple[str, str], ...]
@@ -53,12 +53,12 @@ _APPEND_SEEN: Final = ("wr", "the next one read its append, so it has to come fi
 _APPEND_MISSED: Final = ("rw", "it missed the next one's append, so it has to come first")
 
 
-def _steps(transaction: Operation, f: str) -> list[Any]:
+def _get_step_values(transaction: Operation, f: str) -> list[Any]:
     """Returns the values of a committed transaction's reads (`f` is "r") or appends (`f` is "append")."""
     return [value for step, _, value in transaction.result or () if step == f]
 
 
-def _overlapping(group: Group) -> Iterator[tuple[Operation, Operation]]:
+def _iter_overlapping_pairs(group: TransactionGroup) -> Iterator[tuple[Operation, Operation]]:
     running: list[Operation] = []
     for later in group:
         running = [transaction for transaction in running if (transaction.end or 0) > later.start]
@@ -66,92 +66,100 @@ def _overlapping(group: Group) -> Iterator[tuple[Operation, Operation]]:
         running.append(later)
 
 
-def at_risk(groups: Iterable[Group], writers: int) -> int:
+def count_at_risk(groups: Iterable[TransactionGroup], writers: int) -> int:
     """Counts the transactions that are in an overlapping pair with exactly `writers` writing transactions."""
     indexes: set[int] = set()
     for group in groups:
-        for earlier, later in _overlapping(group):
+        for earlier, later in _iter_overlapping_pairs(group):
             if earlier.is_write + later.is_write == writers:
                 indexes.update((earlier.index, later.index))
     return len(indexes)
 
 
-def _overwritten(group: Group) -> list[Operation]:
+def _find_overwritten(group: TransactionGroup) -> list[Operation]:
     """Returns the deposits that an account lacks in the end, including those built on an overwritten one."""
-    deposits = [transaction for transaction in group if _steps(transaction, "append")]
+    deposits = [transaction for transaction in group if _get_step_values(transaction, "append")]
     last_end = max(deposit.end or 0 for deposit in deposits)
     reads = [op for op in group if op.outcome == "ok" and not op.is_write and op.start > last_end]
     if reads:
-        kept = set(_steps(reads[-1], "r")[0])
+        kept = set(_get_step_values(reads[-1], "r")[0])
     else:
         # Without a final read, assume that the version with the most deposits survived.
-        versions = [{*_steps(deposit, "r")[0], *_steps(deposit, "append")} for deposit in deposits]
+        versions = [
+            {*_get_step_values(deposit, "r")[0], *_get_step_values(deposit, "append")} for deposit in deposits
+        ]
         kept = max(versions, key=len)
-    return [deposit for deposit in deposits if _steps(deposit, "append")[0] not in kept]
+    return [deposit for deposit in deposits if _get_step_values(deposit, "append")[0] not in kept]
 
 
-def _lost_updates(groups: Sequence[Group]) -> CheckOutcome:
+def _check_lost_updates(groups: Sequence[TransactionGroup]) -> CheckOutcome:
     """Finds lost updates. If several deposits read the same list and wrote it back, only one can survive."""
     rivals: dict[tuple[str | None, tuple[str, ...]], list[Operation]] = defaultdict(list)
     for transaction in chain.from_iterable(groups):
-        if _steps(transaction, "append"):
-            rivals[transaction.key, tuple(_steps(transaction, "r")[0])].append(transaction)
+        if _get_step_values(transaction, "append"):
+            rivals[transaction.key, tuple(_get_step_values(transaction, "r")[0])].append(transaction)
     clashes = [deposits for deposits in rivals.values() if len(deposits) > 1]
     clashes.sort(key=lambda deposits: deposits[1].start)
     contested = {deposits[0].key for deposits in clashes}
     lost: list[Operation] = []
     for group in groups:
         if group[0].key in contested:
-            lost += _overwritten(group)
+            lost += _find_overwritten(group)
     amount = len(lost) * ENTRY_DOLLARS
     figures = (Figure("moneyVanished", "Money that vanished", amount, "dollars", harm=True),)
     if not clashes:
-        return CheckOutcome(at_risk(groups, writers=2), figures=figures)
+        return CheckOutcome(count_at_risk(groups, writers=2), figures=figures)
     first, second, *_ = clashes[0]
     message = (
         f"at {format_history_time(second.start)} two deposits both read a balance of "
-        f"{format_dollars(len(_steps(first, 'r')[0]) * ENTRY_DOLLARS)} in {first.key}, each wrote it back with "
+        f"{format_dollars(len(_get_step_values(first, 'r')[0]) * ENTRY_DOLLARS)} in {first.key}, each wrote it back with "
         f"{format_dollars(ENTRY_DOLLARS)} more, and both committed"
     )
     clause = f"{format_dollars(amount)} vanished when deposits overwrote each other"
     damage = Damage(amount, "dollars", clause, sample_onsets(deposit.start for deposit in lost))
-    return CheckOutcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
+    return CheckOutcome(
+        count_at_risk(groups, writers=2), Violation(message, (first, second), damage), figures
+    )
 
 
-def _read_skews(groups: Sequence[Group]) -> CheckOutcome:
+def _check_read_skews(groups: Sequence[TransactionGroup]) -> CheckOutcome:
     """Finds read skews. Every transfer adds one debit and one credit, so an audit must find equally many."""
     skewed: list[Operation] = []
     for transaction in chain.from_iterable(groups):
         if not transaction.is_write and transaction.outcome == "ok":
-            lengths = {len(entries) for entries in _steps(transaction, "r")}
+            lengths = {len(entries) for entries in _get_step_values(transaction, "r")}
             if len(lengths) > 1:
                 skewed.append(transaction)
     figures = (Figure("auditsWrong", "Audits that did not add up", len(skewed), harm=True),)
     if not skewed:
-        return CheckOutcome(at_risk(groups, writers=1), figures=figures)
+        return CheckOutcome(count_at_risk(groups, writers=1), figures=figures)
     audit = min(skewed, key=lambda op: op.start)
-    debits, credited = _steps(audit, "r")
+    debits, credited = _get_step_values(audit, "r")
     halves = {*debits[len(credited) :], *credited[len(debits) :]}
-    transfers = (op for op in chain.from_iterable(groups) if halves.intersection(_steps(op, "append")))
+    transfers = (
+        op for op in chain.from_iterable(groups) if halves.intersection(_get_step_values(op, "append"))
+    )
     message = (
         f"at {format_history_time(audit.start)} an audit of {audit.key} found {format_dollars(len(debits) * ENTRY_DOLLARS)} "
         f"taken from one account, and {format_dollars(len(credited) * ENTRY_DOLLARS)} paid into the other"
     )
     saw = "saw a transfer half done"
     damage = counted_damage(len(skewed), f"audit {saw}", f"audits {saw}", (op.start for op in skewed))
-    return CheckOutcome(at_risk(groups, writers=1), Violation(message, (audit, *transfers), damage), figures)
+    return CheckOutcome(
+        count_at_risk(groups, writers=1), Violation(message, (audit, *transfers), damage), figures
+    )
 
 
-def _write_skews(groups: Sequence[Group]) -> CheckOutcome:
+def _check_write_skews(groups: Sequence[TransactionGroup]) -> CheckOutcome:
     """Finds write skews. A doctor leaves only after reading that nobody has, so at most one may leave."""
     shifts: list[list[Operation]] = []
     for group in groups:
-        leaves = {op.result[-1][1]: op for op in group if _steps(op, "append")}
+        leaves = {op.result[-1][1]: op for op in group if _get_step_values(op, "append")}
         if len(leaves) > 1:
             shifts.append(list(leaves.values()))
     figures = (Figure("shiftsUncovered", "Shifts without a doctor", len(shifts), harm=True),)
     if not shifts:
-        return CheckOutcome(at_risk(groups, writers=2), figures=figures)
+        return CheckOutcome(count_at_risk(groups, writers=2), figures=figures)
     first, second = shifts[0]
     message = (
         f"at {format_history_time(second.start)} Alice and Bob each read that the other was on call in {first.key}, "
@@ -160,10 +168,12 @@ def _write_skews(groups: Sequence[Group]) -> CheckOutcome:
     clause = "left without a doctor on call"
     starts_ns = (shift[1].start for shift in shifts)
     damage = counted_damage(len(shifts), f"shift was {clause}", f"shifts were {clause}", starts_ns)
-    return CheckOutcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
+    return CheckOutcome(
+        count_at_risk(groups, writers=2), Violation(message, (first, second), damage), figures
+    )
 
 
-def _long_forks(groups: Sequence[Group]) -> CheckOutcome:
+def _check_long_forks(groups: Sequence[TransactionGroup]) -> CheckOutcome:
     """Finds long forks by comparing every two different snapshots of a group."""
     forks: list[tuple[Operation, ...]] = []
     checked = 0
@@ -171,10 +181,10 @@ def _long_forks(groups: Sequence[Group]) -> CheckOutcome:
         writers: dict[str, Operation] = {}
         snapshots: dict[frozenset[str], Operation] = {}
         for transaction in group:
-            writers.update(dict.fromkeys(_steps(transaction, "append"), transaction))
+            writers.update(dict.fromkeys(_get_step_values(transaction, "append"), transaction))
             if not transaction.is_write and transaction.outcome == "ok":
-                snapshots.setdefault(frozenset(chain(*_steps(transaction, "r"))), transaction)
-        checked += len(snapshots) if len(snapshots) > 1 and at_risk([group], writers=2) else 0
+                snapshots.setdefault(frozenset(chain(*_get_step_values(transaction, "r"))), transaction)
+        checked += len(snapshots) if len(snapshots) > 1 and count_at_risk([group], writers=2) else 0
         for (first_entries, first), (second_entries, second) in combinations(snapshots.items(), 2):
             if is_long_fork(first_entries, second_entries):
                 first_writer = writers.get(min(first_entries - second_entries))
@@ -196,7 +206,7 @@ def _long_forks(groups: Sequence[Group]) -> CheckOutcome:
     return CheckOutcome(checked, Violation(message, forks[0], damage), figures)
 
 
-ISOLATION: Final = {
+ISOLATION_CHECKS: Final = {
     check.name: check
     for check in (
         Check(
@@ -206,7 +216,7 @@ ISOLATION: Final = {
             held="no deposit overwrote another",
             violated="deposits overwrote each other",
             anomaly="lostUpdate",
-            by=OfPattern("deposits", _lost_updates, "P4 (lost update)", (_OVERWRITTEN, _OVERWRITTEN)),
+            by=PatternRule("deposits", _check_lost_updates, "P4 (lost update)", (_OVERWRITTEN, _OVERWRITTEN)),
         ),
         Check(
             name="noReadSkew",
@@ -215,7 +225,9 @@ ISOLATION: Final = {
             held="every audit added up",
             violated="audits saw a transfer half done",
             anomaly="readSkew",
-            by=OfPattern("transfers", _read_skews, "G-single (read skew)", (_HALF_MISSED, _HALF_SEEN)),
+            by=PatternRule(
+                "transfers", _check_read_skews, "G-single (read skew)", (_HALF_MISSED, _HALF_SEEN)
+            ),
         ),
         Check(
             name="noWriteSkew",
@@ -224,7 +236,9 @@ ISOLATION: Final = {
             held="every shift kept a doctor on call",
             violated="both doctors went off call",
             anomaly="writeSkew",
-            by=OfPattern("onCall", _write_skews, "G2-item (write skew)", (_STILL_ON_CALL, _STILL_ON_CALL)),
+            by=PatternRule(
+                "onCall", _check_write_skews, "G2-item (write skew)", (_STILL_ON_CALL, _STILL_ON_CALL)
+            ),
         ),
         Check(
             name="noLongFork",
@@ -233,15 +247,18 @@ ISOLATION: Final = {
             held="all readers saw commits in one order",
             violated="readers disagreed on the order of commits",
             anomaly="longFork",
-            by=OfPattern(
-                "independent", _long_forks, "G-nonadjacent (long fork)", (_APPEND_SEEN, _APPEND_MISSED) * 2
+            by=PatternRule(
+                "independent",
+                _check_long_forks,
+                "G-nonadjacent (long fork)",
+                (_APPEND_SEEN, _APPEND_MISSED) * 2,
             ),
         ),
     )
 }
 
 
-def groups_of(operations: Iterable[Operation]) -> list[Group]:
+def group_transactions(operations: Iterable[Operation]) -> list[TransactionGroup]:
     """Groups the transactions on lists that committed or were aborted for a conflict, by their key."""
     groups: dict[str | None, list[Operation]] = defaultdict(list)
     for operation in operations:
@@ -252,24 +269,24 @@ def groups_of(operations: Iterable[Operation]) -> list[Group]:
     return list(groups.values())
 
 
-def aborted(groups: Sequence[Group]) -> tuple[Figure, ...]:
+def build_abort_figures(groups: Sequence[TransactionGroup]) -> tuple[Figure, ...]:
     """Returns the figure for the share of writing transactions that were aborted, if any wrote."""
     aborts = [op.outcome != "ok" for op in chain.from_iterable(groups) if op.is_write]
     label = "Writing transactions aborted"
     return (Figure("transactionsAborted", label, sum(aborts) / len(aborts), "share"),) if aborts else ()
 
 
-def _evidence(by: OfPattern, proof: Sequence[Operation]) -> dict[str, Any]:
+def _build_evidence(rule: PatternRule, proof: Sequence[Operation]) -> dict[str, Any]:
     """Serializes a proof.
 
     It has no cycle if one of its transactions is missing because its outcome is unknown.
     """
     ring = zip(proof, (*proof[1:], *proof[:1]), strict=True)
-    pairs = zip(ring, by.edges, strict=True) if len(proof) == len(by.edges) else ()
+    pairs = zip(ring, rule.edges, strict=True) if len(proof) == len(rule.edges) else ()
     return {
-        "anomaly": by.cycle,
+        "anomaly": rule.cycle,
         "operations": [
-            {**as_evidence(operation), "label": describe_operation(operation)} for operation in proof
+            {**serialize_operation(operation), "label": describe_operation(operation)} for operation in proof
         ],
         "cycle": [
             {"before": before.index, "after": after.index, "kind": kind, "why": why}
@@ -281,18 +298,20 @@ def _evidence(by: OfPattern, proof: Sequence[Operation]) -> dict[str, Any]:
 
 def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
     """Runs one of `ISOLATION_CHECKS`. From `gap_ns` on, operations may be missing."""
-    rule, started = ISOLATION[name].by, time.perf_counter()
+    rule, started = ISOLATION_CHECKS[name].by, time.perf_counter()
     transactions = run.record.scenario_spec.load.transactions
     if transactions is None or transactions.pattern != rule.pattern:
         message = f"this load cannot show it: write load.transactions.pattern: {rule.pattern}"
         return CheckRecord(name, "unknown", 0, 0.0, message, exercised=False)
-    groups = groups_of(run.operations)
+    groups = group_transactions(run.operations)
     outcome = rule.run(groups)
-    outcome = outcome._replace(figures=(*outcome.figures, *aborted(groups)))
+    outcome = outcome._replace(figures=(*outcome.figures, *build_abort_figures(groups)))
     if gap_ns is not None:
-        outcome = outcome._replace(undecided=INCOMPLETE)
+        outcome = outcome._replace(undecided=INCOMPLETE_HISTORY)
     elif not outcome.checked:
         outcome = outcome._replace(undecided=NO_OVERLAP)
     proof = outcome.violation.proof if outcome.violation else ()
-    evidence = _evidence(rule, [step for step in proof[: len(rule.edges)] if isinstance(step, Operation)])
-    return as_record(name, outcome, (time.perf_counter() - started) * 1000, "operation", evidence)
+    evidence = _build_evidence(
+        rule, [step for step in proof[: len(rule.edges)] if isinstance(step, Operation)]
+    )
+    return outcome_to_record(name, outcome, (time.perf_counter() - started) * 1000, "operation", evidence)

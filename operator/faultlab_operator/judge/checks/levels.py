@@ -13,16 +13,21 @@ from faultlab.contract.load import LIST_APPEND
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.checks.isolation import NO_OVERLAP, aborted, at_risk, groups_of
-from faultlab_operator.judge.checks.of_systems import INCOMPLETE
-from faultlab_operator.judge.linearizability import as_evidence
+from faultlab_operator.judge.checks.isolation import (
+    NO_OVERLAP,
+    build_abort_figures,
+    count_at_risk,
+    group_transactions,
+)
+from faultlab_operator.judge.checks.of_systems import INCOMPLETE_HISTORY
+from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.systems.checks import Check
 from faultlab_operator.systems.damage import counted_damage
 
 _SHARE_OF_TIME: Final = 0.5
 
-_WORDS: Final = {
+_LEVEL_TITLES: Final = {
     "snapshotIsolation": "snapshot isolation",
     "serializable": "serializability",
     "strictSerializable": "strict serializability",
@@ -40,7 +45,7 @@ _WORDS: Final = {
 Plain `readCommitted` is a consistency model instead.
 """
 CHECKED_LEVELS: Final = {
-    name: LEVELS.get(name) or LEVELS[title.replace(" ", "-")] for name, title in _WORDS.items()
+    name: LEVELS.get(name) or LEVELS[title.replace(" ", "-")] for name, title in _LEVEL_TITLES.items()
 }
 
 LEVEL_CHECKS: Final = {
@@ -53,12 +58,12 @@ LEVEL_CHECKS: Final = {
         anomaly=f"{name}Violated",
         by=title,
     )
-    for name, title in _WORDS.items()
+    for name, title in _LEVEL_TITLES.items()
 }
 """The checks of isolation levels, by name. Their `by` is the level's name in a sentence."""
 
 
-def _transactions(operations: Sequence[Operation]) -> list[Operation]:
+def _to_elle_transactions(operations: Sequence[Operation]) -> list[Operation]:
     """Returns the transactions on lists in Elle's format.
 
     A read without a response is left out: the load invokes reads without their steps, so it says nothing.
@@ -74,7 +79,7 @@ def _has_write(transaction: Operation) -> bool:
     return any(step[0] != "r" for step in transaction.value)
 
 
-def _blind_spot(transactions: Sequence[Operation], level: str) -> str:
+def _explain_blind_spot(transactions: Sequence[Operation], level: str) -> str:
     """Returns why the next weaker level would have run these transactions as well, or ""."""
     writers = [transaction.value for transaction in transactions if _has_write(transaction)]
     if CHECKED_LEVELS[level].rule < Rule.SNAPSHOT:
@@ -94,21 +99,21 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
 
     `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing.
     """
-    transactions = _transactions(run.operations)
+    transactions = _to_elle_transactions(run.operations)
     if not transactions:
         message = "the load ran no transactions on lists: write load.transactions"
         return CheckRecord(name, "unknown", 0, 0.0, message, exercised=False)
     if gap_ns is not None or not run.record.history_complete:
-        return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE)
+        return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
     try:
         run.require_well_formed()
         limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
         outcome = check_isolation(transactions, CHECKED_LEVELS[name].name, time_limit_s=limit_s)
     except HistoryError as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
-    groups = groups_of(run.operations)
+    groups = group_transactions(run.operations)
     # The errors of a user's own client do not tell a conflict from any other refusal.
-    figures = () if run.record.workload else aborted(groups)
+    figures = () if run.record.workload else build_abort_figures(groups)
     record = CheckRecord(
         name, "unknown", outcome.operations, outcome.elapsed_ms, outcome.message, figures=figures
     )
@@ -117,10 +122,10 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
     if outcome.result == "valid":
         # A scenario that expects the anomaly has shown it with this load, under other settings.
         is_expected_to_hold = any(entry.check == name for entry in run.record.scenario_spec.expect)
-        if is_expected_to_hold and (blind := _blind_spot(transactions, name)):
+        if is_expected_to_hold and (blind := _explain_blind_spot(transactions, name)):
             message = f"{blind}: write load.transactions.pattern: random"
             return msgspec.structs.replace(record, message=message, exercised=False)
-        if at_risk(groups, writers=1) or at_risk(groups, writers=2):
+        if count_at_risk(groups, writers=1) or count_at_risk(groups, writers=2):
             return msgspec.structs.replace(record, result="pass")
         return msgspec.structs.replace(record, message=NO_OVERLAP, exercised=False)
     forbidden = [
@@ -129,7 +134,9 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
     anomaly = next((candidate for candidate in forbidden if candidate.cycle), forbidden[0])
     evidence = {
         "anomaly": anomaly.title,
-        "operations": [{**as_evidence(op), "label": describe_operation(op)} for op in anomaly.transactions],
+        "operations": [
+            {**serialize_operation(op), "label": describe_operation(op)} for op in anomaly.transactions
+        ],
         "cycle": msgspec.to_builtins(list(as_dependencies(anomaly))),
         "premises": [],
     }

@@ -6,13 +6,15 @@ from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.systems.checks import CheckOutcome
 
-_NOTHING: Final = {
+_NOTHING_CHECKED: Final = {
     "event": "no member reported an event to compare",
     "operation": "no operation could have violated it",
 }
 
 
-def as_record(name: str, outcome: CheckOutcome, elapsed_ms: float, noun: str, evidence: Any) -> CheckRecord:
+def outcome_to_record(
+    name: str, outcome: CheckOutcome, elapsed_ms: float, noun: str, evidence: Any
+) -> CheckRecord:
     """Converts a check's outcome into its record.
 
     `noun` is what the check examined: "event" or "operation". `evidence` is the serialized proof of a
@@ -27,7 +29,9 @@ def as_record(name: str, outcome: CheckOutcome, elapsed_ms: float, noun: str, ev
     if outcome.undecided:
         return CheckRecord(name, "unknown", checked, elapsed_ms, outcome.undecided, figures=figures)
     if not checked:
-        return CheckRecord(name, "unknown", 0, elapsed_ms, _NOTHING[noun], exercised=False, figures=figures)
+        return CheckRecord(
+            name, "unknown", 0, elapsed_ms, _NOTHING_CHECKED[noun], exercised=False, figures=figures
+        )
     message = f"none of the {format_count(checked, noun)} checked violates it"
     if checked == 1:
         message = f"the only {noun} to check does not violate it"

@@ -12,7 +12,7 @@ from faultlab.history.operations import Operation
 
 
 @dataclass
-class _Due:
+class _RequiredState:
     """What one session must see of one key from now on."""
 
     version: int | None = None
@@ -23,7 +23,7 @@ class _Due:
             return not self.elements <= _parse_elements(read.result)
         return self.version is not None and read.version is not None and read.version < self.version
 
-    def learn(self, operation: Operation, *, is_list: bool) -> None:
+    def require(self, operation: Operation, *, is_list: bool) -> None:
         """Adds what the operation wrote or read to what later reads must show."""
         if is_list:
             self.elements |= _parse_elements(operation.value if operation.is_write else operation.result)
@@ -31,30 +31,30 @@ class _Due:
             self.version = max(operation.version, self.version or 0)
 
 
-def reads_missing_own_writes(operations: Iterable[Operation]) -> list[Operation]:
+def find_reads_missing_own_writes(operations: Iterable[Operation]) -> list[Operation]:
     """Returns the reads that lack a write which had been acknowledged to their own session."""
-    return list(_forgetful_reads(operations, of_writes=True))
+    return list(_find_violating_reads(operations, of_writes=True))
 
 
-def reads_going_back(operations: Iterable[Operation]) -> list[Operation]:
+def find_non_monotonic_reads(operations: Iterable[Operation]) -> list[Operation]:
     """Returns the reads that lack something that their session had read before."""
-    return list(_forgetful_reads(operations, of_writes=False))
+    return list(_find_violating_reads(operations, of_writes=False))
 
 
-def _forgetful_reads(operations: Iterable[Operation], *, of_writes: bool) -> Iterator[Operation]:
+def _find_violating_reads(operations: Iterable[Operation], *, of_writes: bool) -> Iterator[Operation]:
     """Yields the reads that miss their session's earlier writes if `of_writes`, or else its earlier reads."""
     lists: set[str | None] = set()
-    required_by_session: dict[tuple[int | str, str | None], _Due] = {}
+    required_by_session: dict[tuple[int | str, str | None], _RequiredState] = {}
     for operation in operations:
         if operation.f == "append":
             lists.add(operation.key)
         if operation.outcome != "ok" or is_transaction(operation):
             continue
-        required = required_by_session.setdefault((session_of(operation), operation.key), _Due())
+        required = required_by_session.setdefault((session_of(operation), operation.key), _RequiredState())
         if not operation.is_write and required.is_missed_by(operation):
             yield operation
         if operation.is_write == of_writes:
-            required.learn(operation, is_list=operation.key in lists)
+            required.require(operation, is_list=operation.key in lists)
 
 
 def _parse_elements(value: object) -> set[str]:

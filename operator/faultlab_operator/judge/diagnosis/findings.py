@@ -7,12 +7,12 @@ from typing import Final
 
 from faultlab.contract.run import VerdictDocument
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
-from faultlab_operator.judge.availability import Window, invoked_within
-from faultlab_operator.judge.diagnosis.new_errors import Timeline, find_last_error, find_new_errors
+from faultlab_operator.judge.availability import Window, select_invoked_within
+from faultlab_operator.judge.diagnosis.new_errors import ErrorTimeline, find_last_error, find_new_errors
 from faultlab_operator.judge.diagnosis.records import LogRecord, read_records
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.steady.catalog import STEADY
-from faultlab_operator.judge.windows import first_system_change_ns
+from faultlab_operator.judge.steady.catalog import STEADY_CHECKS
+from faultlab_operator.judge.windows import find_first_system_change_ns
 from faultlab_operator.runs.diagnostics import (
     Containers,
     ErrorResponse,
@@ -33,7 +33,7 @@ MAX_EXIT_DELAY_NS: Final = 5 * NS_PER_S
 
 
 @dataclass(frozen=True)
-class Findings:
+class Diagnosis:
     """The diagnostics of a run, and what was found in them."""
 
     containers: Containers = field(default_factory=Containers)
@@ -45,14 +45,14 @@ class Findings:
     lead: Lead | None = None
     redacted: bool = False
 
-    def redact(self) -> "Findings":
+    def redact(self) -> "Diagnosis":
         """Returns only what a reader without the token may see."""
         responses = ErrorResponses(withheld=self.responses.withheld)
         has_private_text = bool(self.records or self.responses.responses)
-        return Findings(self.containers, responses=responses, redacted=has_private_text)
+        return Diagnosis(self.containers, responses=responses, redacted=has_private_text)
 
 
-def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Findings:
+def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Diagnosis:
     """Analyzes the diagnostics in a run's directory. Raises RecordError if a file is damaged."""
     containers, logs, responses = read_containers(directory), read_logs(directory), read_responses(directory)
     records: list[LogRecord] = []
@@ -96,10 +96,10 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Fin
     errors = quoted + [
         error for error in errors if (error.container, error.message, error.frame) not in listed
     ]
-    return Findings(containers, logs, responses, records, errors, lead)
+    return Diagnosis(containers, logs, responses, records, errors, lead)
 
 
-def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> Timeline | None:
+def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> ErrorTimeline | None:
     """Returns None for a run whose clients never began."""
     record, operations = run.record, run.operations
     if record.load_started_at is None or not operations:
@@ -107,20 +107,22 @@ def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> Timeline | No
     zero_ns = parse_wall_ns(record.load_started_at)
     load_ns, end_ns = zero_ns + operations[0].start, zero_ns + operations[-1].start
     onsets = [parse_wall_ns(fault.onset) for fault in record.faults if fault.onset]
-    if (change_ns := first_system_change_ns(record)) is not None:
+    if (change_ns := find_first_system_change_ns(record)) is not None:
         onsets.append(zero_ns + change_ns)
     if not onsets:
-        return Timeline(load_ns)
+        return ErrorTimeline(load_ns)
 
     harmful_ns, settled_ns = min(onsets), None
-    if len(onsets) > 1 and any(check.result == "fail" and check.check in STEADY for check in verdict.checks):
-        for operation in invoked_within(operations, Window(harmful_ns - zero_ns, end_ns - zero_ns)):
+    if len(onsets) > 1 and any(
+        check.result == "fail" and check.check in STEADY_CHECKS for check in verdict.checks
+    ):
+        for operation in select_invoked_within(operations, Window(harmful_ns - zero_ns, end_ns - zero_ns)):
             if operation.outcome != "ok":
                 harmful_ns = max(onset for onset in onsets if onset <= zero_ns + operation.start)
                 break
     if heals := [parse_wall_ns(fault.healed_at) for fault in record.faults if fault.healed_at]:
         settled_ns = max(heals) + max(MIN_SETTLING_NS, (end_ns - max(heals)) // 2)
-    return Timeline(load_ns, min(onsets), harmful_ns, settled_ns)
+    return ErrorTimeline(load_ns, min(onsets), harmful_ns, settled_ns)
 
 
 def _is_crash(termination: Termination) -> bool:
@@ -165,7 +167,7 @@ def _pick_errors(errors: Sequence[LoggedError], fatal: list[LoggedError]) -> lis
 
 
 def _pick_response(
-    responses: Sequence[ErrorResponse], run: RecordedRun, timeline: Timeline
+    responses: Sequence[ErrorResponse], run: RecordedRun, timeline: ErrorTimeline
 ) -> ErrorResponse | None:
     """Returns the latest response, except for the kinds of failure that also occurred before the faults."""
     if not responses or run.record.load_started_at is None:
@@ -173,7 +175,7 @@ def _pick_response(
     baseline = Window(0, timeline.onset_ns - parse_wall_ns(run.record.load_started_at))
     known = {
         (operation.key, operation.error)
-        for operation in invoked_within(run.operations, baseline)
+        for operation in select_invoked_within(run.operations, baseline)
         if operation.error and (operation.completed or baseline.end_ns) < baseline.end_ns
     }
     known_errors = {error for _, error in known}

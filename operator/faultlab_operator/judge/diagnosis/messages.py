@@ -24,7 +24,7 @@ _KLOG_OR_REDIS: Final = re.compile(r"([IWEF])\d{4} [^\]]++\] |\d++:[MSCX] \d++ \
 _SHORT_LEVELS: Final = {"E": "error", "F": "fatal", "W": "warning", "#": "warning"}
 _TIMESTAMP: Final = re.compile(r"^\[?\d{4}[-/]\d\d[-/]\d\d[T ][\d:.,+Z-]++\]? *")
 _EXCEPTION_NAME: Final = re.compile(r"(?:Error|Exception)[:(]|[a-z](?:Error|Exception|Timeout)\b(?![=\"])")
-_TROUBLE: Final = re.compile(
+_FAILURE_WORDS: Final = re.compile(
     r"\b(?:error|exception|fail(?:ed|ure)|fatal|panic|refused|timed out|timeout|cannot|could not|unable to"
     r"|exhausted|unavailable|deadlock|leak(?:ed)?|out of memory|too many|giving up|retrying)\b(?![=/\"])"
 )
@@ -82,7 +82,7 @@ def is_access_log(line: str) -> bool:
     if not _REQUEST_LINE.search(line):
         return False
     prefix = line.partition('"')[0]
-    return not _TROUBLE.search(_LEVEL.sub("", prefix).lower())
+    return not _FAILURE_WORDS.search(_LEVEL.sub("", prefix).lower())
 
 
 def has_log_prefix(line: str) -> bool:
@@ -103,16 +103,16 @@ def _read_plain(line: str) -> tuple[Severity, str]:
                 text = f"[{text}"
     else:
         level, text = "", _TIMESTAMP.sub("", line)
-    return _rate(level, text), text
+    return _rate_severity(level, text), text
 
 
-def _rate(level: str, text: str) -> Severity:
+def _rate_severity(level: str, text: str) -> Severity:
     if level in _ERRORS:
         return Severity.ERROR
     if _EXCEPTION_NAME.search(text):
         # Celery, for one, logs the exception behind a retry at INFO.
         return Severity.WARNING if level else Severity.ERROR
-    if level in _WARNINGS or (not level and _TROUBLE.search(text.lower())):
+    if level in _WARNINGS or (not level and _FAILURE_WORDS.search(text.lower())):
         return Severity.WARNING
     return Severity.INFO
 
@@ -150,4 +150,4 @@ def _read_fields(fields: Mapping[str, Any]) -> tuple[Severity, str, str]:
             if "\n" in value:
                 traces.append(value)
     text = ": ".join(first_lines)
-    return _rate(level, text), text, "\n".join(traces)
+    return _rate_severity(level, text), text, "\n".join(traces)

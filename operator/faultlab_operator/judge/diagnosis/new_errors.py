@@ -14,7 +14,7 @@ MIN_VARIANTS: Final = 10
 MAX_TEMPLATE_WORDS: Final = 20
 
 
-class Timeline(NamedTuple):
+class ErrorTimeline(NamedTuple):
     """The wall times that decide whether an error is new, and whether it persists."""
 
     load_ns: int
@@ -32,7 +32,9 @@ class Timeline(NamedTuple):
         return self.load_ns if self.fault_ns is None else self.fault_ns
 
 
-def find_new_errors(records: Sequence[LogRecord], timeline: Timeline, targets: set[str]) -> list[LoggedError]:
+def find_new_errors(
+    records: Sequence[LogRecord], timeline: ErrorTimeline, targets: set[str]
+) -> list[LoggedError]:
     """Returns up to MAX_ERRORS errors, the best lead first. `targets` are the pods that faults hit."""
     target_workloads = {_get_workload(record) for record in records if record.log.pod in targets}
     ranked: list[tuple[tuple[bool, bool, int, int], list[LogRecord], Timing]] = []
@@ -97,7 +99,7 @@ def _get_workload(record: LogRecord) -> str:
 
 
 def _were_startup_errors(
-    earlier: Sequence[LogRecord], later: Sequence[LogRecord], timeline: Timeline
+    earlier: Sequence[LogRecord], later: Sequence[LogRecord], timeline: ErrorTimeline
 ) -> bool:
     """Returns whether the occurrences before the fault were only the service waiting for its dependencies.
 

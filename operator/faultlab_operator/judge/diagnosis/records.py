@@ -80,7 +80,7 @@ def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
             yield start_ns, record
             record = []
         text, last_ns = texts[index], time_ns
-        if record and _continues(record, text, texts[index + 1 : index + 1 + MAX_EXCEPTION_LINES]):
+        if record and _is_continuation(record, text, texts[index + 1 : index + 1 + MAX_EXCEPTION_LINES]):
             record.append(text)
         elif text.strip():
             if record:
@@ -90,7 +90,7 @@ def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
         yield start_ns, record
 
 
-def _continues(record: Sequence[str], line: str, following: Sequence[str]) -> bool:
+def _is_continuation(record: Sequence[str], line: str, following: Sequence[str]) -> bool:
     """Returns whether the line belongs to the record. `following` are the next few lines."""
     if line.endswith(PYTHON_HEADER) and not line.lstrip().startswith("|"):
         return any(previous.startswith(_CHAIN) for previous in record[-2:]) or _announces_trace(record)

@@ -10,18 +10,18 @@ from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import FIGURES, Period, Unmeasurable
-from faultlab_operator.judge.figures.stated import Stated, fault_suffix
+from faultlab_operator.judge.figures.stated import FigureValue, get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.judge.steady.catalog import PERIODS
-from faultlab_operator.judge.windows import history_ns, load_changes
+from faultlab_operator.judge.windows import read_load_changes, to_history_ns
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.contract import ReportSection, Sentence
 
 MARGIN_NS: Final = 500 * NS_PER_MS
 """The time left out at both ends of a period, since injecting, healing and polling all take time."""
-_TIMED: Final = ("throughput", "latencyMs", "followerLag")
+_CPU_SENSITIVE: Final = ("throughput", "latencyMs", "followerLag")
 _PHASES: Final = {"warmUp": "WarmUp", "settle": "Settle"}
 
 
@@ -43,23 +43,23 @@ class FigureChecks:
             return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
         if not divisor:
             return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: it was 0 during {baseline}")
-        figure_value = Stated(self._run.record, figure, during, value)
+        figure_value = FigureValue(self._run.record, figure, during, value)
         value /= divisor
         ratio = f", {value:.2f} times the figure during {baseline}" if baseline else ""
         is_within_bounds = float(entry.at_least or 0) <= value <= float(entry.at_most or "inf")
         message = f"{text}{ratio}; {describe_bounds(entry)} expected"
         record = CheckRecord(name, "pass" if is_within_bounds else "fail", 0, 0.0, message)
-        for period in entry.periods if not is_within_bounds and figure in _TIMED else ():
-            windows = [Window(*_limits(self._run, period))]
+        for period in entry.periods if not is_within_bounds and figure in _CPU_SENSITIVE else ():
+            windows = [Window(*_find_period_limits(self._run, period))]
             if value and self._starvation.disturbs(windows):
                 return self._starvation.excuse(record, windows, f"during {period}")
-        record = figure_value.added_to(record, _limits(self._run, during)[:1])
+        record = figure_value.add_to_record(record, _find_period_limits(self._run, during)[:1])
         if not baseline:
             return record
         compared = figure_value._replace(period=baseline, value=divisor)
         return replace(record, figures=(*compared.figures, *record.figures))
 
-    def account(self) -> ReportSection:
+    def build_section(self) -> ReportSection:
         """Returns a report section with a sentence for each figure checked so far. Two make the headline."""
         sentences = tuple(dict.fromkeys(self._sentences))
         return ReportSection(
@@ -67,7 +67,7 @@ class FigureChecks:
         )
 
     def _measure(self, figure: str, during: str) -> tuple[float, str]:
-        start_ns, end_ns = _limits(self._run, during)
+        start_ns, end_ns = _find_period_limits(self._run, during)
         value, text = FIGURES[figure].by.take(
             Period(start_ns, end_ns, self._run.operations, self._run.events)
         )
@@ -85,31 +85,31 @@ def describe_bounds(entry: ExpectEntry) -> str:
     return " and ".join(f"{prefix} {bound}" for prefix, bound in bounds.items() if bound)
 
 
-def period_errors(expect: Sequence[ExpectEntry], faults: int) -> Iterator[str]:
+def find_period_errors(expect: Sequence[ExpectEntry], fault_count: int) -> Iterator[str]:
     """Yields a message for each period in `expect` that a timeline of `fault_count` faults lacks."""
-    known = [*PERIODS, *_PHASES, *(f"timeline.{index}" for index in range(faults))]
+    known = [*PERIODS, *_PHASES, *(f"timeline.{index}" for index in range(fault_count))]
     for index, entry in enumerate(expect):
         for period in entry.periods:
             if period not in known:
                 yield f"expect[{index}]: there is no period {period}: write one of {', '.join(known)}"
 
 
-def _limits(run: RecordedRun, during: str) -> tuple[int, int]:
+def _find_period_limits(run: RecordedRun, during: str) -> tuple[int, int]:
     """Returns the (start, end) of the named period on the history's clock. Raises Unmeasurable.
 
     Both are rounded to tenths of a second, so that the story gives the exact period.
     """
     record = run.record
-    start, end = _wall_times(record, during)
+    start, end = _find_wall_times(record, during)
     if (
         start is None
         or end is None
         or not (run.operations and record.load_started_at and record.history_complete)
     ):
         raise Unmeasurable(f"the history does not cover {during}")
-    start_ns, end_ns = max(history_ns(record, start), run.operations[0].start), history_ns(record, end)
-    onsets = (history_ns(record, fault.onset) for fault in record.faults if fault.onset)
-    stops = (change.time_ns for change in load_changes(run.history) if change.what == "ended")
+    start_ns, end_ns = max(to_history_ns(record, start), run.operations[0].start), to_history_ns(record, end)
+    onsets = (to_history_ns(record, fault.onset) for fault in record.faults if fault.onset)
+    stops = (change.time_ns for change in read_load_changes(run.history) if change.what == "ended")
     end_ns = min([end_ns, *stops, *(onset for onset in onsets if onset > start_ns + MARGIN_NS)])
     start_ns, end_ns = round(start_ns + MARGIN_NS, -8), round(end_ns - MARGIN_NS, -8)
     if end_ns - start_ns < NS_PER_S:
@@ -117,12 +117,12 @@ def _limits(run: RecordedRun, during: str) -> tuple[int, int]:
     return start_ns, end_ns
 
 
-def _wall_times(record: RunRecord, during: str) -> tuple[str | None, str | None]:
+def _find_wall_times(record: RunRecord, during: str) -> tuple[str | None, str | None]:
     if during in _PHASES:
         phases = (
             (phase.started_at, phase.ended_at) for phase in record.phases if phase.name == _PHASES[during]
         )
         return next(phases, (None, None))
-    suffix = fault_suffix(during)
+    suffix = get_fault_suffix(during)
     faults = ((fault.observed_at, fault.healed_at) for fault in record.faults if fault.name.endswith(suffix))
     return next(faults, (None, None))

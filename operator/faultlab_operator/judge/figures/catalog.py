@@ -12,10 +12,10 @@ from faultlab.history.operations import CAS_MISMATCH, Operation
 from faultlab.history.table import select_started_between
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.judge.steady.catalog import STEADY
+from faultlab_operator.judge.steady.catalog import STEADY_CHECKS
 from faultlab_operator.systems.checks import Check
 
-SAMPLED: Final = "StatusSampled"
+SAMPLED_EVENT: Final = "StatusSampled"
 """The type of the event whose facts are a member's `MemberStatus.sample`."""
 
 
@@ -31,7 +31,7 @@ class Period(NamedTuple):
     operations: Sequence[Operation]
     events: Sequence[RunEvent]
 
-    def samples(self, field: str) -> list[tuple[RunEvent, dict[str, float]]]:
+    def select_samples(self, field: str) -> list[tuple[RunEvent, dict[str, float]]]:
         """Returns the period's samples that have this field, oldest first. Raises Unmeasurable."""
         matching = [
             (event, sample.counters)
@@ -43,7 +43,7 @@ class Period(NamedTuple):
         return matching
 
 
-class OverPeriod(NamedTuple):
+class PeriodFigure(NamedTuple):
     """Decides a check by bounds on a figure of a period."""
 
     take: Callable[[Period], tuple[float, str]]
@@ -52,28 +52,30 @@ class OverPeriod(NamedTuple):
     """Whether the operator has to record the members' samples for it."""
 
 
-def _served(operation: Operation) -> bool:
+def _was_served(operation: Operation) -> bool:
     return operation.outcome == "ok" or operation.error == CAS_MISMATCH
 
 
-def _throughput(period: Period) -> tuple[float, str]:
+def _measure_throughput(period: Period) -> tuple[float, str]:
     begun = select_started_between(period.operations, period.start_ns, period.end_ns)
-    count = sum(_served(op) and (op.completed or 0) < period.end_ns for op in begun)
+    count = sum(_was_served(op) and (op.completed or 0) < period.end_ns for op in begun)
     rate = count * NS_PER_S / (period.end_ns - period.start_ns)
     return rate, f"clients completed {rate:,.0f} operations/s"
 
 
-def _latency(period: Period) -> tuple[float, str]:
+def _measure_latency(period: Period) -> tuple[float, str]:
     begun = select_started_between(period.operations, period.start_ns, period.end_ns)
-    latencies = [(op.completed or 0) - op.due for op in begun if _served(op)]
+    latencies = [(op.completed or 0) - op.due for op in begun if _was_served(op)]
     if not latencies:
         raise Unmeasurable("no operation succeeded in this period")
     median_ms = median_low(latencies) / NS_PER_MS
     return median_ms, f"the median latency was {median_ms:,.1f} ms"
 
 
-def _error_rate(period: Period) -> tuple[float, str]:
-    served = Counter(map(_served, select_started_between(period.operations, period.start_ns, period.end_ns)))
+def _measure_error_rate(period: Period) -> tuple[float, str]:
+    served = Counter(
+        map(_was_served, select_started_between(period.operations, period.start_ns, period.end_ns))
+    )
     if not served:
         raise Unmeasurable("no operation began in this period")
     errors, total = served[False], served.total()
@@ -83,32 +85,32 @@ def _error_rate(period: Period) -> tuple[float, str]:
     )
 
 
-def _leader_values(period: Period, field: str) -> list[int]:
+def _read_leader_samples(period: Period, field: str) -> list[int]:
     """Returns a field's values from the samples of the latest term, which ignores a deposed leader."""
-    samples = period.samples(field)
+    samples = period.select_samples(field)
     term = max(event.term or 0 for event, _ in samples)
     return [int(sample[field]) for event, sample in samples if (event.term or 0) == term]
 
 
-def _follower_lag(period: Period) -> tuple[float, str]:
-    lags = _leader_values(period, "lag")
+def _measure_follower_lag(period: Period) -> tuple[float, str]:
+    lags = _read_leader_samples(period, "lag")
     return lags[-1], f"the slowest follower's lag in log entries went from {lags[0]:,} to {lags[-1]:,}"
 
 
-def _voters(period: Period) -> tuple[float, str]:
-    voters = _leader_values(period, "voters")
+def _measure_voters(period: Period) -> tuple[float, str]:
+    voters = _read_leader_samples(period, "voters")
     if len(set(voters)) == 1:
         return voters[-1], f"the number of voters stayed at {voters[-1]}"
     return voters[-1], f"the number of voters went from {voters[0]} to {voters[-1]}"
 
 
-def _per_write(period: Period, counter: str) -> tuple[float, str]:
+def _measure_cost_per_write(period: Period, counter: str) -> tuple[float, str]:
     """Returns the sum of the members' costs per applied entry, and a phrase such as "3 members".
 
     A member's cost and entry count come from the same sample, so a sample's age causes no error.
     """
     by_member: dict[str | None, list[tuple[RunEvent, dict[str, float]]]] = {}
-    for event, sample in period.samples(counter):
+    for event, sample in period.select_samples(counter):
         by_member.setdefault(event.subject, []).append((event, sample))
     cost = 0.0
     for member, samples in by_member.items():
@@ -119,25 +121,25 @@ def _per_write(period: Period, counter: str) -> tuple[float, str]:
     return cost, format_count(len(by_member), "member")
 
 
-def _bytes_per_write(period: Period) -> tuple[float, str]:
-    cost, members = _per_write(period, "peerBytes")
+def _measure_bytes_per_write(period: Period) -> tuple[float, str]:
+    cost, members = _measure_cost_per_write(period, "peerBytes")
     return cost, f"{members} exchanged {cost:,.0f} bytes per write"
 
 
-def _cpu_per_write(period: Period) -> tuple[float, str]:
-    cost, members = _per_write(period, "cpuMs")
+def _measure_cpu_per_write(period: Period) -> tuple[float, str]:
+    cost, members = _measure_cost_per_write(period, "cpuMs")
     return cost, f"{members} used {cost:,.2f} ms of CPU per write"
 
 
-def _of_operations(name: str, take: Callable[[Period], tuple[float, str]]) -> Check[OverPeriod]:
+def _declare_store_check(name: str, take: Callable[[Period], tuple[float, str]]) -> Check[PeriodFigure]:
     """Returns the steady-state check of this name, decided from the operations of a store."""
-    return STEADY[name].with_decider(OverPeriod(take))
+    return STEADY_CHECKS[name].with_decider(PeriodFigure(take))
 
 
 _DECLARED: Final = (
-    _of_operations("throughput", _throughput),
-    _of_operations("latencyMs", _latency),
-    _of_operations("errorRate", _error_rate),
+    _declare_store_check("throughput", _measure_throughput),
+    _declare_store_check("latencyMs", _measure_latency),
+    _declare_store_check("errorRate", _measure_error_rate),
     Check(
         name="followerLag",
         question="How many entries did the slowest follower lack?",
@@ -145,7 +147,7 @@ _DECLARED: Final = (
         measures="the number of log entries that the slowest follower lacks at the end of the period",
         held="the followers' lag was within its bounds",
         violated="the followers' lag was out of bounds",
-        by=OverPeriod(_follower_lag, sampled=True),
+        by=PeriodFigure(_measure_follower_lag, sampled=True),
     ),
     Check(
         name="voters",
@@ -154,7 +156,7 @@ _DECLARED: Final = (
         measures="the number of voting members at the end of the period",
         held="the number of voters was within its bounds",
         violated="the number of voters was out of bounds",
-        by=OverPeriod(_voters, sampled=True),
+        by=PeriodFigure(_measure_voters, sampled=True),
     ),
     Check(
         name="bytesPerWrite",
@@ -164,7 +166,7 @@ _DECLARED: Final = (
         measures="the number of bytes that members sent each other per log entry",
         held="traffic per write was within its bounds",
         violated="traffic per write was out of bounds",
-        by=OverPeriod(_bytes_per_write, sampled=True),
+        by=PeriodFigure(_measure_bytes_per_write, sampled=True),
     ),
     Check(
         name="cpuMsPerWrite",
@@ -173,7 +175,7 @@ _DECLARED: Final = (
         measures="the members' CPU time per log entry, in milliseconds",
         held="CPU time per write was within its bounds",
         violated="CPU time per write was out of bounds",
-        by=OverPeriod(_cpu_per_write, sampled=True),
+        by=PeriodFigure(_measure_cpu_per_write, sampled=True),
     ),
 )
-FIGURES: Final[Mapping[str, Check[OverPeriod]]] = {check.name: check for check in _DECLARED}
+FIGURES: Final[Mapping[str, Check[PeriodFigure]]] = {check.name: check for check in _DECLARED}

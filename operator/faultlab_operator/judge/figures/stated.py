@@ -14,29 +14,29 @@ from faultlab_operator.systems.damage import sample_onsets
 _ORDINALS: Final = ("first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth")
 
 
-class _Words(NamedTuple):
+class _Wording(NamedTuple):
     label: str
     unit: Unit
     clause: str
     """A template with the placeholders `value` and `requests`. The latter may also be "operations"."""
 
 
-_WORDS: Final[Mapping[str, _Words]] = {
-    "errorRate": _Words("Error rate", "share", "{value} of {requests} failed"),
-    "availability": _Words("Availability", "share", "availability was {value}"),
-    "p99": _Words("p99", "ms", "p99 was {value}"),
-    "latencyMs": _Words("Median latency", "ms", "the median latency was {value}"),
-    "throughput": _Words("Throughput", "perSecond", "throughput was {value} {requests} a second"),
-    "followerLag": _Words(
+_WORDINGS: Final[Mapping[str, _Wording]] = {
+    "errorRate": _Wording("Error rate", "share", "{value} of {requests} failed"),
+    "availability": _Wording("Availability", "share", "availability was {value}"),
+    "p99": _Wording("p99", "ms", "p99 was {value}"),
+    "latencyMs": _Wording("Median latency", "ms", "the median latency was {value}"),
+    "throughput": _Wording("Throughput", "perSecond", "throughput was {value} {requests} a second"),
+    "followerLag": _Wording(
         "Entries that a follower lacked", "count", "the slowest follower's lag was {value} entries"
     ),
-    "voters": _Words("Voters", "count", "the number of voters was {value}"),
-    "bytesPerWrite": _Words("Traffic per write", "bytes", "a write caused {value} of traffic"),
-    "cpuMsPerWrite": _Words("CPU time per write", "ms", "a write took {value} of CPU time"),
+    "voters": _Wording("Voters", "count", "the number of voters was {value}"),
+    "bytesPerWrite": _Wording("Traffic per write", "bytes", "a write caused {value} of traffic"),
+    "cpuMsPerWrite": _Wording("CPU time per write", "ms", "a write took {value} of CPU time"),
 }
 
 
-class Stated(NamedTuple):
+class FigureValue(NamedTuple):
     """The value of one figure in one period."""
 
     run: RunRecord
@@ -50,12 +50,12 @@ class Stated(NamedTuple):
     @property
     def clause(self) -> str:
         """A clause such as `31% of requests failed during the fault`."""
-        wording = _WORDS[self.check]
+        wording = _WORDINGS[self.check]
         value = format_quantity(self.value, wording.unit).removesuffix("/s")
         text = wording.clause.format(
-            value=value, requests="requests" if self.run.of_requests else "operations"
+            value=value, requests="requests" if self.run.is_request_load else "operations"
         )
-        return f"{text} {self._when}{f' at {self.endpoint}' if self.endpoint else ''}"
+        return f"{text} {self._period_phrase}{f' at {self.endpoint}' if self.endpoint else ''}"
 
     @property
     def figures(self) -> tuple[Figure, ...]:
@@ -63,13 +63,13 @@ class Stated(NamedTuple):
 
         Empty for one endpoint or part of a period, because a figure's name must mean the same in every run.
         """
-        wording = _WORDS[self.check]
+        wording = _WORDINGS[self.check]
         figure = Figure(
-            f"{self.check}.{self.period}", f"{wording.label} {self._when}", self.value, wording.unit
+            f"{self.check}.{self.period}", f"{wording.label} {self._period_phrase}", self.value, wording.unit
         )
         return (figure,) if self.is_whole and not self.endpoint else ()
 
-    def added_to(self, record: CheckRecord, onsets_ns: Iterable[int], but: str = "") -> CheckRecord:
+    def add_to_record(self, record: CheckRecord, onsets_ns: Iterable[int], caveat: str = "") -> CheckRecord:
         """Returns the record with this value as its figure, and as its `held` clause or its damage.
 
         `caveat` says how a bound was broken although this value is within it.
@@ -78,12 +78,12 @@ class Stated(NamedTuple):
             return replace(record, held=self.clause, figures=self.figures)
         if record.result == "unknown":
             return record
-        clause = f"{self.clause}, but {but}" if but else self.clause
-        damage = Damage(self.value, _WORDS[self.check].unit, clause, sample_onsets(onsets_ns))
+        clause = f"{self.clause}, but {caveat}" if caveat else self.clause
+        damage = Damage(self.value, _WORDINGS[self.check].unit, clause, sample_onsets(onsets_ns))
         return replace(record, damage=damage, figures=self.figures)
 
     @property
-    def _when(self) -> str:
+    def _period_phrase(self) -> str:
         faults = [fault.name for fault in self.run.faults]
         all_of_them = "the faults" if len(faults) > 1 else "the fault"
         phrases = {
@@ -98,13 +98,13 @@ class Stated(NamedTuple):
         if len(faults) == 1:
             return "during the fault"
         position = next(
-            index for index, name in enumerate(faults) if name.endswith(fault_suffix(self.period))
+            index for index, name in enumerate(faults) if name.endswith(get_fault_suffix(self.period))
         )
         return (
             f"during the {_ORDINALS[position]} fault" if position < len(_ORDINALS) else "during a later fault"
         )
 
 
-def fault_suffix(period: str) -> str:
+def get_fault_suffix(period: str) -> str:
     """Returns the end of the name of the fault that the period `timeline.N` refers to."""
     return f"-fault-{int(period.removeprefix('timeline.')) + 1}"

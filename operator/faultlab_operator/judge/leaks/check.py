@@ -33,13 +33,13 @@ def check_leaks(entry: ExpectEntry, run: RecordedRun, starvation: Starvation) ->
     """Evaluates an entry of `spec.expect`. Raises SpecError if it has a malformed value."""
     usage = run.resource_usage
     if not usage.containers:
-        return _unknown("the containers' resource usage was not recorded")
+        return _make_unknown("the containers' resource usage was not recorded")
     if not usage.onsets_ns or usage.healed_ns is None or run.record.load_started_at is None:
-        return _unknown("the run ended before the system could settle")
+        return _make_unknown("the run ended before the system could settle")
     comparison = UsageComparison(usage, entry, run.record.scenario_spec.load.users)
     if entry.of and not comparison.containers:
         workloads = abbreviate_names(sorted({container.workload for container in usage.containers.values()}))
-        return _unknown(
+        return _make_unknown(
             f"no workload, pod or container is named {entry.of}: write one of {', '.join(workloads)}"
         )
 
@@ -65,8 +65,8 @@ def check_leaks(entry: ExpectEntry, run: RecordedRun, starvation: Starvation) ->
         return _report_leaks(leaks, comparison, zero_ns)
     if backlogs:
         cause = starvation.describe([final_period], "at the end")
-        return _unknown(f"{_join(backlogs)}; this may be a backlog, as {cause}", busy_machine=True)
-    return _unknown(_join(problems)) if problems else _report_survivors(comparison)
+        return _make_unknown(f"{_join(backlogs)}; this may be a backlog, as {cause}", busy_machine=True)
+    return _make_unknown(_join(problems)) if problems else _report_survivors(comparison)
 
 
 def _explain_missing_data(container: ContainerUsage, comparison: UsageComparison, agent_error: str) -> str:
@@ -169,7 +169,9 @@ def _report_survivors(comparison: UsageComparison) -> CheckRecord:
     killed = [container.label for container in original if container.state == "killed"]
     survivors = len(original) - len(killed)
     if not survivors:
-        return _unknown("no container ran from before the fault until the end, and a restart hides a leak")
+        return _make_unknown(
+            "no container ran from before the fault until the end, and a restart hides a leak"
+        )
     held = f"resource usage returned to its level in {format_count(survivors, 'container')}"
     if killed:
         held += f" (not counting {join_names(abbreviate_names(killed))}, which a fault ended)"
@@ -191,5 +193,5 @@ def _join(clauses: Sequence[str]) -> str:
     return "; ".join(distinct[:MAX_NAMED]) + rest
 
 
-def _unknown(message: str, *, busy_machine: bool = False) -> CheckRecord:
+def _make_unknown(message: str, *, busy_machine: bool = False) -> CheckRecord:
     return CheckRecord(NO_LEAKS.name, "unknown", 0, 0.0, message, busy_machine=busy_machine)

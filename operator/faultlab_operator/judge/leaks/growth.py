@@ -103,7 +103,9 @@ class UsageComparison:
                 before = measure_level(container, resource, self.onset_ns)
             if before is not None and container.samples:
                 after = min(sample.get(resource) for sample in container.samples[-count:])
-                growths.append(Growth(container, resource, before, after, self._tolerate(resource, before)))
+                growths.append(
+                    Growth(container, resource, before, after, self._get_tolerance(resource, before))
+                )
         return growths
 
     def needs_more_time(self) -> bool:
@@ -128,7 +130,7 @@ class UsageComparison:
                 key = (container.workload, container.name, resource)
                 self._workload_levels[key] = max(level, self._workload_levels.get(key, 0))
 
-    def _tolerate(self, resource: Resource, baseline: int) -> int:
+    def _get_tolerance(self, resource: Resource, baseline: int) -> int:
         """Returns the allowed growth. The default gives each user a thread, and a connection in and out."""
         if (configured := self._tolerances[resource]) is not None:
             return configured

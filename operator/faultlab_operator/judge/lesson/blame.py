@@ -20,7 +20,7 @@ IN_FLIGHT_NS: Final = 500 * NS_PER_MS
 """An operation that began this shortly before a fault may still have been under way when it hit."""
 AFTERMATH_NS: Final = 2000 * NS_PER_MS
 """A fault stays a suspect for this long after its heal: a killed server does its harm when it returns."""
-MOST_DESCRIBED: Final = 3
+MAX_DESCRIBED: Final = 3
 
 
 class Suspect(NamedTuple):
@@ -39,13 +39,13 @@ class Blame(NamedTuple):
     faults: tuple[str, ...] = ()
 
 
-def blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
+def assign_blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
     """Names the faults that caused the largest share of the damage. `faults` are ordered by start."""
     if not faults:
         return Blame("No fault was injected.")
-    shares = _shares(damages, faults)
+    shares = _compute_shares(damages, faults)
     if not shares:
-        return _undated(faults)
+        return _blame_undated_damage(faults)
     share = max(shares.values())
     # A tie singles nobody out.
     tied: set[Suspect] = set()
@@ -64,16 +64,16 @@ def blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
     without_fault = " Some damage began even before any fault." if () in shares else ""
     if len(suspects) > 1:
         which = f"which of {len(suspects)} faults did {how_much}the damage"
-        return Blame(f"It cannot be told {which}.{_describe(suspects)}{without_fault}", _names(suspects))
+        return Blame(f"It cannot be told {which}.{_describe(suspects)}{without_fault}", _get_names(suspects))
     text = suspects[0].sentence
     if len(faults) > 1:
         text += (
             f" Of the run's {len(faults)} faults, this is the one in whose time {how_much}the damage began."
         )
-    return Blame(text + without_fault, _names(suspects))
+    return Blame(text + without_fault, _get_names(suspects))
 
 
-def withstood(faults: Sequence[Suspect], hardest: str) -> Blame:
+def describe_withstood_fault(faults: Sequence[Suspect], hardest: str) -> Blame:
     """Describes the cause for a run without damage: `hardest`, the fault that clients noticed most."""
     if not faults:
         return Blame("No fault was injected.")
@@ -90,7 +90,7 @@ def describe_nemesis(faults: Sequence[FaultRecord]) -> str:
     return f"The nemesis drew {format_count(len(faults), 'fault')}: {join_names(counts)}."
 
 
-def _shares(damages: Sequence[Damage], faults: Sequence[Suspect]) -> dict[tuple[Suspect, ...], float]:
+def _compute_shares(damages: Sequence[Damage], faults: Sequence[Suspect]) -> dict[tuple[Suspect, ...], float]:
     """Returns the share of the damage for each set of suspects.
 
     Every kind of damage weighs the same, so that many stale reads do not outweigh one lost write.
@@ -98,13 +98,15 @@ def _shares(damages: Sequence[Damage], faults: Sequence[Suspect]) -> dict[tuple[
     dated = [damage for damage in damages if damage.onsets_ns]
     shares: dict[tuple[Suspect, ...], float] = defaultdict(float)
     for damage in dated:
-        counts = Counter(_suspects(onset, faults, damage.may_precede_fault) for onset in damage.onsets_ns)
+        counts = Counter(
+            _find_suspects(onset, faults, damage.may_precede_fault) for onset in damage.onsets_ns
+        )
         for suspects, count in counts.items():
             shares[suspects] += count / len(damage.onsets_ns) / len(dated)
     return shares
 
 
-def _suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: bool) -> tuple[Suspect, ...]:
+def _find_suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: bool) -> tuple[Suspect, ...]:
     """Returns the faults that may have caused damage which began at `onset_ns`."""
     recent = tuple(
         fault for fault in faults if fault.window.start_ns <= onset_ns < fault.window.end_ns + AFTERMATH_NS
@@ -122,16 +124,16 @@ def _suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: bool)
     return tuple(fault for fault in faults if may_precede_fault or fault.window.start_ns < onset_ns)
 
 
-def _undated(faults: Sequence[Suspect]) -> Blame:
+def _blame_undated_damage(faults: Sequence[Suspect]) -> Blame:
     if len(faults) == 1:
-        return Blame(faults[0].sentence, _names(faults))
+        return Blame(faults[0].sentence, _get_names(faults))
     return Blame(f"It cannot be told which of {len(faults)} faults did the damage.{_describe(faults)}")
 
 
 def _describe(faults: Sequence[Suspect]) -> str:
     """Joins the faults' sentences. Returns an empty string if there are too many for a summary."""
-    return "".join(f" {fault.sentence}" for fault in faults) if len(faults) <= MOST_DESCRIBED else ""
+    return "".join(f" {fault.sentence}" for fault in faults) if len(faults) <= MAX_DESCRIBED else ""
 
 
-def _names(faults: Sequence[Suspect]) -> tuple[str, ...]:
+def _get_names(faults: Sequence[Suspect]) -> tuple[str, ...]:
     return tuple(fault.name for fault in faults)

@@ -14,21 +14,21 @@ from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.activity import is_unequal_cas
-from faultlab_operator.judge.availability import Window, invoked_within, longest_write_gap
-from faultlab_operator.judge.declared import declaration
+from faultlab_operator.judge.availability import Window, find_longest_write_gap, select_invoked_within
+from faultlab_operator.judge.declared import get_declaration
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.lost_writes.losses import OF_COLLECTIONS
+from faultlab_operator.judge.lost_writes.losses import COLLECTION_WRITES
 from faultlab_operator.judge.windows import FaultWindow
 
-KEY_WRITES: Final = frozenset({"write", "append", "cas", "incr", "update", "delete"}) | OF_COLLECTIONS
+KEY_WRITES: Final = frozenset({"write", "append", "cas", "incr", "update", "delete"}) | COLLECTION_WRITES
 """The operations that write a key.
 
 A system with other operations, such as orders, reports outages and latencies in its own terms.
 """
 
 
-def ranked(
-    checks: Sequence[CheckRecord], own: Iterable[Figure], general: Iterable[Figure]
+def rank_figures(
+    checks: Sequence[CheckRecord], system_figures: Iterable[Figure], general: Iterable[Figure]
 ) -> tuple[Figure, ...]:
     """Orders the figures for the summary, without duplicates.
 
@@ -36,40 +36,51 @@ def ranked(
     broke or was meant to, the figures of the scenario's expectations precede the `general` ones.
     """
     central = [check for check in checks if check.anomaly is not None or check.damage is not None]
-    expected = [] if central else [check for check in checks if not declaration(check.check).invariant]
+    expected = [] if central else [check for check in checks if not get_declaration(check.check).invariant]
     by_name: dict[str, Figure] = {}
-    for figure in (*_figures_of(central), *own, *_figures_of(expected), *general, *_figures_of(checks)):
+    for figure in (
+        *_iter_figures(central),
+        *system_figures,
+        *_iter_figures(expected),
+        *general,
+        *_iter_figures(checks),
+    ):
         by_name.setdefault(figure.name, figure)
     # A zero is the point of a run that prevents damage, but must not push real damage off the first screen.
     return tuple(sorted(by_name.values(), key=lambda figure: not (figure.harm and figure.value)))
 
 
-def _figures_of(checks: Iterable[CheckRecord]) -> Iterator[Figure]:
+def _iter_figures(checks: Iterable[CheckRecord]) -> Iterator[Figure]:
     for check in checks:
         yield from check.figures
 
 
-def of_store(
-    run: RecordedRun, lasting: Sequence[Operation], windows: Sequence[FaultWindow], failover_ms: float | None
+def measure_store_figures(
+    run: RecordedRun,
+    useful_operations: Sequence[Operation],
+    windows: Sequence[FaultWindow],
+    failover_ms: float | None,
 ) -> Iterator[Figure]:
     """Yields the figures on what a store's clients noticed. `useful_operations` lack the lost writes."""
     faults = [fault.window for fault in windows]
     if failover_ms is not None:
         yield Figure("failover", "Failover", failover_ms, "ms")
     writes_keys = not KEY_WRITES.isdisjoint(compute_totals(run.operations).last_end_ns)
-    gaps = [gap for fault in faults if (gap := longest_write_gap(lasting, fault)) is not None]
+    gaps = [gap for fault in faults if (gap := find_longest_write_gap(useful_operations, fault)) is not None]
     longest_ms = max((gap.length_ns for gap in gaps), default=0) / NS_PER_MS
     if writes_keys and longest_ms >= run.record.load_profile.outage_ms:
         yield Figure("longestOutage", "Longest time without a successful write", longest_ms, "ms")
-    yield from _of_operations(run, faults, has_latencies=writes_keys)
+    yield from _measure_operations(run, faults, has_latencies=writes_keys)
 
 
-def _of_operations(run: RecordedRun, faults: Sequence[Window], *, has_latencies: bool) -> Iterator[Figure]:
+def _measure_operations(
+    run: RecordedRun, faults: Sequence[Window], *, has_latencies: bool
+) -> Iterator[Figure]:
     """Yields the figures on how many operations were served during the faults, and how fast."""
     when = {0: "", 1: " during the fault"}.get(len(faults), " during faults")
     served, refused = 0, 0
     reads_ns, writes_ns = array("q"), array("q")
-    for operation in _during(run.operations, faults):
+    for operation in _select_during_faults(run.operations, faults):
         if operation.outcome != "ok" and not is_unequal_cas(operation):
             refused += 1
             continue
@@ -88,7 +99,7 @@ def _of_operations(run: RecordedRun, faults: Sequence[Window], *, has_latencies:
         yield Figure("medianWrite", f"Median write{when}", median(writes_ns) / NS_PER_MS, "ms")
 
 
-def of_service(service: ServiceRecord) -> Iterator[Figure]:
+def measure_service_figures(service: ServiceRecord) -> Iterator[Figure]:
     """Yields the figures on what a service's users noticed during the faults, or in a run without any."""
     periods = {period.name: period for period in service.periods}
     period = periods.get("fault") or periods.get("before")
@@ -101,12 +112,14 @@ def of_service(service: ServiceRecord) -> Iterator[Figure]:
         yield Figure("requestsP99", f"p99{when}", period.p99_ms, "ms")
 
 
-def _during(operations: Sequence[Operation], faults: Sequence[Window]) -> Iterator[Operation]:
+def _select_during_faults(operations: Sequence[Operation], faults: Sequence[Window]) -> Iterator[Operation]:
     """Yields each operation that was invoked while any fault was in effect. Without faults, yields all."""
     if not faults:
         yield from operations
     counted_until_ns = 0
     for fault in sorted(faults, key=lambda window: window.start_ns):
         if fault.end_ns > counted_until_ns:
-            yield from invoked_within(operations, Window(max(fault.start_ns, counted_until_ns), fault.end_ns))
+            yield from select_invoked_within(
+                operations, Window(max(fault.start_ns, counted_until_ns), fault.end_ns)
+            )
             counted_until_ns = fault.end_ns

@@ -25,7 +25,7 @@ from faultlab.history.table import (
     once_per_run,
 )
 from faultlab.history.totals import compute_totals
-from faultlab_operator.judge.lost_writes.key_types import KINDS, Key, StaleRead, end_of, keys_of
+from faultlab_operator.judge.lost_writes.key_types import KINDS, KeyHistory, StaleRead, get_end_ns, iter_keys
 
 MAX_SHOWN: Final = 200
 """The number of operations that are kept as evidence."""
@@ -49,7 +49,7 @@ class Staleness(NamedTuple):
         return 0 if self.worst is None else self.worst.behind_ns
 
 
-class Covered(NamedTuple):
+class OverwrittenMiss(NamedTuple):
     """An acknowledged write that a read missed, and that was overwritten before anybody saw it again.
 
     It was either lost, or the read went to a stale copy.
@@ -65,7 +65,7 @@ class Covered(NamedTuple):
     """
 
 
-class Moment(NamedTuple):
+class LossPoint(NamedTuple):
     """A point in the run at which a fault may have lost writes.
 
     A loss there would show if a read that began after `read_ns` depends on a write acknowledged before
@@ -76,23 +76,23 @@ class Moment(NamedTuple):
     read_ns: int
 
 
-class Kept(NamedTuple):
+class DurabilityResult(NamedTuple):
     """The result of the durability check."""
 
     judged: int
     """The number of writes that could be checked."""
-    gone: list[Operation]
+    lost: list[Operation]
     """The lost writes, in order of acknowledgement."""
-    uncounted: int
+    lost_increments: int
     """The number of acknowledged increments that counters lack. They cannot be identified individually."""
     unread: int
     """The number of acknowledged writes on keys that nobody read after their last write."""
-    covered: Sequence[Covered] = ()
+    overwritten_misses: Sequence[OverwrittenMiss] = ()
     """The writes that a read missed and that were then overwritten, in order of acknowledgement.
 
     If one read missed several writes, only the last is listed.
     """
-    tested: frozenset[Moment] = frozenset()
+    tested: frozenset[LossPoint] = frozenset()
     """The loss points at which a loss would have shown."""
     is_complete: bool = True
     """Whether `lost` and `lost_increments` are all that was lost, and not just a lower bound."""
@@ -109,8 +109,8 @@ class Kept(NamedTuple):
 
 
 def check_durability(
-    operations: Sequence[Operation], lag_ns: int = 0, moments: Sequence[Moment] = ()
-) -> Kept:
+    operations: Sequence[Operation], lag_ns: int = 0, loss_points: Sequence[LossPoint] = ()
+) -> DurabilityResult:
     """Checks the acknowledged writes of each key against the key's last reads.
 
     The last reads are those after all writes of the run, which a load makes at its end. If a key has none,
@@ -122,35 +122,38 @@ def check_durability(
     quiet_from = max(
         (end for f, end in compute_totals(operations).last_end_ns.items() if f in KINDS), default=0
     )
-    view, omitted = _pruned(operations), Counter[str | None]()
+    view, omitted = _make_pruned_view(operations), Counter[str | None]()
     for stretch in view.omitted if view else ():
         omitted[stretch.key] += stretch.writes
     results = map_keys(
-        partial(_kept, quiet_from, lag_ns, omitted, moments), operations, "looking for lost writes", view
+        partial(_check_keys, quiet_from, lag_ns, omitted, loss_points),
+        operations,
+        "looking for lost writes",
+        view,
     )
     lost: list[Operation] = []
-    covered: list[Covered] = []
-    tested: set[Moment] = set()
+    covered: list[OverwrittenMiss] = []
+    tested: set[LossPoint] = set()
     for result in results:
-        lost += result.gone
-        covered += result.covered
+        lost += result.lost
+        covered += result.overwritten_misses
         tested |= result.tested
     if view and any(stretch.reads for stretch in view.omitted):
         # A stretch that was left out has an order, and so its reads were checked against its writes.
-        tested = set(moments)
-    return Kept(
+        tested = set(loss_points)
+    return DurabilityResult(
         sum(result.judged for result in results),
-        sorted(lost, key=lambda write: (end_of(write), write.index)),
-        sum(result.uncounted for result in results),
+        sorted(lost, key=lambda write: (get_end_ns(write), write.index)),
+        sum(result.lost_increments for result in results),
         sum(result.unread for result in results),
-        sorted(covered, key=lambda miss: (end_of(miss.write), miss.write.index)),
+        sorted(covered, key=lambda miss: (get_end_ns(miss.write), miss.write.index)),
         frozenset(tested),
         all(result.is_complete for result in results),
-        _combined([result.staleness for result in results if result.staleness], view),
+        _merge_staleness([result.staleness for result in results if result.staleness], view),
     )
 
 
-def _pruned(operations: Sequence[Operation]) -> PrunedBuckets | None:
+def _make_pruned_view(operations: Sequence[Operation]) -> PrunedBuckets | None:
     """Returns a view of an on-disk history that omits stretches known to have an order.
 
     None for one in memory.
@@ -162,13 +165,13 @@ def _pruned(operations: Sequence[Operation]) -> PrunedBuckets | None:
     )
 
 
-def _kept(
+def _check_keys(
     quiet_from: int,
     lag_ns: int,
     omitted: Counter[str | None],
-    moments: Sequence[Moment],
+    loss_points: Sequence[LossPoint],
     operations: Sequence[Operation],
-) -> Kept:
+) -> DurabilityResult:
     """Checks the durability of one share of the keys.
 
     `quiet_from` is the end of the run's last write. `omitted` counts each key's writes that pruning left out.
@@ -178,44 +181,48 @@ def _kept(
     lost: list[Operation] = []
     stale: list[StaleRead] = []
     missed: list[StaleRead] = []
-    tested: set[Moment] = set()
-    for key, reads in keys_of(operations):
+    tested: set[LossPoint] = set()
+    for key, reads in iter_keys(operations):
         checked += len(reads)
         if not key.acknowledged:
             continue
-        if stale_on_key := _stale_among(key, reads):
+        if stale_on_key := _select_stale(key, reads):
             stale += stale_on_key
-            missed += key.never_seen_again(reads)
-        tested.update(_tested(key, reads, [point for point in moments if point not in tested]))
+            missed += key.find_unrepaired_misses(reads)
+        tested.update(_select_tested(key, reads, [point for point in loss_points if point not in tested]))
         latest = max(reads, key=attrgetter("start"), default=None)
-        if latest is None or latest.start <= end_of(key.acknowledged[-1]):
+        if latest is None or latest.start <= get_end_ns(key.acknowledged[-1]):
             unread += len(key.acknowledged) + omitted[key.acknowledged[0].key]
             continue
         last = [read for read in reads if read.start > quiet_from] or [latest]
-        visible = bisect_left(key.acknowledged, float(latest.start - lag_ns), key=end_of)
+        visible = bisect_left(key.acknowledged, float(latest.start - lag_ns), key=get_end_ns)
         judged += visible + omitted[latest.key]
-        missing = key.gone(key.acknowledged[:visible], last)
+        missing = key.find_missing(key.acknowledged[:visible], last)
         lost += missing.writes
-        uncounted += missing.uncounted
+        uncounted += missing.increments
         is_complete &= missing.is_complete and visible == len(key.acknowledged)
-    covered = _covered(missed, lost, operations)
+    covered = _find_overwritten_misses(missed, lost, operations)
     is_complete &= not (unread or covered)
-    summary = summary_of_staleness(checked, sorted(stale, key=_read_order))
-    return Kept(judged, lost, uncounted, unread, covered, frozenset(tested), is_complete, summary)
+    summary = summarize_staleness(checked, sorted(stale, key=_read_order))
+    return DurabilityResult(judged, lost, uncounted, unread, covered, frozenset(tested), is_complete, summary)
 
 
-def _tested(key: Key, reads: Sequence[Operation], moments: Sequence[Moment]) -> list[Moment]:
+def _select_tested(
+    key: KeyHistory, reads: Sequence[Operation], loss_points: Sequence[LossPoint]
+) -> list[LossPoint]:
     """Returns the loss points at which a loss would have changed one of these reads."""
 
-    def would_show_loss(point: Moment) -> bool:
-        return any(read.start > point.read_ns and key.relies_on(read) < point.written_ns for read in reads)
+    def would_show_loss(point: LossPoint) -> bool:
+        return any(
+            read.start > point.read_ns and key.oldest_dependency_ns(read) < point.written_ns for read in reads
+        )
 
-    return list(filter(would_show_loss, moments))
+    return list(filter(would_show_loss, loss_points))
 
 
-def _covered(
-    missed: Sequence[StaleRead], gone: Sequence[Operation], operations: Sequence[Operation]
-) -> list[Covered]:
+def _find_overwritten_misses(
+    missed: Sequence[StaleRead], lost: Sequence[Operation], operations: Sequence[Operation]
+) -> list[OverwrittenMiss]:
     """Returns the missed writes that are not among the lost ones, and says of each whether it was certainly
     lost.
     """
@@ -226,68 +233,71 @@ def _covered(
         if operation.outcome == "ok":
             by_member = last_success_ns.setdefault(operation.key, {})
             by_member[operation.last_member] = max(operation.start, by_member.get(operation.last_member, 0))
-    lost_indexes = {write.index for write in gone}
-    by_index: dict[int, Covered] = {}
+    lost_indexes = {write.index for write in lost}
+    by_index: dict[int, OverwrittenMiss] = {}
     for read, write in sorted(missed, key=_read_order):
         later = {member for member, at in last_success_ns[read.key].items() if at >= read.start}
         if write.index not in lost_indexes and not (
             write.index in by_index and by_index[write.index].conclusive
         ):
-            by_index[write.index] = Covered(write, read, conclusive=later == {read.last_member})
+            by_index[write.index] = OverwrittenMiss(write, read, conclusive=later == {read.last_member})
     return list(by_index.values())
 
 
 @once_per_run
-def staleness(operations: Sequence[Operation]) -> Staleness:
+def measure_staleness(operations: Sequence[Operation]) -> Staleness:
     """Summarizes the stale reads, of which a long run may have millions."""
-    view = _pruned(operations)
+    view = _make_pruned_view(operations)
     results = map_keys(
-        lambda chunk: summary_of_staleness(*stale_reads(chunk)), operations, "looking for stale reads", view
+        lambda chunk: summarize_staleness(*find_stale_reads(chunk)),
+        operations,
+        "looking for stale reads",
+        view,
     )
-    return _combined(results, view)
+    return _merge_staleness(results, view)
 
 
-def _combined(parts: Sequence[Staleness], view: PrunedBuckets | None) -> Staleness:
+def _merge_staleness(results: Sequence[Staleness], view: PrunedBuckets | None) -> Staleness:
     first: list[StaleRead] = []
     members: set[str] = set()
-    for result in parts:
+    for result in results:
         first += result.first
         members |= result.members
     omitted_reads = sum(stretch.reads for stretch in view.omitted) if view else 0
     return Staleness(
-        sum(result.checked for result in parts) + omitted_reads,
-        sum(result.stale for result in parts),
+        sum(result.checked for result in results) + omitted_reads,
+        sum(result.stale for result in results),
         sorted(first, key=_read_order)[:MAX_SHOWN],
         members,
-        _worst(result.worst for result in parts if result.worst is not None),
-        array("q", merge(*(result.starts_ns for result in parts))),
+        _select_stalest(result.worst for result in results if result.worst is not None),
+        array("q", merge(*(result.starts_ns for result in results))),
     )
 
 
-def summary_of_staleness(checked: int, stale: list[StaleRead]) -> Staleness:
+def summarize_staleness(checked: int, stale: list[StaleRead]) -> Staleness:
     """Summarizes the stale reads among `checked` reads. `stale` must be ordered by start."""
     members = {read.last_member for read, _ in stale if read.last_member is not None}
     starts_ns = array("q", (read.start for read, _ in stale))
-    return Staleness(checked, len(stale), stale[:MAX_SHOWN], members, _worst(stale), starts_ns)
+    return Staleness(checked, len(stale), stale[:MAX_SHOWN], members, _select_stalest(stale), starts_ns)
 
 
-def _worst(stale: Iterable[StaleRead]) -> StaleRead | None:
+def _select_stalest(stale: Iterable[StaleRead]) -> StaleRead | None:
     return max(stale, key=lambda stale_read: (stale_read.behind_ns, stale_read.read.index), default=None)
 
 
-def _read_order(found: StaleRead) -> tuple[int, int]:
-    return found.read.start, found.read.index
+def _read_order(stale_read: StaleRead) -> tuple[int, int]:
+    return stale_read.read.start, stale_read.read.index
 
 
-def stale_reads(operations: Iterable[Operation]) -> tuple[int, list[StaleRead]]:
+def find_stale_reads(operations: Iterable[Operation]) -> tuple[int, list[StaleRead]]:
     """Returns the number of reads checked, and the stale ones ordered by start."""
     count = 0
     stale: list[StaleRead] = []
-    for key, reads in keys_of(operations):
+    for key, reads in iter_keys(operations):
         count += len(reads)
-        stale += _stale_among(key, reads)
+        stale += _select_stale(key, reads)
     return count, sorted(stale, key=_read_order)
 
 
-def _stale_among(key: Key, reads: Iterable[Operation]) -> list[StaleRead]:
-    return [StaleRead(read, newer) for read in reads if (newer := key.newer(read)) is not None]
+def _select_stale(key: KeyHistory, reads: Iterable[Operation]) -> list[StaleRead]:
+    return [StaleRead(read, newer) for read in reads if (newer := key.find_missed_write(read)) is not None]

@@ -24,12 +24,12 @@ from faultlab.contract.load import LIST_APPEND
 from faultlab.history.operations import READS, Operation
 
 
-class Gone(NamedTuple):
+class MissingWrites(NamedTuple):
     """The writes missing from a key's final reads."""
 
     writes: list[Operation]
     """The missing writes, in order of acknowledgement."""
-    uncounted: int = 0
+    increments: int = 0
     """The number of missing increments, which cannot be identified individually."""
     is_complete: bool = True
     """False if later writes, or increments with an unknown outcome, may hide further losses."""
@@ -48,33 +48,33 @@ class StaleRead(NamedTuple):
         return self.read.start - (self.newer.end or self.read.start)
 
 
-class Key(Protocol):
+class KeyHistory(Protocol):
     """The acknowledged writes of one key, and what reads show of them."""
 
     acknowledged: list[Operation]
     """The writes in order of acknowledgement."""
 
-    def newer(self, read: Operation) -> Operation | None:
+    def find_missed_write(self, read: Operation) -> Operation | None:
         """Returns the earliest acknowledged write that the read misses, or None if the read is fresh."""
         ...
 
-    def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
+    def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
         """Returns the writes that none of the reads shows; all were acknowledged before the reads began."""
         ...
 
-    def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
+    def find_unrepaired_misses(self, reads: Sequence[Operation]) -> list[StaleRead]:
         """Returns the stale reads whose missed writes nobody saw later, each with the last of those writes.
 
         Returns an empty list for a key whose final reads show every loss.
         """
         ...
 
-    def relies_on(self, read: Operation) -> float:
+    def oldest_dependency_ns(self, read: Operation) -> float:
         """Returns when the oldest write was acknowledged whose loss would have changed the read's result."""
         ...
 
 
-def keys_of(operations: Iterable[Operation]) -> Iterable[tuple[Key, list[Operation]]]:
+def iter_keys(operations: Iterable[Operation]) -> Iterable[tuple[KeyHistory, list[Operation]]]:
     """Yields the write history and the successful reads of each key whose type is known."""
     reads: defaultdict[str | None, list[Operation]] = defaultdict(list)
     changes: defaultdict[str | None, list[Operation]] = defaultdict(list)
@@ -85,30 +85,30 @@ def keys_of(operations: Iterable[Operation]) -> Iterable[tuple[Key, list[Operati
             reads[operation.key].append(operation)
     for name, writes in changes.items():
         signatures = {(op.f, op.model) for op in writes}
-        kinds = {_kind_of(f, model) for f, model in signatures}
+        kinds = {_get_key_type(f, model) for f, model in signatures}
         kind = kinds.pop() if len(kinds) == 1 else None
         if kind is not None:
             # What certainly failed changed nothing.
             yield kind([write for write in writes if write.outcome != "fail"]), reads.get(name, [])
 
 
-def _kind_of(f: str, model: str | None) -> Callable[[Sequence[Operation]], Key] | None:
+def _get_key_type(f: str, model: str | None) -> Callable[[Sequence[Operation]], KeyHistory] | None:
     if model == LIST_APPEND:
         return _ListGroup
     return KINDS.get(f) if _MODELS.get(f) in (None, model) else None
 
 
-def end_of(operation: Operation) -> float:
+def get_end_ns(operation: Operation) -> float:
     """Returns when the operation had certainly ended, or infinity if its outcome is unknown."""
     return math.inf if operation.end is None else operation.end
 
 
-_ANSWERED_AT: Final = attrgetter("end")
+_GET_END: Final = attrgetter("end")
 """A faster `get_end_ns` for acknowledged writes, which avoids a call into Python."""
 
 
-def _in_order(writes: Iterable[Operation]) -> list[Operation]:
-    return sorted([write for write in writes if write.outcome == "ok"], key=_ANSWERED_AT)
+def _sort_acknowledged(writes: Iterable[Operation]) -> list[Operation]:
+    return sorted([write for write in writes if write.outcome == "ok"], key=_GET_END)
 
 
 class _Cumulative:
@@ -116,30 +116,30 @@ class _Cumulative:
 
     acknowledged: list[Operation]
 
-    def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
+    def find_unrepaired_misses(self, reads: Sequence[Operation]) -> list[StaleRead]:
         del reads
         return []
 
-    def relies_on(self, read: Operation) -> float:
+    def oldest_dependency_ns(self, read: Operation) -> float:
         del read
-        return end_of(self.acknowledged[0])
+        return get_end_ns(self.acknowledged[0])
 
 
 class _Register:
     """A key that holds the value that was written or swapped in last. It is null at first."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
-        self.acknowledged = _in_order(writes)
-        self._ends = list(map(_ANSWERED_AT, self.acknowledged))
-        self._over: dict[Hashable, float] = {None: -math.inf}
+        self.acknowledged = _sort_acknowledged(writes)
+        self._ends = list(map(_GET_END, self.acknowledged))
+        self._last_write_end: dict[Hashable, float] = {None: -math.inf}
         """The time at which all writes of a value had ended, by value."""
-        self._over.update(zip(map(_get_written_value, self.acknowledged), self._ends, strict=True))
-        self._over.update(
+        self._last_write_end.update(zip(map(_get_written_value, self.acknowledged), self._ends, strict=True))
+        self._last_write_end.update(
             (_get_written_value(write), math.inf) for write in writes if write.outcome == "info"
         )
 
-    def newer(self, read: Operation) -> Operation | None:
-        written_ns = self._since(read)
+    def find_missed_write(self, read: Operation) -> Operation | None:
+        written_ns = self._superseded_after_ns(read)
         ends, index = self._ends, bisect_right(self._ends, written_ns)
         while index < len(ends) and ends[index] < read.start:
             if self.acknowledged[index].start > written_ns:
@@ -147,16 +147,16 @@ class _Register:
             index += 1
         return None
 
-    def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        written_ns = max(map(self._since, reads))
+    def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        written_ns = max(map(self._superseded_after_ns, reads))
         missing = [write for write in writes if write.start > written_ns]
-        return Gone(missing, is_complete=len(writes) - len(missing) <= 1)
+        return MissingWrites(missing, is_complete=len(writes) - len(missing) <= 1)
 
-    def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
+    def find_unrepaired_misses(self, reads: Sequence[Operation]) -> list[StaleRead]:
         # A member's last read of a value misses all that its earlier reads of that value miss.
         in_order = sorted(reads, key=lambda read: read.start)
         last = {(read.last_member, freeze(read.result)): read for read in in_order}
-        stale = [read for read in last.values() if self.newer(read)]
+        stale = [read for read in last.values() if self.find_missed_write(read)]
         if not stale:
             return []
         seen_at = {freeze(read.result): read.start for read in in_order}
@@ -165,7 +165,7 @@ class _Register:
             seen_at[expected] = max(swap.start, seen_at.get(expected, 0))
         misses: list[StaleRead] = []
         for read in stale:
-            written_ns = self._since(read)
+            written_ns = self._superseded_after_ns(read)
             span = self.acknowledged[
                 bisect_right(self._ends, written_ns) : bisect_left(self._ends, read.start)
             ]
@@ -174,16 +174,16 @@ class _Register:
                 misses.append(StaleRead(read, missed[-1]))
         return misses
 
-    def relies_on(self, read: Operation) -> float:
+    def oldest_dependency_ns(self, read: Operation) -> float:
         """Returns infinity for a read of an empty register, which would look the same after a loss."""
-        return math.inf if read.result is None else self._since(read)
+        return math.inf if read.result is None else self._superseded_after_ns(read)
 
-    def _since(self, read: Operation) -> float:
+    def _superseded_after_ns(self, read: Operation) -> float:
         """Returns the time after which any new write supersedes the value that was read.
 
         Returns infinity for a value that nobody wrote, which proves nothing.
         """
-        return self._over.get(freeze(read.result), math.inf)
+        return self._last_write_end.get(freeze(read.result), math.inf)
 
 
 def _is_swap(write: Operation) -> bool:
@@ -199,13 +199,13 @@ class _List(_Cumulative):
 
     def __init__(self, writes: Sequence[Operation]) -> None:
         distinguishable = all(str(write.value).find(",") == len(str(write.value)) - 1 for write in writes)
-        self.acknowledged = _in_order(writes if distinguishable else ())
-        self._ends = list(map(_ANSWERED_AT, self.acknowledged))
+        self.acknowledged = _sort_acknowledged(writes if distinguishable else ())
+        self._ends = list(map(_GET_END, self.acknowledged))
         self._values = [str(write.value).removesuffix(",") for write in self.acknowledged]
 
-    def newer(self, read: Operation) -> Operation | None:
+    def find_missed_write(self, read: Operation) -> Operation | None:
         before = bisect_left(self._ends, read.start)
-        read_values = _shown(read)
+        read_values = _parse_list(read)
         if read_values.issuperset(self._values[:before]):
             return None
         return next(
@@ -214,13 +214,13 @@ class _List(_Cumulative):
             if value not in read_values
         )
 
-    def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        read_values = set().union(*map(_shown, reads))
+    def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        read_values = set().union(*map(_parse_list, reads))
         pairs = zip(writes, self._values, strict=False)
-        return Gone([write for write, value in pairs if value not in read_values])
+        return MissingWrites([write for write, value in pairs if value not in read_values])
 
 
-def _shown(read: Operation) -> set[str]:
+def _parse_list(read: Operation) -> set[str]:
     if isinstance(read.result, list):
         return {str(value).removesuffix(",") for value in read.result}
     return set(str(read.result or "").split(","))
@@ -230,29 +230,29 @@ class _Counter(_Cumulative):
     """A key whose reads show how often it was incremented. It is 0 at first."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
-        self.acknowledged = _in_order(writes)
-        self._ends = list(map(_ANSWERED_AT, self.acknowledged))
+        self.acknowledged = _sort_acknowledged(writes)
+        self._ends = list(map(_GET_END, self.acknowledged))
         self._possible = len(writes)
 
-    def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
+    def find_unrepaired_misses(self, reads: Sequence[Operation]) -> list[StaleRead]:
         """Returns the last stale read, if increments with an unknown outcome may hide a loss in the total."""
-        if not len(self.acknowledged) <= max(map(_number, reads), default=0) < self._possible:
+        if not len(self.acknowledged) <= max(map(_parse_counter, reads), default=0) < self._possible:
             return []
-        stale = (StaleRead(read, newer) for read in reads if (newer := self.newer(read)))
+        stale = (StaleRead(read, newer) for read in reads if (newer := self.find_missed_write(read)))
         return sorted(stale, key=lambda stale_read: stale_read.read.start)[-1:]
 
-    def newer(self, read: Operation) -> Operation | None:
+    def find_missed_write(self, read: Operation) -> Operation | None:
         before = bisect_left(self._ends, read.start)
-        total = _number(read)
+        total = _parse_counter(read)
         return self.acknowledged[int(total)] if total < before else None
 
-    def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        total = max(map(_number, reads))
+    def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
+        total = max(map(_parse_counter, reads))
         missing = len(writes) - int(total) if total < len(writes) else 0
-        return Gone([], missing, is_complete=len(writes) == self._possible)
+        return MissingWrites([], missing, is_complete=len(writes) == self._possible)
 
 
-def _number(read: Operation) -> float:
+def _parse_counter(read: Operation) -> float:
     """Parses a counter's value; infinity for a non-number, which proves nothing."""
     text = str(read.result or 0)
     return int(text) if text.isdecimal() else math.inf
@@ -262,67 +262,76 @@ class _Siblings(_Cumulative):
     """A key whose reads show every value that no update has replaced."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
-        self.acknowledged = _in_order(writes)
+        self.acknowledged = _sort_acknowledged(writes)
         self._replaced_at: dict[str, float] = {}
         for write in writes:
             for value in write.value["replaces"]:
                 self._replaced_at[value] = min(write.start, self._replaced_at.get(value, math.inf))
 
-    def newer(self, read: Operation) -> Operation | None:
-        before = self.acknowledged[: bisect_left(self.acknowledged, float(read.start), key=end_of)]
+    def find_missed_write(self, read: Operation) -> Operation | None:
+        before = self.acknowledged[: bisect_left(self.acknowledged, float(read.start), key=get_end_ns)]
         return next((write for write in before if self._misses(read, write)), None)
 
-    def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
+    def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
         def is_missing(write: Operation) -> bool:
             return all(self._misses(read, write) for read in reads)
 
-        return Gone(list(filter(is_missing, writes)))
+        return MissingWrites(list(filter(is_missing, writes)))
 
     def _misses(self, read: Operation, write: Operation) -> bool:
         value = write.value["value"]
-        return self._replaced_at.get(value, math.inf) > end_of(read) and value not in read.result
+        return self._replaced_at.get(value, math.inf) > get_end_ns(read) and value not in read.result
 
 
-class _Group:
+class _RegisterGroup:
     """Registers that are written by transactions and read all at once."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
-        self.acknowledged = _in_order(writes)
-        self._whole = {write.index: write for write in writes}
+        self.acknowledged = _sort_acknowledged(writes)
+        self._transactions = {write.index: write for write in writes}
         by_key: dict[str, list[Operation]] = {}
         for write in writes:
             for key, value in {key: value for f, key, value in parse_steps(write) if f == "w"}.items():
                 by_key.setdefault(key, []).append(msgspec.structs.replace(write, value=value))
         self._registers = {key: _Register(key_writes) for key, key_writes in by_key.items()}
 
-    def newer(self, read: Operation) -> Operation | None:
-        missed = (register.newer(_read_of(key, read)) for key, register in self._registers.items())
-        return min((self._whole[write.index] for write in missed if write), key=end_of, default=None)
+    def find_missed_write(self, read: Operation) -> Operation | None:
+        missed = (
+            register.find_missed_write(_project_read(key, read)) for key, register in self._registers.items()
+        )
+        return min(
+            (self._transactions[write.index] for write in missed if write), key=get_end_ns, default=None
+        )
 
-    def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
+    def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
         lost: set[int] = set()
         for key, register in self._registers.items():
-            key_reads = [_read_of(key, read) for read in reads]
-            lost.update(write.index for write in register.gone(register.acknowledged, key_reads).writes)
-        return Gone(
+            key_reads = [_project_read(key, read) for read in reads]
+            lost.update(
+                write.index for write in register.find_missing(register.acknowledged, key_reads).writes
+            )
+        return MissingWrites(
             [write for write in writes if write.index in lost], is_complete=len(writes) - len(lost) <= 1
         )
 
-    def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
+    def find_unrepaired_misses(self, reads: Sequence[Operation]) -> list[StaleRead]:
         reads_by_index = {read.index: read for read in reads}
         misses: list[StaleRead] = []
         for key, register in self._registers.items():
-            key_reads = [_read_of(key, read) for read in reads]
-            for key_read, write in register.never_seen_again(key_reads):
-                misses.append(StaleRead(reads_by_index[key_read.index], self._whole[write.index]))
+            key_reads = [_project_read(key, read) for read in reads]
+            for key_read, write in register.find_unrepaired_misses(key_reads):
+                misses.append(StaleRead(reads_by_index[key_read.index], self._transactions[write.index]))
         return misses
 
-    def relies_on(self, read: Operation) -> float:
-        relied_on = (register.relies_on(_read_of(key, read)) for key, register in self._registers.items())
+    def oldest_dependency_ns(self, read: Operation) -> float:
+        relied_on = (
+            register.oldest_dependency_ns(_project_read(key, read))
+            for key, register in self._registers.items()
+        )
         return min(relied_on, default=math.inf)
 
 
-def _read_of(key: str, read: Operation) -> Operation:
+def _project_read(key: str, read: Operation) -> Operation:
     """Returns a transaction's read of all keys as a read of one key."""
     return msgspec.structs.replace(
         read, result={name: value for _, name, value in parse_steps(read)}.get(key)
@@ -333,31 +342,31 @@ class _ListGroup(_Cumulative):
     """Lists that are appended to by transactions and read all at once. No two entries are equal."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
-        self.acknowledged = _in_order(writes)
+        self.acknowledged = _sort_acknowledged(writes)
         self._appended: dict[int, set[Hashable]] = {}
         for write in self.acknowledged:
             self._appended[write.index] = {value for f, _, value in write.result if f == "append"}
 
-    def newer(self, read: Operation) -> Operation | None:
-        before = self.acknowledged[: bisect_left(self.acknowledged, float(read.start), key=end_of)]
-        return next(iter(self.gone(before, [read]).writes), None)
+    def find_missed_write(self, read: Operation) -> Operation | None:
+        before = self.acknowledged[: bisect_left(self.acknowledged, float(read.start), key=get_end_ns)]
+        return next(iter(self.find_missing(before, [read]).writes), None)
 
-    def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
+    def find_missing(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> MissingWrites:
         read_entries: set[Hashable] = set()
         for read in reads:
             for _, _, entries in read.result:
                 read_entries.update(entries)
-        return Gone([write for write in writes if not self._appended[write.index] <= read_entries])
+        return MissingWrites([write for write in writes if not self._appended[write.index] <= read_entries])
 
 
-KINDS: Final[Mapping[str, Callable[[Sequence[Operation]], Key]]] = {
+KINDS: Final[Mapping[str, Callable[[Sequence[Operation]], KeyHistory]]] = {
     "write": _Register,
     "cas": _Register,
     "delete": _Register,
     "append": _List,
     "incr": _Counter,
     "update": _Siblings,
-    "txn": _Group,
+    "txn": _RegisterGroup,
 }
 """The key types, by their write operations. Other keys are not checked."""
 _MODELS: Final = {"update": "siblings", "txn": "txn"}

@@ -10,12 +10,12 @@ from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.judge.lost_writes.key_types import KINDS
 from faultlab_operator.systems.damage import sample_onsets
 
-OF_COLLECTIONS: Final = frozenset({"add", "enqueue", "send"})
+COLLECTION_WRITES: Final = frozenset({"add", "enqueue", "send"})
 """The writes of a set, a queue and a log."""
 _NOUNS: Final = {"delete": "delete", "incr": "increment"}
 
 
-def noun_of(f: str) -> str:
+def get_change_noun(f: str) -> str:
     """Returns the noun for an operation that changes a key: "write", "delete" or "increment"."""
     return _NOUNS.get(f, "write")
 
@@ -24,21 +24,21 @@ class Losses(NamedTuple):
     """All acknowledged changes that are known to be lost."""
 
     writes: Sequence[Operation]
-    uncounted: int
+    increments: int
     """The number of increments that counters lack. Nobody can tell which, or when they were acknowledged."""
     is_complete: bool
     """False if the losses are only a lower bound."""
 
     @property
     def total(self) -> int:
-        return len(self.writes) + self.uncounted
+        return len(self.writes) + self.increments
 
-    def by_noun(self) -> Counter[str]:
-        return Counter(noun_of(write.f) for write in self.writes) + Counter(increment=self.uncounted)
+    def count_by_noun(self) -> Counter[str]:
+        return Counter(get_change_noun(write.f) for write in self.writes) + Counter(increment=self.increments)
 
-    def damage(self) -> Damage:
+    def to_damage(self) -> Damage:
         """Returns the damage, with a clause such as `23 acknowledged deletes and 1 write were lost`."""
-        (noun, count), *others = self.by_noun().most_common()
+        (noun, count), *others = self.count_by_noun().most_common()
         amounts = [
             format_count(count, f"acknowledged {noun}"),
             *(format_count(other_count, other) for other, other_count in others),
@@ -54,9 +54,9 @@ class Losses(NamedTuple):
 
     def to_figures(self, functions: Iterable[str]) -> tuple[Figure, ...]:
         """Returns a figure for each kind of change among the operations' `functions`, the largest first."""
-        lost = self.by_noun()
+        lost = self.count_by_noun()
         nouns = sorted(
-            {noun_of(f) for f in functions if f in KINDS or f in OF_COLLECTIONS},
+            {get_change_noun(f) for f in functions if f in KINDS or f in COLLECTION_WRITES},
             key=lambda noun: (-lost[noun], noun),
         )
         return tuple(

@@ -9,7 +9,7 @@ from faultlab.contract.lesson import Damage
 from faultlab.contract.own_client import FailedAssertion
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import format_history_time, format_times
-from faultlab_operator.judge.linearizability import as_evidence
+from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.audits import make_one_line
 from faultlab_operator.judge.steady.catalog import AUDIT
@@ -46,7 +46,7 @@ def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion
 
     errors = {assertion.error for _, assertion in failures}
     operations = (operation for operation in run.operations if operation.error in errors)
-    serialized = [as_evidence(operation) for operation in islice(operations, MAX_OPERATIONS)]
+    serialized = [serialize_operation(operation) for operation in islice(operations, MAX_OPERATIONS)]
     evidence = {"operations": serialized, "count": len(failures)} if serialized else None
     # Damaged data fails an assertion from then on, so only the first failure points to a fault.
     damage = Damage(len(failures), "count", clause, sample_onsets([first_ns]))

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.lost_writes import Kept
+from faultlab_operator.judge.lost_writes import DurabilityResult
 
 UNEXPECTED: Final = "noUnexpectedValues"
 DUPLICATES: Final = "noDuplicates"
@@ -12,7 +12,7 @@ OFFSETS: Final = "oneValuePerOffset"
 LOG_ORDER: Final = "logInOrder"
 
 
-class Found(NamedTuple):
+class Violations(NamedTuple):
     """The violations of one check."""
 
     total: int
@@ -21,13 +21,13 @@ class Found(NamedTuple):
     proof: tuple[Operation, ...]
 
 
-class Contents(NamedTuple):
+class StoreContents(NamedTuple):
     """The result of comparing what the user's own client read with what it wrote."""
 
-    kept: Kept
+    durability: DurabilityResult
     checked: int = 0
     """The number of reads, dequeues or polls that returned something."""
-    violations: Mapping[str, Found] = {}
+    violations: Mapping[str, Violations] = {}
     """The violations, by the name of the check."""
-    refuted: Operation | None = None
+    failed_write_read: Operation | None = None
     """The first write that the client called failed, and whose value was read nevertheless."""

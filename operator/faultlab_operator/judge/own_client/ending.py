@@ -29,17 +29,17 @@ from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, Operation
 from faultlab.history.table import StoredHistory, select_started_between
 from faultlab_operator.common.formatting import format_count, join_names
-from faultlab_operator.judge.lost_writes import Kept, Moment
-from faultlab_operator.judge.lost_writes.key_types import end_of
+from faultlab_operator.judge.lost_writes import DurabilityResult, LossPoint
+from faultlab_operator.judge.lost_writes.key_types import get_end_ns
 
-MORE_TIME: Final = "if the store needs longer to recover, raise load.client.finalReadTimeout"
+MORE_TIME_ADVICE: Final = "if the store needs longer to recover, raise load.client.finalReadTimeout"
 _NO_FINAL_READS: Final = "the load ended before its final reads, so a loss could not have shown"
 
 
-class Notes(NamedTuple):
+class ClientNotes(NamedTuple):
     """What the load recorded in the history about the user's own client."""
 
-    troubles: Sequence[ClientProblem] = ()
+    problems: Sequence[ClientProblem] = ()
     final_reads: FinalReads | None = None
     """None if the load did not get that far."""
     misses: Sequence[Miss] = ()
@@ -48,7 +48,7 @@ class Notes(NamedTuple):
     """The client's failed assertions, as pairs of a time in nanoseconds and the assertion."""
 
 
-def notes_in(history: Iterable[Event]) -> Notes:
+def read_client_notes(history: Iterable[Event]) -> ClientNotes:
     problems: list[ClientProblem] = []
     final_reads: FinalReads | None = None
     misses: list[Miss] = []
@@ -62,18 +62,18 @@ def notes_in(history: Iterable[Event]) -> Notes:
             misses.append(msgspec.convert(event.value, Miss))
         elif event.process == NEMESIS and event.f == ASSERTION:
             assertions.append((event.time, msgspec.convert(event.value, FailedAssertion)))
-    return Notes(problems, final_reads, misses, assertions)
+    return ClientNotes(problems, final_reads, misses, assertions)
 
 
-def last_answers(operations: Sequence[Operation], final_reads: FinalReads) -> list[Operation]:
+def select_last_reads(operations: Sequence[Operation], final_reads: FinalReads) -> list[Operation]:
     """Returns the successful reads in the closing phase of the final reads."""
     late = select_started_between(operations, final_reads.last_part_ns, 2**63)
     return [op for op in late if op.outcome == "ok" and not op.is_write]
 
 
-def explain_rejected_reads(operations: Sequence[Operation], notes: Notes) -> str:
+def explain_rejected_reads(operations: Sequence[Operation], notes: ClientNotes) -> str:
     """Names the client's assertion that left the final reads without an answer; empty if none did."""
-    if notes.final_reads is None or last_answers(operations, notes.final_reads):
+    if notes.final_reads is None or select_last_reads(operations, notes.final_reads):
         return ""
     locations = {assertion.error: assertion.place for _, assertion in notes.assertions}
     for operation in select_started_between(operations, notes.final_reads.last_part_ns, 2**63):
@@ -82,7 +82,7 @@ def explain_rejected_reads(operations: Sequence[Operation], notes: Notes) -> str
     return ""
 
 
-class Ending(NamedTuple):
+class FinalState(NamedTuple):
     """What the final reads show of the writes that were acknowledged before them."""
 
     acknowledged: int
@@ -98,7 +98,7 @@ class Ending(NamedTuple):
     """Whether writes were still appearing in the closing phase of the final reads."""
     latest_kept_ns: float = -math.inf
     """The start of the latest write that is still present."""
-    excuses: int = 0
+    excusable: int = 0
     """The number of writes that may be missing through no fault of the store."""
     behind: Collection[str] = ()
     """The members that lack a disputed write."""
@@ -116,89 +116,93 @@ def has_stopped_changing(changed_ns: int, last_read_ns: int, final_reads: FinalR
     return changed_ns < final_reads.last_part_ns <= last_read_ns and last_read_ns - changed_ns >= minimum_ns
 
 
-def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Moment]) -> Kept:
+def judge_final_state(
+    state: FinalState, final_reads: FinalReads | None, tested: Iterable[LossPoint]
+) -> DurabilityResult:
     """Decides which missing writes are lost, and why the others cannot be judged.
 
     `tested` are the loss points at which the store had something to lose.
     """
-    result = Kept(ending.acknowledged, [], 0, 0, tested=frozenset(tested))
+    result = DurabilityResult(state.acknowledged, [], 0, 0, tested=frozenset(tested))
     if final_reads is None:
         return result._replace(judged=0, undecided=_NO_FINAL_READS)
-    if not ending.answering:
+    if not state.answering:
         return result._replace(
-            judged=0, undecided=f"no member answered the final reads to the end: {MORE_TIME}"
+            judged=0, undecided=f"no member answered the final reads to the end: {MORE_TIME_ADVICE}"
         )
-    missing = sorted(ending.missing, key=lambda write: (end_of(write), write.index))
+    missing = sorted(state.missing, key=lambda write: (get_end_ns(write), write.index))
     proven = (
-        [] if ending.is_catching_up else [write for write in missing if _is_lost(write, ending, final_reads)]
+        []
+        if state.is_catching_up
+        else [write for write in missing if _is_provably_lost(write, state, final_reads)]
     )
-    excused = min(ending.excuses, len(missing))
+    excused = min(state.excusable, len(missing))
     undecided = ""
     if len(missing) > excused:
-        undecided = _why_not_lost(missing, ending)
-    elif ending.disputed:
+        undecided = _explain_unproven_loss(missing, state)
+    elif state.disputed:
         undecided = (
-            f"some members had {format_count(ending.disputed, 'acknowledged write')} that "
-            f"{join_names(sorted(ending.behind))} still lacked in the end, "
-            f"so nobody can tell whose data will survive: {MORE_TIME}"
+            f"some members had {format_count(state.disputed, 'acknowledged write')} that "
+            f"{join_names(sorted(state.behind))} still lacked in the end, "
+            f"so nobody can tell whose data will survive: {MORE_TIME_ADVICE}"
         )
-    elif ending.unread:
-        undecided = (
-            f"the final reads did not reach {format_count(ending.unread, 'acknowledged write')}: {MORE_TIME}"
-        )
+    elif state.unread:
+        undecided = f"the final reads did not reach {format_count(state.unread, 'acknowledged write')}: {MORE_TIME_ADVICE}"
     lost = proven[excused:]
-    is_complete = len(lost) == len(missing) and not (ending.disputed or ending.unread)
-    skipped = {} if ending.is_catching_up else ending.skipped
+    is_complete = len(lost) == len(missing) and not (state.disputed or state.unread)
+    skipped = {} if state.is_catching_up else state.skipped
     return result._replace(
-        gone=lost, is_complete=is_complete, undecided=undecided, excused=excused, skipped=skipped
+        lost=lost, is_complete=is_complete, undecided=undecided, excused=excused, skipped=skipped
     )
 
 
-def _is_lost(write: Operation, ending: Ending, final_reads: FinalReads) -> bool:
-    if write.last_member in ending.answering:
+def _is_provably_lost(write: Operation, state: FinalState, final_reads: FinalReads) -> bool:
+    if write.last_member in state.answering:
         return True
-    return write.last_member not in final_reads.down and ending.latest_kept_ns > end_of(write)
+    return write.last_member not in final_reads.down and state.latest_kept_ns > get_end_ns(write)
 
 
-def _why_not_lost(missing: Sequence[Operation], ending: Ending) -> str:
+def _explain_unproven_loss(missing: Sequence[Operation], state: FinalState) -> str:
     lacked = f"the final reads lack {format_count(len(missing), 'acknowledged write')}"
-    if ending.is_catching_up:
-        return f"{lacked}, but the store may still have been catching up: {MORE_TIME}"
-    silent = sorted(
-        {str(write.last_member) for write in missing if write.last_member not in ending.answering}
-    )
+    if state.is_catching_up:
+        return f"{lacked}, but the store may still have been catching up: {MORE_TIME_ADVICE}"
+    silent = sorted({str(write.last_member) for write in missing if write.last_member not in state.answering})
     if not silent:
         return ""  # They are lost.
-    return f"{lacked}, but {join_names(silent)} did not answer, and may still have them: {MORE_TIME}"
+    return f"{lacked}, but {join_names(silent)} did not answer, and may still have them: {MORE_TIME_ADVICE}"
 
 
-def confirmed(kept: Kept, operations: Sequence[Operation], final_reads: FinalReads | None) -> Kept:
+def confirm_losses(
+    result: DurabilityResult, operations: Sequence[Operation], final_reads: FinalReads | None
+) -> DurabilityResult:
     """Applies this module's rules to the losses that the general search found in registers or lists."""
     if final_reads is None:
-        return kept._replace(gone=[], undecided=_NO_FINAL_READS)
-    if not kept.gone:
-        return kept
-    last_reads = last_answers(operations, final_reads)
-    read_keys, lost_indexes = {read.key for read in last_reads}, {write.index for write in kept.gone}
-    missing = [write for write in kept.gone if write.key in read_keys]
+        return result._replace(lost=[], undecided=_NO_FINAL_READS)
+    if not result.lost:
+        return result
+    last_reads = select_last_reads(operations, final_reads)
+    read_keys, lost_indexes = {read.key for read in last_reads}, {write.index for write in result.lost}
+    missing = [write for write in result.lost if write.key in read_keys]
     still_there = (
         op for op in operations if op.is_write and op.outcome == "ok" and op.index not in lost_indexes
     )
-    ending = Ending(
-        kept.judged,
+    ending = FinalState(
+        result.judged,
         {read.last_member for read in last_reads},
         missing,
-        unread=len(kept.gone) - len(missing),
+        unread=len(result.lost) - len(missing),
         latest_kept_ns=max((write.start for write in still_there), default=-math.inf),
     )
-    judged = kept_by(ending, final_reads, kept.tested)
-    is_complete = kept.is_complete and judged.is_complete
-    return kept._replace(gone=judged.gone, undecided=judged.undecided, is_complete=is_complete)
+    judged = judge_final_state(ending, final_reads, result.tested)
+    is_complete = result.is_complete and judged.is_complete
+    return result._replace(lost=judged.lost, undecided=judged.undecided, is_complete=is_complete)
 
 
-def tested_by(first_acknowledged_ns: float, moments: Mapping[str, Moment]) -> list[Moment]:
+def select_tested_points(
+    first_acknowledged_ns: float, loss_points: Mapping[str, LossPoint]
+) -> list[LossPoint]:
     """Returns the loss points after the first acknowledged write.
 
     Where nothing is overwritten, any earlier write would reveal a loss at such a point.
     """
-    return [point for point in moments.values() if first_acknowledged_ns < point.written_ns]
+    return [point for point in loss_points.values() if first_acknowledged_ns < point.written_ns]

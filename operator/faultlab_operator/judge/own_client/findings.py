@@ -10,31 +10,33 @@ from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.own_client.contents import DUPLICATES
-from faultlab_operator.judge.own_client.ending import last_answers
+from faultlab_operator.judge.own_client.ending import select_last_reads
 from faultlab_operator.judge.own_client.workloads import COLLECTIONS
 from faultlab_operator.judge.validity import failed_to_start
 
 
-def client_doubts(run: RecordedRun) -> Iterator[Reason]:
+def find_client_doubts(run: RecordedRun) -> Iterator[Reason]:
     """Yields the doubts about the user's own client. Yields nothing for the lab's own clients."""
     if run.contents is None or failed_to_start(run.record):
         return
     problems, final_reads, misses, assertions = run.client_notes
     for miss in misses:
-        yield doubts.MISSING_FILES.about(miss=describe_miss(miss))
+        yield doubts.MISSING_FILES.make_reason(miss=describe_miss(miss))
     if mistake := next((problem for problem in problems if problem.what == "mistake"), None):
-        yield doubts.CLIENT_MISTAKE.about(mistake=mistake.message)
+        yield doubts.CLIENT_MISTAKE.make_reason(mistake=mistake.message)
     if restart := next((problem for problem in problems if problem.what == "restart"), None):
-        yield doubts.CLIENT_RESTARTED.about(why=restart.message)
-    if write := run.contents.refuted:
+        yield doubts.CLIENT_RESTARTED.make_reason(why=restart.message)
+    if write := run.contents.failed_write_read:
         cause = "it returned False" if write.error == CAS_MISMATCH else f"of {write.error}"
-        yield doubts.FAILED_WRITE_READ.about(f=write.f, time=format_history_time(write.start), why=cause)
+        yield doubts.FAILED_WRITE_READ.make_reason(
+            f=write.f, time=format_history_time(write.start), why=cause
+        )
     # An assertion may have rejected the responses, and then more time would not help.
-    if final_reads is not None and not assertions and not last_answers(run.operations, final_reads):
-        yield doubts.FINAL_READS_UNANSWERED.about()
+    if final_reads is not None and not assertions and not select_last_reads(run.operations, final_reads):
+        yield doubts.FINAL_READS_UNANSWERED.make_reason()
 
 
-def client_figures(run: RecordedRun) -> tuple[Figure, ...]:
+def build_client_figures(run: RecordedRun) -> tuple[Figure, ...]:
     """Returns the figure for duplicated values.
 
     They are counted in every run, but fail only one that forbids them.
@@ -45,7 +47,7 @@ def client_figures(run: RecordedRun) -> tuple[Figure, ...]:
     return (Figure("duplicates", "Values that came more than once", duplicates.total if duplicates else 0),)
 
 
-def client_notes(run: RecordedRun) -> tuple[str, ...]:
+def build_client_notes(run: RecordedRun) -> tuple[str, ...]:
     """Returns a note on duplicated values if there were some and no expectation mentions them."""
     duplicates = run.contents.violations.get(DUPLICATES) if run.contents else None
     expect = run.record.scenario_spec.expect

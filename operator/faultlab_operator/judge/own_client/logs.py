@@ -11,27 +11,32 @@ from faultlab.checker.logs import LogHistory, LogViolation
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
-from faultlab_operator.judge.lost_writes import Moment
-from faultlab_operator.judge.lost_writes.key_types import end_of
+from faultlab_operator.judge.lost_writes import LossPoint
+from faultlab_operator.judge.lost_writes.key_types import get_end_ns
 from faultlab_operator.judge.own_client.contents import (
     DUPLICATES,
     LOG_ORDER,
     OFFSETS,
     UNEXPECTED,
-    Contents,
-    Found,
+    StoreContents,
+    Violations,
 )
-from faultlab_operator.judge.own_client.ending import Ending, has_stopped_changing, kept_by, tested_by
+from faultlab_operator.judge.own_client.ending import (
+    FinalState,
+    has_stopped_changing,
+    judge_final_state,
+    select_tested_points,
+)
 
-_CHECKS: Final = {"unsent": UNEXPECTED, "duplicate": DUPLICATES, "conflict": OFFSETS}
+_CHECK_BY_KIND: Final = {"unsent": UNEXPECTED, "duplicate": DUPLICATES, "conflict": OFFSETS}
 """The check that each kind of violation belongs to. The other kinds belong to LOG_ORDER."""
-_END: Final = 2**63
-_PAIRS_SHOWN: Final = 20
+_MAX_OFFSET: Final = 2**63
+_MAX_PAIRS_SHOWN: Final = 20
 
 
-def contents_of(
-    operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
-) -> Contents:
+def analyze_contents(
+    operations: Sequence[Operation], final_reads: FinalReads | None, loss_points: Mapping[str, LossPoint]
+) -> StoreContents:
     """Compares the polls of a `log` workload with its sends."""
     logs = LogHistory(operations)
     by_check: defaultdict[str, list[LogViolation]] = defaultdict(list)
@@ -40,24 +45,30 @@ def contents_of(
         if violation.kind == "refused":
             refuted = refuted or violation.operations[0]
         else:
-            by_check[_CHECKS.get(violation.kind, LOG_ORDER)].append(violation)
+            by_check[_CHECK_BY_KIND.get(violation.kind, LOG_ORDER)].append(violation)
     violations = {
-        check: Found(
+        check: Violations(
             len(check_violations),
             check_violations[0].message,
-            tuple(map(_brief, check_violations[0].operations)),
+            tuple(map(_abbreviate, check_violations[0].operations)),
         )
         for check, check_violations in by_check.items()
     }
     sends = [send for send in logs.sends.values() if send.outcome == "ok"]
-    ending = Ending(len(sends), ()) if final_reads is None else _ending(sends, logs.polls, final_reads)
-    durability = kept_by(ending, final_reads, tested_by(min(map(end_of, sends), default=math.inf), moments))
-    return Contents(durability, len(logs.polls), violations, refuted)
+    ending = (
+        FinalState(len(sends), ())
+        if final_reads is None
+        else _build_final_state(sends, logs.polls, final_reads)
+    )
+    durability = judge_final_state(
+        ending, final_reads, select_tested_points(min(map(get_end_ns, sends), default=math.inf), loss_points)
+    )
+    return StoreContents(durability, len(logs.polls), violations, refuted)
 
 
-def _brief(operation: Operation) -> Operation:
+def _abbreviate(operation: Operation) -> Operation:
     """Replaces the result of a long poll by its size. The violation's message names the pair that matters."""
-    if operation.f != "poll" or sum(map(len, operation.result.values())) <= _PAIRS_SHOWN:
+    if operation.f != "poll" or sum(map(len, operation.result.values())) <= _MAX_PAIRS_SHOWN:
         return operation
     return replace(operation, result={"count": sum(map(len, operation.result.values()))})
 
@@ -87,7 +98,9 @@ class _FinalPolls:
                 self._last_seen[poll.last_member][poll.key, message] = poll.start, offset
             if poll.start >= final_reads.last_part_ns:
                 first = poll.value[poll.key]
-                spans[poll.last_member, poll.key].append((first, max(first, pairs[-1][0]) if pairs else _END))
+                spans[poll.last_member, poll.key].append(
+                    (first, max(first, pairs[-1][0]) if pairs else _MAX_OFFSET)
+                )
         self._covered = {log: Intervals(sorted(ranges)) for log, ranges in spans.items()}
         """The offsets that were read in the closing phase of the final reads, by (member, key).
 
@@ -96,7 +109,7 @@ class _FinalPolls:
         self.answering = {member for member, _ in spans}
         self.members = self.answering | self._last_seen.keys()
 
-    def has(self, member: str | None, send: Operation) -> bool | None:
+    def has_message(self, member: str | None, send: Operation) -> bool | None:
         """Returns whether the member has the sent message, or None if no poll shows either way."""
         covered = self._covered.get((member, send.key), ())
         if sighting := self._last_seen[member].get((send.key, send.value)):
@@ -117,23 +130,25 @@ class _FinalPolls:
         # Each log may be replicated by itself, so only a later message of the same log counts.
         latest_ns: defaultdict[str | None, int] = defaultdict(int)
         for send in sends:
-            if self.has(member, send):
+            if self.has_message(member, send):
                 latest_ns[send.key] = max(latest_ns[send.key], send.start)
-        return [send for send in lacking if end_of(send) < latest_ns[send.key]]
+        return [send for send in lacking if get_end_ns(send) < latest_ns[send.key]]
 
 
-def _ending(sends: Sequence[Operation], polls: Sequence[Operation], final_reads: FinalReads) -> Ending:
+def _build_final_state(
+    sends: Sequence[Operation], polls: Sequence[Operation], final_reads: FinalReads
+) -> FinalState:
     final = _FinalPolls(polls, final_reads)
     missing: list[Operation] = []
     disputed, unread = 0, 0
     latest_kept_ns, is_catching_up = -math.inf, False
     lacking: defaultdict[str | None, list[Operation]] = defaultdict(list)
-    for send in (op for op in sends if end_of(op) < final_reads.began_ns):
-        presence = {final.has(member, send) for member in final.members}
+    for send in (op for op in sends if get_end_ns(op) < final_reads.began_ns):
+        presence = {final.has_message(member, send) for member in final.members}
         if True in presence:
             disputed += False in presence
             for member in final.members if False in presence else ():
-                if final.has(member, send) is False:
+                if final.has_message(member, send) is False:
                     lacking[member].append(send)
             latest_kept_ns = send.start
             is_catching_up |= final.first_seen_ns[send.key, send.value] >= final_reads.last_part_ns
@@ -145,5 +160,7 @@ def _ending(sends: Sequence[Operation], polls: Sequence[Operation], final_reads:
     for member, lacking_sends in lacking.items():
         if writes := final.find_skipped(member, lacking_sends, sends):
             skipped[str(member)] = writes
-    ending = Ending(len(sends), final.answering, missing, disputed, unread, is_catching_up, latest_kept_ns)
+    ending = FinalState(
+        len(sends), final.answering, missing, disputed, unread, is_catching_up, latest_kept_ns
+    )
     return ending._replace(behind=[str(member) for member in lacking], skipped=skipped)

@@ -14,21 +14,21 @@ from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
 from faultlab_operator.common.formatting import format_count, format_history_time
-from faultlab_operator.judge.lost_writes import Moment
-from faultlab_operator.judge.lost_writes.key_types import end_of
-from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, Contents, Found
-from faultlab_operator.judge.own_client.ending import Ending, kept_by, last_answers
+from faultlab_operator.judge.lost_writes import LossPoint
+from faultlab_operator.judge.lost_writes.key_types import get_end_ns
+from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, StoreContents, Violations
+from faultlab_operator.judge.own_client.ending import FinalState, judge_final_state, select_last_reads
 
-_MOMENT_NS: Final = 250_000_000
+_BRIEF_NS: Final = 250_000_000
 
 
-def _taken(dequeue: Operation) -> Intervals:
+def _get_dequeued_values(dequeue: Operation) -> Intervals:
     return Intervals.from_values(() if dequeue.result is None else (dequeue.result,))
 
 
-def contents_of(
-    operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
-) -> Contents:
+def analyze_contents(
+    operations: Sequence[Operation], final_reads: FinalReads | None, loss_points: Mapping[str, LossPoint]
+) -> StoreContents:
     """Compares the dequeues of a `queue` workload with its enqueues."""
     # The start of the first dequeue of each value.
     delivered_ns: dict[int, int] = {}
@@ -45,19 +45,27 @@ def contents_of(
         elif operation.f == "dequeue" and operation.result is not None:
             delivered_ns[operation.result] = operation.start
 
-    violations: dict[str, Found] = {}
-    unexpected = [dequeue for dequeue, _ in find_unexpected_values(operations, "enqueue", _taken)]
+    violations: dict[str, Violations] = {}
+    unexpected = [
+        dequeue for dequeue, _ in find_unexpected_values(operations, "enqueue", _get_dequeued_values)
+    ]
     if invented := [dequeue for dequeue in unexpected if dequeue.result not in refused]:
-        message = f"{_said(invented[0])}, which no client had enqueued"
-        violations[UNEXPECTED] = Found(len({dequeue.result for dequeue in invented}), message, (invented[0],))
+        message = f"{_describe_dequeue(invented[0])}, which no client had enqueued"
+        violations[UNEXPECTED] = Violations(
+            len({dequeue.result for dequeue in invented}), message, (invented[0],)
+        )
     if second := next(iter(redelivered.values()), None):
-        message = f"{_said(second)}, as did one at {format_history_time(delivered_ns[second.result])}"
-        violations[DUPLICATES] = Found(len(redelivered), message, (second,))
+        message = (
+            f"{_describe_dequeue(second)}, as did one at {format_history_time(delivered_ns[second.result])}"
+        )
+        violations[DUPLICATES] = Violations(len(redelivered), message, (second,))
     refuted = next((refused[dequeue.result] for dequeue in unexpected if dequeue.result in refused), None)
 
-    ending, tested = _ending(operations, delivered_ns, final_reads, moments)
-    durability = kept_by(ending._replace(excuses=unknown), final_reads, tested)
-    during_outages = _during_outages(operations) if durability.excused and not durability.undecided else 0
+    ending, tested = _build_final_state(operations, delivered_ns, final_reads, loss_points)
+    durability = judge_final_state(ending._replace(excusable=unknown), final_reads, tested)
+    during_outages = (
+        _count_dequeues_during_outages(operations) if durability.excused and not durability.undecided else 0
+    )
     if durability.excused > unknown - during_outages:
         undecided = (
             f"the queue lacks {format_count(durability.excused, 'acknowledged message')}, and nobody can tell "
@@ -65,10 +73,10 @@ def contents_of(
             "any: let the client's `open` connect, or `failed` recognise a refused connection"
         )
         durability = durability._replace(undecided=undecided)
-    return Contents(durability, len(delivered_ns), violations, refuted)
+    return StoreContents(durability, len(delivered_ns), violations, refuted)
 
 
-def _during_outages(operations: Iterable[Operation]) -> int:
+def _count_dequeues_during_outages(operations: Iterable[Operation]) -> int:
     """Counts the dequeues with an unknown outcome that probably never reached a member.
 
     Such a dequeue was a new client's first call, went to a member that had stopped responding, and ended at
@@ -82,46 +90,46 @@ def _during_outages(operations: Iterable[Operation]) -> int:
             working.add(op.process)
             answered_ns[op.last_member] = op.start
         elif op.f == "dequeue" and op.outcome == "info" and op.process not in working:
-            is_silent = op.start - answered_ns.get(op.last_member, 0) > _MOMENT_NS
-            count += is_silent and op.given_up is not None and op.given_up - op.start < _MOMENT_NS
+            is_silent = op.start - answered_ns.get(op.last_member, 0) > _BRIEF_NS
+            count += is_silent and op.given_up is not None and op.given_up - op.start < _BRIEF_NS
     return count
 
 
-def _said(dequeue: Operation) -> str:
+def _describe_dequeue(dequeue: Operation) -> str:
     return f"a dequeue from {dequeue.last_member} at {format_history_time(dequeue.start)} returned {dequeue.result}"
 
 
-def _ending(
+def _build_final_state(
     operations: Sequence[Operation],
     delivered_ns: Mapping[int, int],
     final_reads: FinalReads | None,
-    moments: Mapping[str, Moment],
-) -> tuple[Ending, set[Moment]]:
+    loss_points: Mapping[str, LossPoint],
+) -> tuple[FinalState, set[LossPoint]]:
     """Returns what the final reads show, and the loss points at which a message was waiting in the queue."""
     if final_reads is None:
-        return Ending(0, ()), set()
+        return FinalState(0, ()), set()
     missing: list[Operation] = []
-    tested: set[Moment] = set()
+    tested: set[LossPoint] = set()
     acknowledged, latest_kept_ns, is_catching_up = 0, -math.inf, False
     for enqueue in operations:
-        if enqueue.f != "enqueue" or enqueue.outcome != "ok" or end_of(enqueue) >= final_reads.began_ns:
+        if enqueue.f != "enqueue" or enqueue.outcome != "ok" or get_end_ns(enqueue) >= final_reads.began_ns:
             continue
         acknowledged += 1
         taken_ns = delivered_ns.get(enqueue.value, math.inf)
         tested.update(
             point
-            for point in moments.values()
-            if end_of(enqueue) < point.written_ns and taken_ns > point.read_ns
+            for point in loss_points.values()
+            if get_end_ns(enqueue) < point.written_ns and taken_ns > point.read_ns
         )
         if enqueue.value not in delivered_ns:
             missing.append(enqueue)
             continue
         latest_kept_ns = enqueue.start
         is_catching_up |= taken_ns >= final_reads.last_part_ns
-    last_reads = last_answers(operations, final_reads)
+    last_reads = select_last_reads(operations, final_reads)
     # Only an empty queue shows that a message is not there. If none is missing, any response will do.
     answering = {read.last_member for read in last_reads if read.result is None or not missing}
-    ending = Ending(
+    ending = FinalState(
         acknowledged, answering, missing, is_catching_up=is_catching_up, latest_kept_ns=latest_kept_ns
     )
     return ending, tested

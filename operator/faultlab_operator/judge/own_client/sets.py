@@ -19,28 +19,33 @@ from faultlab.history.operations import Operation
 from faultlab.history.table import select_started_between
 from faultlab.intervals import Intervals
 from faultlab_operator.common.formatting import format_history_time
-from faultlab_operator.judge.lost_writes import Moment, Staleness, summary_of_staleness
-from faultlab_operator.judge.lost_writes.key_types import StaleRead, end_of
-from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, Contents, Found
-from faultlab_operator.judge.own_client.ending import Ending, has_stopped_changing, kept_by, tested_by
+from faultlab_operator.judge.lost_writes import LossPoint, Staleness, summarize_staleness
+from faultlab_operator.judge.lost_writes.key_types import StaleRead, get_end_ns
+from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, StoreContents, Violations
+from faultlab_operator.judge.own_client.ending import (
+    FinalState,
+    has_stopped_changing,
+    judge_final_state,
+    select_tested_points,
+)
 
-_GAPS_FOLLOWED: Final = 16
+_MAX_GAPS_FOLLOWED: Final = 16
 """A read's staleness is measured by the first value of at most this many gaps, so it is a lower bound."""
-_BLOCK: Final = 1000
+_BLOCK_SIZE: Final = 1000
 """The number of values in a block. Clients add in nearly ascending order, so a block spans a short time."""
 
 
-def _values(read: Operation) -> Intervals:
+def _get_read_values(read: Operation) -> Intervals:
     return Intervals(read.result["ranges"])
 
 
-def _brief(read: Operation) -> Operation:
+def _abbreviate(read: Operation) -> Operation:
     """Returns the read without its values, which may be too many for a proof."""
     return replace(read, result={"count": read.result["count"]})
 
 
-def _union(parts: Iterable[Intervals]) -> Intervals:
-    return Intervals(sorted(chain.from_iterable(values.ranges() for values in parts)))
+def _union(sets: Iterable[Intervals]) -> Intervals:
+    return Intervals(sorted(chain.from_iterable(values.ranges() for values in sets)))
 
 
 class _Scan:
@@ -57,13 +62,13 @@ class _Scan:
         """Each stale read, with some of the values that it misses."""
         self.repeated = Intervals()
         self.first_repeated: Operation | None = None
-        self.finals: defaultdict[str | None, list[Operation]] = defaultdict(list)
+        self.final_reads_by_member: defaultdict[str | None, list[Operation]] = defaultdict(list)
         self.spans: dict[int, list[int]] = {}
         """The starts of the first and the last add of each block of values."""
         self._due = Intervals()
         self._not_yet_due: list[tuple[float, int]] = []
 
-    def watching(self, operations: Iterable[Operation]) -> Iterator[Operation]:
+    def observe(self, operations: Iterable[Operation]) -> Iterator[Operation]:
         """Records the operations while yielding them unchanged. They must be ordered by start."""
         waiting = self._not_yet_due
         for operation in operations:
@@ -71,98 +76,108 @@ class _Scan:
                 self._due.add(heapq.heappop(waiting)[1])
             if operation.f != "add":
                 if operation.outcome == "ok":
-                    self._read(operation)
+                    self._record_read(operation)
                 yield operation
                 continue
-            span = self.spans.setdefault(operation.value // _BLOCK, [operation.start, operation.start])
+            span = self.spans.setdefault(operation.value // _BLOCK_SIZE, [operation.start, operation.start])
             span[1] = operation.start
             if operation.outcome == "fail":
                 self.refused.add(operation.value)
-            elif (end_ns := end_of(operation)) < self._final_ns:
+            elif (end_ns := get_end_ns(operation)) < self._final_ns:
                 self.acknowledged.add(operation.value)
                 heapq.heappush(waiting, (end_ns, operation.value))
                 self.first_acknowledged_ns = min(end_ns, self.first_acknowledged_ns)
             yield operation
 
-    def _read(self, read: Operation) -> None:
+    def _record_read(self, read: Operation) -> None:
         self.reads += 1
-        if missed := self._due - _values(read):
-            self.stale.append((_brief(read), [first for first, _ in missed.ranges()[:_GAPS_FOLLOWED]]))
+        if missed := self._due - _get_read_values(read):
+            self.stale.append(
+                (_abbreviate(read), [first for first, _ in missed.ranges()[:_MAX_GAPS_FOLLOWED]])
+            )
         if read.result["repeated"]:
             self.repeated |= Intervals(read.result["repeated"])
             self.first_repeated = self.first_repeated or read
         if read.start >= self._final_ns:
-            self.finals[read.last_member].append(read)
+            self.final_reads_by_member[read.last_member].append(read)
 
 
-def contents_of(
-    operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
-) -> Contents:
+def analyze_contents(
+    operations: Sequence[Operation], final_reads: FinalReads | None, loss_points: Mapping[str, LossPoint]
+) -> StoreContents:
     """Compares the reads of a `set` workload with its adds."""
     scan = _Scan(final_reads)
     unexpected, first_unexpected = Intervals(), None
     refuted = Intervals()
-    for read, values in find_unexpected_values(scan.watching(operations), "add", _values):
+    for read, values in find_unexpected_values(scan.observe(operations), "add", _get_read_values):
         refuted |= values & scan.refused
         if invented := values - scan.refused:
             unexpected |= invented
             first_unexpected = first_unexpected or (read, next(iter(invented)))
-    ending, missing = _ending(operations, scan, final_reads)
+    ending, missing = _build_final_state(operations, scan, final_reads)
     missed = Intervals.from_values(chain.from_iterable(values for _, values in scan.stale))
-    adds = _adds(operations, missing | missed | refuted, scan.spans)
-    latest_kept_ns = _latest_kept_ns(operations, missing)
+    adds = _find_adds(operations, missing | missed | refuted, scan.spans)
+    latest_kept_ns = _find_latest_kept_ns(operations, missing)
     ending = ending._replace(missing=[adds[value] for value in missing], latest_kept_ns=latest_kept_ns)
-    durability = kept_by(ending, final_reads, tested_by(scan.first_acknowledged_ns, moments))
+    durability = judge_final_state(
+        ending, final_reads, select_tested_points(scan.first_acknowledged_ns, loss_points)
+    )
 
-    violations: dict[str, Found] = {}
+    violations: dict[str, Violations] = {}
     if first_unexpected:
         read, value = first_unexpected
-        message = f"{_said(read)} has {value}, which no client had added"
-        violations[UNEXPECTED] = Found(len(unexpected), message, (_brief(read),))
+        message = f"{_describe_read(read)} has {value}, which no client had added"
+        violations[UNEXPECTED] = Violations(len(unexpected), message, (_abbreviate(read),))
     if repeating_read := scan.first_repeated:
-        message = f"{_said(repeating_read)} has {repeating_read.result['repeated'][0][0]} more than once"
-        violations[DUPLICATES] = Found(len(scan.repeated), message, (_brief(repeating_read),))
+        message = (
+            f"{_describe_read(repeating_read)} has {repeating_read.result['repeated'][0][0]} more than once"
+        )
+        violations[DUPLICATES] = Violations(len(scan.repeated), message, (_abbreviate(repeating_read),))
     first_refuted = adds[next(iter(refuted))] if refuted else None
-    return Contents(
-        durability._replace(staleness=_staleness(scan, adds)), scan.reads, violations, first_refuted
+    return StoreContents(
+        durability._replace(staleness=_measure_staleness(scan, adds)), scan.reads, violations, first_refuted
     )
 
 
-def _said(read: Operation) -> str:
+def _describe_read(read: Operation) -> str:
     return f"the read from {read.last_member} at {format_history_time(read.start)}"
 
 
-def _ending(
+def _build_final_state(
     operations: Sequence[Operation], scan: _Scan, final_reads: FinalReads | None
-) -> tuple[Ending, Intervals]:
+) -> tuple[FinalState, Intervals]:
     """Returns what the final reads show, and the acknowledged values that are missing.
 
     The state's own `missing` is left empty, because the caller has to look up the adds of these values.
     """
     from_ns = math.inf if final_reads is None else final_reads.last_part_ns
-    last = {member: _values(reads[-1]) for member, reads in scan.finals.items() if reads[-1].start >= from_ns}
+    last = {
+        member: _get_read_values(reads[-1])
+        for member, reads in scan.final_reads_by_member.items()
+        if reads[-1].start >= from_ns
+    }
     if final_reads is None or not last:
-        return Ending(len(scan.acknowledged), ()), Intervals()
-    final = list(chain.from_iterable(scan.finals.values()))
+        return FinalState(len(scan.acknowledged), ()), Intervals()
+    final = list(chain.from_iterable(scan.final_reads_by_member.values()))
     # Not only the last reads: a member may pass each read on to another replica.
     late = [read for read in final if read.start >= from_ns]
-    surviving = _union(map(_values, late)) & scan.acknowledged
+    surviving = _union(map(_get_read_values, late)) & scan.acknowledged
     disputed = _union(surviving - values for values in last.values())
     earlier = [read for read in final if read.start < from_ns]
     # A store that has only just begun to respond is compared with its first responses.
-    earlier = earlier or [reads[0] for reads in scan.finals.values() if len(reads) > 1]
-    is_catching_up = not earlier or bool(surviving - _union(map(_values, earlier)))
+    earlier = earlier or [reads[0] for reads in scan.final_reads_by_member.values() if len(reads) > 1]
+    is_catching_up = not earlier or bool(surviving - _union(map(_get_read_values, earlier)))
     behind = [member for member, values in last.items() if surviving - values]
     skipped: dict[str, list[Operation]] = {}
     for member in behind:
-        reads = scan.finals[member]
+        reads = scan.final_reads_by_member[member]
         if not has_stopped_changing(_find_last_change_ns(reads), reads[-1].start, final_reads):
             continue
-        latest_ns = _latest_kept_ns(operations, scan.acknowledged - last[member])
-        lacking = _adds(operations, surviving - last[member], scan.spans).values()
-        if writes := [write for write in lacking if end_of(write) < latest_ns]:
+        latest_ns = _find_latest_kept_ns(operations, scan.acknowledged - last[member])
+        lacking = _find_adds(operations, surviving - last[member], scan.spans).values()
+        if writes := [write for write in lacking if get_end_ns(write) < latest_ns]:
             skipped[str(member)] = writes
-    ending = Ending(
+    ending = FinalState(
         len(scan.acknowledged),
         last.keys(),
         disputed=len(disputed),
@@ -182,20 +197,20 @@ def _find_last_change_ns(reads: Sequence[Operation]) -> int:
     return changed_ns
 
 
-def _adds(
-    operations: Sequence[Operation], wanted: Intervals, spans: Mapping[int, Sequence[int]]
+def _find_adds(
+    operations: Sequence[Operation], values: Intervals, spans: Mapping[int, Sequence[int]]
 ) -> dict[int, Operation]:
     """Returns the adds of these values, by value. See `_Scan.spans` for `spans`."""
-    blocks = {value // _BLOCK for value in wanted}
+    blocks = {value // _BLOCK_SIZE for value in values}
     adds: dict[int, Operation] = {}
     for first_ns, last_ns in Intervals(sorted(tuple(spans[block]) for block in blocks)).ranges():
         for operation in select_started_between(operations, first_ns, last_ns + 1):
-            if operation.f == "add" and operation.value in wanted:
+            if operation.f == "add" and operation.value in values:
                 adds[operation.value] = operation
     return adds
 
 
-def _latest_kept_ns(operations: Sequence[Operation], missing: Intervals) -> float:
+def _find_latest_kept_ns(operations: Sequence[Operation], missing: Intervals) -> float:
     """Returns when the latest acknowledged add began that is not missing."""
     for operation in reversed(operations):
         if operation.f == "add" and operation.outcome == "ok" and operation.value not in missing:
@@ -203,9 +218,9 @@ def _latest_kept_ns(operations: Sequence[Operation], missing: Intervals) -> floa
     return -math.inf
 
 
-def _staleness(scan: _Scan, adds: Mapping[int, Operation]) -> Staleness:
+def _measure_staleness(scan: _Scan, adds: Mapping[int, Operation]) -> Staleness:
     stale: list[StaleRead] = []
     for read, values in scan.stale:
-        earliest_missed = min((adds[value] for value in values), key=end_of)
+        earliest_missed = min((adds[value] for value in values), key=get_end_ns)
         stale.append(StaleRead(read, earliest_missed))
-    return summary_of_staleness(scan.reads, stale)
+    return summarize_staleness(scan.reads, stale)

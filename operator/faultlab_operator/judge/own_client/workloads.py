@@ -7,46 +7,58 @@ from typing import Any, Final
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.history.table import select_started_between
-from faultlab_operator.judge.lost_writes import Kept, Moment, check_durability
-from faultlab_operator.judge.lost_writes.key_types import end_of, keys_of
+from faultlab_operator.judge.lost_writes import DurabilityResult, LossPoint, check_durability
+from faultlab_operator.judge.lost_writes.key_types import get_end_ns, iter_keys
 from faultlab_operator.judge.own_client import logs, queues, sets
-from faultlab_operator.judge.own_client.contents import Contents
-from faultlab_operator.judge.own_client.ending import confirmed, has_stopped_changing, last_answers
+from faultlab_operator.judge.own_client.contents import StoreContents
+from faultlab_operator.judge.own_client.ending import confirm_losses, has_stopped_changing, select_last_reads
 
-COLLECTIONS: Final = {"set": sets.contents_of, "queue": queues.contents_of, "log": logs.contents_of}
+COLLECTIONS: Final = {
+    "set": sets.analyze_contents,
+    "queue": queues.analyze_contents,
+    "log": logs.analyze_contents,
+}
 """The workloads that the general checkers do not know, each with the function that analyses it."""
 
 
-def contents_of(
+def analyze_contents(
     workload: str,
     operations: Sequence[Operation],
     final_reads: FinalReads | None,
-    moments: Mapping[str, Moment],
-) -> Contents:
+    loss_points: Mapping[str, LossPoint],
+) -> StoreContents:
     """Compares what the user's own client read with what it wrote, by the rules of its workload."""
     if workload in COLLECTIONS:
-        return COLLECTIONS[workload](operations, final_reads, moments)
+        return COLLECTIONS[workload](operations, final_reads, loss_points)
     # The final reads wait for copies that lag, so no write is too recent for them.
-    durability = confirmed(check_durability(operations, 0, list(moments.values())), operations, final_reads)
+    durability = confirm_losses(
+        check_durability(operations, 0, list(loss_points.values())), operations, final_reads
+    )
     if final_reads is not None:
         durability = _compare_members(durability, operations, final_reads)
-    return Contents(durability, refuted=_refuted(operations))
+    return StoreContents(durability, failed_write_read=_find_failed_write_read(operations))
 
 
-def _compare_members(kept: Kept, operations: Sequence[Operation], final_reads: FinalReads) -> Kept:
+def _compare_members(
+    durability: DurabilityResult, operations: Sequence[Operation], final_reads: FinalReads
+) -> DurabilityResult:
     """Accounts for the writes to registers or lists that only some members show in the end."""
     reads_by_member: defaultdict[str, list[Operation]] = defaultdict(list)
     for read in select_started_between(operations, final_reads.began_ns, 2**63):
         if read.outcome == "ok" and not read.is_write:
             reads_by_member[str(read.last_member)].append(read)
-    surviving = _collect_read_values(last_answers(operations, final_reads))
+    surviving = _collect_read_values(select_last_reads(operations, final_reads))
     skipped: dict[str, list[Operation]] = {}
     for member, reads in reads_by_member.items():
         if writes := _find_skipped(operations, reads, surviving, final_reads):
             skipped[member] = writes
     # A write that some member still has is not lost, even if a stale member happened to respond last.
-    covered = [missed for missed in kept.covered if surviving.isdisjoint(_written(missed.write))]
-    return kept._replace(skipped=skipped, covered=covered)
+    covered = [
+        missed
+        for missed in durability.overwritten_misses
+        if surviving.isdisjoint(_iter_written_values(missed.write))
+    ]
+    return durability._replace(skipped=skipped, overwritten_misses=covered)
 
 
 def _find_skipped(
@@ -64,19 +76,21 @@ def _find_skipped(
         return []
     lacking: list[Operation] = []
     latest_ns = 0
-    for key, _ in keys_of(operations):
+    for key, _ in iter_keys(operations):
         for write in key.acknowledged:
-            if not member_values.isdisjoint(_written(write)):
+            if not member_values.isdisjoint(_iter_written_values(write)):
                 latest_ns = max(latest_ns, write.start)
         last_read = last_reads.get(key.acknowledged[0].key) if key.acknowledged else None
         if last_read is not None and last_read.start >= final_reads.last_part_ns:
-            lacking += key.gone(key.acknowledged, [last_read]).writes
+            lacking += key.find_missing(key.acknowledged, [last_read]).writes
     return [
-        write for write in lacking if end_of(write) < latest_ns and not surviving.isdisjoint(_written(write))
+        write
+        for write in lacking
+        if get_end_ns(write) < latest_ns and not surviving.isdisjoint(_iter_written_values(write))
     ]
 
 
-def _refuted(operations: Iterable[Operation]) -> Operation | None:
+def _find_failed_write_read(operations: Iterable[Operation]) -> Operation | None:
     """Returns the first write that the client called failed, but whose value was read.
 
     This works for registers and lists, whose values are unique in a run.
@@ -84,13 +98,13 @@ def _refuted(operations: Iterable[Operation]) -> Operation | None:
     failed: dict[Any, Operation] = {}
     for operation in operations:
         if operation.outcome == "fail":
-            failed.update(dict.fromkeys(_written(operation), operation))
+            failed.update(dict.fromkeys(_iter_written_values(operation), operation))
     if not failed:
         return None
     for operation in operations:
         if operation.outcome != "ok":
             continue
-        for value in _seen(operation):
+        for value in _iter_read_values(operation):
             if value in failed:
                 return failed[value]
     return None
@@ -99,11 +113,11 @@ def _refuted(operations: Iterable[Operation]) -> Operation | None:
 def _collect_read_values(reads: Iterable[Operation]) -> set[Any]:
     values: set[Any] = set()
     for read in reads:
-        values.update(_seen(read))
+        values.update(_iter_read_values(read))
     return values
 
 
-def _written(operation: Operation) -> Iterator[Any]:
+def _iter_written_values(operation: Operation) -> Iterator[Any]:
     if operation.f == "write":
         yield operation.value
     elif operation.f == "cas":
@@ -112,7 +126,7 @@ def _written(operation: Operation) -> Iterator[Any]:
         yield from (value for f, _, value in operation.value if f == "append")
 
 
-def _seen(operation: Operation) -> Iterator[Any]:
+def _iter_read_values(operation: Operation) -> Iterator[Any]:
     if operation.model is not None:
         for f, _, values in operation.result:
             if f == "r":

@@ -20,13 +20,13 @@ from faultlab_operator.common.formatting import (
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.replaced_pods import unrecovered
-from faultlab_operator.judge.steady.catalog import FEWEST, PERIODS, RECOVERED
-from faultlab_operator.judge.steady.checks import UNHEALTHY, SteadyState, describe_recovery
+from faultlab_operator.judge.replaced_pods import find_unrecovered_faults
+from faultlab_operator.judge.steady.catalog import MIN_REQUESTS, PERIODS, RECOVERED
+from faultlab_operator.judge.steady.checks import MAX_HEALTHY_ERROR_RATE, SteadyState, describe_recovery
 from faultlab_operator.judge.steady.evidence import MAX_ROWS, describe_problems
-from faultlab_operator.judge.steady.periods import SHORTEST_NS, Period
+from faultlab_operator.judge.steady.periods import MIN_PERIOD_NS, Period
 from faultlab_operator.judge.steady.recovery import Recovery
-from faultlab_operator.judge.steady.requests import printable
+from faultlab_operator.judge.steady.requests import make_printable
 from faultlab_operator.judge.steady.service import ServiceState
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.story.faults import describe_fault, describe_restarts
@@ -34,7 +34,7 @@ from faultlab_operator.judge.story.narrative import MAX_SENTENCES, Remark, Story
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import Sentence
 
-OUTAGE_NS: Final = NS_PER_S
+MIN_OUTAGE_NS: Final = NS_PER_S
 """A shorter time without a success is not reported as an outage."""
 MAX_NAMED: Final = 3
 
@@ -50,7 +50,7 @@ class _Chapter(NamedTuple):
     """The share of the fault's time in which the service was unavailable."""
 
 
-class ServiceAccount:
+class ServiceNarrator:
     """Describes what happened to a service in one run, whatever the scenario expected."""
 
     def __init__(self, record: RunRecord, steady: ServiceState, events: Sequence[RunEvent]) -> None:
@@ -65,22 +65,22 @@ class ServiceAccount:
             self._recoveries = [
                 recovery
                 for recovery in steady.recoveries
-                if (recovery.requests_since >= FEWEST if recovery.lasted else recovery.symptom)
-                and not steady.late_answers.explain_failures_in(recovery.period)
+                if (recovery.requests_since >= MIN_REQUESTS if recovery.is_confirmed else recovery.symptom)
+                and not steady.late_responses.explains_failures_in(recovery.period)
             ]
-        self._lacks_pods = bool(unrecovered(record))
+        self._lacks_pods = bool(find_unrecovered_faults(record))
         if self._lacks_pods:  # Nothing is back to normal then, however well the other pods serve.
-            self._recoveries = [recovery for recovery in self._recoveries if not recovery.lasted]
+            self._recoveries = [recovery for recovery in self._recoveries if not recovery.is_confirmed]
 
-    def figures(self) -> ServiceRecord:
+    def build_record(self) -> ServiceRecord:
         """Returns the service's figures for verdict.json."""
         worst = max(
             self._recoveries, key=lambda recovery: (recovery.is_open, recovery.after_ns), default=None
         )
-        recovered = worst is not None and worst.lasted
+        recovered = worst is not None and worst.is_confirmed
         can_tell = self._lacks_pods or (worst is not None and not worst.is_too_short_to_tell)
         return ServiceRecord(
-            periods=tuple(_figures(name, tally) for name, tally in self._tallies.items()),
+            periods=tuple(_build_period_figures(name, tally) for name, tally in self._tallies.items()),
             recovered=recovered if can_tell else None,
             recovery_ms=worst.after_ns / NS_PER_MS if worst is not None and recovered else None,
             users=self._steady.users.counts,
@@ -93,28 +93,32 @@ class ServiceAccount:
             return exceptions
         labels = {name: _LABELS[name] if self._record.faults else "whole run" for name in self._tallies}
         columns = {labels[name]: tally for name, tally in self._tallies.items() if name != "after"}
-        if (recovering := self._while_recovering()) is not None and recovering.failed:
+        if (recovering := self._tally_while_recovering()) is not None and recovering.failed:
             columns["while recovering"] = recovering
         if "after" in self._tallies:
             columns[labels["after"]] = self._tallies["after"]
         failing = {endpoint.name for endpoint in self._steady.still_failing.at_the_end}
-        return _by_period(self._tallies, labels), _by_endpoint(columns, failing), *exceptions
+        return (
+            _build_period_table(self._tallies, labels),
+            _build_endpoint_table(columns, failing),
+            *exceptions,
+        )
 
-    def _while_recovering(self) -> Tally | None:
+    def _tally_while_recovering(self) -> Tally | None:
         """Tallies the time that no period covers: from each heal until the next fault, or until `after`."""
         timeline, after = self._steady.timeline, self._tallies.get("after")
         until_ns = timeline.end_ns if after is None else after.period.windows[0].start_ns
-        healed_windows = (healed.windows[0] for healed in timeline.rests())
+        healed_windows = (healed.windows[0] for healed in timeline.list_recovery_periods())
         windows = (Window(healed.start_ns, min(healed.end_ns, until_ns)) for healed in healed_windows)
         period = Period(
-            tuple(window for window in windows if window.length_ns >= SHORTEST_NS), timeline.end_ns
+            tuple(window for window in windows if window.length_ns >= MIN_PERIOD_NS), timeline.end_ns
         )
-        return Tally(period, self._steady.requests.of(period)) if period.windows else None
+        return Tally(period, self._steady.requests.select(period)) if period.windows else None
 
     def build_story(self) -> Story:
         record, before = self._record, self._tallies.get("before")
-        opening = [] if before is None else self._before(before)
-        chapters = list(self._chapters())
+        opening = [] if before is None else self._describe_baseline(before)
+        chapters = list(self._build_chapters())
         timed = list(chain.from_iterable(chapter.sentences for chapter in chapters))
         recoveries = [
             Sentence(recovery.period.windows[0].start_ns + 1, self._describe_recovery(recovery))
@@ -126,9 +130,9 @@ class ServiceAccount:
             timeline[MAX_SENTENCES:] = ["The run's events show what happened after that."]
         if (after := self._tallies.get("after")) is not None:
             timeline.append(
-                f"From {format_history_time(after.period.windows[0].start_ns)} on, {_outcomes(after)}."
+                f"From {format_history_time(after.period.windows[0].start_ns)} on, {_describe_outcomes(after)}."
             )
-        sentences = (*describe_existing(record), *opening, *timeline, *self._steady.users.sentences())
+        sentences = (*describe_existing(record), *opening, *timeline, *self._steady.users.describe())
         if not chapters or (before is not None and _is_unhealthy(before)):
             return Story(tuple(opening), sentences, tuple(map(Remark, opening)))
         worst = max(reversed(chapters), key=lambda chapter: chapter.severity)
@@ -140,47 +144,57 @@ class ServiceAccount:
         headline = tuple(filter(None, (worst.sentences[0].text, result)))
         return Story(headline, sentences, tuple(remarks), worst.fault)
 
-    def _is_unrecovered(self, found: Recovery) -> bool:
-        return not found.lasted and (self._lacks_pods or not found.is_too_short_to_tell)
+    def _is_unrecovered(self, recovery: Recovery) -> bool:
+        return not recovery.is_confirmed and (self._lacks_pods or not recovery.is_too_short_to_tell)
 
-    def _describe_recovery(self, found: Recovery) -> str:
-        if found.lasted or self._is_unrecovered(found):
-            return f"T{describe_recovery(found)[1:]}."
+    def _describe_recovery(self, recovery: Recovery) -> str:
+        if recovery.is_confirmed or self._is_unrecovered(recovery):
+            return f"T{describe_recovery(recovery)[1:]}."
         return (
-            f"The service looked normal {format_duration(found.after_ns)} after the fault ended; until then "
-            f"{found.symptom}. The time that followed is too short to tell whether it had recovered."
+            f"The service looked normal {format_duration(recovery.after_ns)} after the fault ended; until then "
+            f"{recovery.symptom}. The time that followed is too short to tell whether it had recovered."
         )
 
-    def _before(self, tally: Tally) -> list[str]:
+    def _describe_baseline(self, tally: Tally) -> list[str]:
         since = f"From {format_history_time(tally.period.windows[0].start_ns)}"
         has_faults = any(fault.onset for fault in self._record.faults)
-        sentences = [f"{since} {'until the first fault' if has_faults else 'on'}, {_outcomes(tally)}."]
-        if _is_unhealthy(tally) and self._steady.late_answers.explain_all:
+        sentences = [
+            f"{since} {'until the first fault' if has_faults else 'on'}, {_describe_outcomes(tally)}."
+        ]
+        if _is_unhealthy(tally) and self._steady.late_responses.are_all_only_late:
             sentences.append("These answers were good, but later than requestTimeout or their own timeout.")
         elif _is_unhealthy(tally):
-            error = f' The first error was "{printable(tally.first_error)}".' if tally.first_error else ""
-            problem = "The load was broken" if self._steady.users.broken() else "The service was unhealthy"
+            error = (
+                f' The first error was "{make_printable(tally.first_error)}".' if tally.first_error else ""
+            )
+            problem = (
+                "The load was broken"
+                if self._steady.users.find_broken_load_doubts()
+                else "The service was unhealthy"
+            )
             sentences.append(f"{problem} without any fault.{error}")
         return sentences
 
-    def _chapters(self) -> Iterator[_Chapter]:
+    def _build_chapters(self) -> Iterator[_Chapter]:
         timeline = self._steady.timeline
         records = {fault.name: fault for fault in self._record.faults}
         for fault in timeline.faults[:MAX_SENTENCES]:
-            window, period = fault.window, timeline.under([fault.window])
+            window, period = fault.window, timeline.merge_fault_windows([fault.window])
             sentences = describe_fault(records[fault.name], self._record, window)
             severity, result = 0.0, ""
             if period.windows:
-                tally = Tally(period, self._steady.requests.of(period))
+                tally = Tally(period, self._steady.requests.select(period))
                 which = "the fault" if len(timeline.faults) == 1 else fault.name
-                result = f"During {which}, {_outcomes(tally)}."
-                sentences += [Sentence(window.end_ns, text) for text in (result, *self._details(tally))]
+                result = f"During {which}, {_describe_outcomes(tally)}."
+                sentences += [
+                    Sentence(window.end_ns, text) for text in (result, *self._describe_failures(tally))
+                ]
                 severity = 1 - (1.0 if tally.availability is None else tally.availability)
             sentences += [Sentence(window.end_ns, text) for text in describe_restarts(records[fault.name])]
-            sentences += self._late_restarts(records[fault.name], window)
+            sentences += self._describe_late_restarts(records[fault.name], window)
             yield _Chapter(fault.name, sentences, result, severity)
 
-    def _late_restarts(self, fault: FaultRecord, window: Window) -> Iterator[Sentence]:
+    def _describe_late_restarts(self, fault: FaultRecord, window: Window) -> Iterator[Sentence]:
         """Yields a sentence for each killed member that the kubelet's back-off kept down after the fault.
 
         The service is not to blame for that time.
@@ -202,32 +216,32 @@ class ServiceAccount:
                     "recovery: it waits longer after each restart of a container, until the pod is replaced.",
                 )
 
-    def _details(self, tally: Tally) -> Iterator[str]:
+    def _describe_failures(self, tally: Tally) -> Iterator[str]:
         if not tally.failed:
             return
         spared = len(tally.sent) > len(tally.failures)
         if spared and len(tally.failures) <= MAX_NAMED:
             yield f"Only {join_names(sorted(tally.failures))} failed."
-        gap: Window = max(tally.gaps(), key=lambda window: window.length_ns)
+        gap: Window = max(tally.iter_gaps(), key=lambda window: window.length_ns)
         before = self._tallies.get("before")
-        usual_ns = 0 if before is None else max(window.length_ns for window in before.gaps())
-        if gap.length_ns >= max(OUTAGE_NS, 2 * usual_ns):
+        usual_ns = 0 if before is None else max(window.length_ns for window in before.iter_gaps())
+        if gap.length_ns >= max(MIN_OUTAGE_NS, 2 * usual_ns):
             yield f"No request succeeded from {format_history_time(gap.start_ns)} to {format_history_time(gap.end_ns)}."
 
 
 _LABELS: Final = {"before": "before", "fault": "during", "after": "after"}
 
 
-def cpu_by_period(steady: SteadyState) -> tuple[PeriodCpu, ...]:
+def summarize_cpu_by_period(steady: SteadyState) -> tuple[PeriodCpu, ...]:
     """Returns the machine's CPU figures for each period that the run has, on a service or a store."""
     summaries: list[PeriodCpu | None] = []
     for name in PERIODS:
         with suppress(Unmeasurable):
-            summaries.append(steady.starvation.summarize(name, steady.timeline.period(name).windows))
+            summaries.append(steady.starvation.summarize(name, steady.timeline.get_period(name).windows))
     return tuple(filter(None, summaries))
 
 
-def cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
+def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
     """Returns the table of CPU use by period, which is folded unless the machine was busy."""
     heads = ("period", "CPU pressure", "cores of the run", "cores of others", "busy through others")
     rows = tuple(
@@ -245,10 +259,10 @@ def cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
 
 
 def _is_unhealthy(before: Tally) -> bool:
-    return before.failed > UNHEALTHY * before.total
+    return before.failed > MAX_HEALTHY_ERROR_RATE * before.total
 
 
-def _outcomes(tally: Tally) -> str:
+def _describe_outcomes(tally: Tally) -> str:
     requests, p99_ns = format_count(tally.total, "request"), tally.percentile_ns(99)
     if not tally.total:
         text = "no request was counted"
@@ -261,7 +275,7 @@ def _outcomes(tally: Tally) -> str:
     return text if p99_ns is None else f"{text}; p99 was {format_duration(p99_ns)}"
 
 
-def _figures(name: str, tally: Tally) -> PeriodFigures:
+def _build_period_figures(name: str, tally: Tally) -> PeriodFigures:
     p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)
     return PeriodFigures(
         name=name,
@@ -275,7 +289,7 @@ def _figures(name: str, tally: Tally) -> PeriodFigures:
     )
 
 
-def _by_period(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> TableRecord:
+def _build_period_table(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> TableRecord:
     rows: list[tuple[str, ...]] = []
     for name, tally in tallies.items():
         p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)
@@ -294,7 +308,7 @@ def _by_period(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> Table
     return TableRecord("Requests by period", heads, tuple(rows))
 
 
-def _by_endpoint(tallies: Mapping[str, Tally], still_failing: Container[str]) -> TableRecord:
+def _build_endpoint_table(tallies: Mapping[str, Tally], still_failing: Container[str]) -> TableRecord:
     """Returns the table of failures by endpoint, with a column for each tally, which is keyed by its label.
 
     The routes that are still failing come first, however rare they are.

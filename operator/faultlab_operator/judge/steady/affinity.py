@@ -9,7 +9,7 @@ from faultlab_operator.judge.traffic import is_measured
 from faultlab_operator.runs.record import RunRecord
 
 
-def missed_by_affinity(record: RunRecord) -> list[Reason]:
+def find_affinity_doubts(record: RunRecord) -> list[Reason]:
     """Returns a reason for each fault that hit only some pods behind a Service with session affinity."""
     # A removed pod is no member at the end, but its workload still has one there.
     workloads = {record.workloads[member] for member in record.sticky if member in record.workloads}
@@ -23,4 +23,4 @@ def missed_by_affinity(record: RunRecord) -> list[Reason]:
         if 0 < len(service_pods.intersection(fault.pods or ())) < len(record.sticky)
         and not is_measured(record, fault.name)
     ]
-    return [doubts.SESSION_AFFINITY.about(fault=fault.name) for fault in partial]
+    return [doubts.SESSION_AFFINITY.make_reason(fault=fault.name) for fault in partial]

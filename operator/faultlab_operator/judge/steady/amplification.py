@@ -14,17 +14,17 @@ from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.steady.catalog import AMPLIFICATION, FEWEST
-from faultlab_operator.judge.steady.periods import Timeline, in_words
+from faultlab_operator.judge.steady.catalog import AMPLIFICATION, MIN_REQUESTS
+from faultlab_operator.judge.steady.periods import Timeline, describe_period
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
 EDGE_CALLS: Final = 2
 """A request that begins just before a period may make its call inside it."""
-DEVIATIONS: Final = 3
+MIN_DEVIATIONS: Final = 3
 """If only some requests make a call, a Fail must exceed the bound by this many standard deviations."""
 
 
-class Usage(NamedTuple):
+class CallCounts(NamedTuple):
     """The calls that reached the pods, and the load's requests in the same time."""
 
     calls: int
@@ -47,17 +47,17 @@ def check_amplification(entry: ExpectEntry, run: RecordedRun, timeline: Timeline
     """Checks `amplification`. The worst HTTP fault decides, over the whole period or a single fault."""
     name, during = AMPLIFICATION.name, entry.during or "fault"
     try:
-        findings = list(_findings(entry, run, timeline))
+        findings = list(_iter_findings(entry, run, timeline))
     except Unmeasurable as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
     worst = max(
         findings, key=lambda finding: (finding.result == "fail", finding.result == "unknown", finding.factor)
     )
-    if worst.result == "pass" and run.record.aborted:
+    if worst.result == "pass" and run.record.abort_reason:
         return CheckRecord(name, "unknown", 0, 0.0, f"the run was aborted; until then {worst.message}")
     if worst.result == "unknown":
         return CheckRecord(name, "unknown", worst.requests, 0.0, worst.message)
-    clause = f"each request caused {worst.factor:.2f} times as many calls as usual {in_words(during)}"
+    clause = f"each request caused {worst.factor:.2f} times as many calls as usual {describe_period(during)}"
     failed = worst.result == "fail"
     return CheckRecord(
         name,
@@ -71,28 +71,30 @@ def check_amplification(entry: ExpectEntry, run: RecordedRun, timeline: Timeline
     )
 
 
-def _findings(entry: ExpectEntry, run: RecordedRun, timeline: Timeline) -> Iterator[_Finding]:
+def _iter_findings(entry: ExpectEntry, run: RecordedRun, timeline: Timeline) -> Iterator[_Finding]:
     """Yields a finding for each HTTP fault, and for each window that fails by itself. Raises Unmeasurable."""
     if not run.record.calls:
         raise Unmeasurable("no calls were counted, which takes an HTTP fault in the scenario's own namespace")
-    windows = timeline.period(entry.during or "fault").windows
-    baseline = timeline.period(entry.relative_to or "before").windows
+    windows = timeline.get_period(entry.during or "fault").windows
+    baseline = timeline.get_period(entry.relative_to or "before").windows
     for calls in run.record.calls:
         try:
-            usual = _usual(calls, run, baseline, in_words(entry.relative_to or "before"))
-            yield _compare(entry, calls, usage(calls, run, windows), usual, windows[0].start_ns)
+            usual = _count_baseline_calls(
+                calls, run, baseline, describe_period(entry.relative_to or "before")
+            )
+            yield _compare(entry, calls, count_calls(calls, run, windows), usual, windows[0].start_ns)
         except Unmeasurable as error:
             yield _Finding("unknown", f"cannot be stated for {calls.calls}: {error}")
             continue
         # Mild faults must not make up for one that breaks the bound.
         for window in windows if len(windows) > 1 else ():
             with suppress(Unmeasurable):
-                finding = _compare(entry, calls, usage(calls, run, [window]), usual, window.start_ns)
+                finding = _compare(entry, calls, count_calls(calls, run, [window]), usual, window.start_ns)
                 if finding.result == "fail":
                     yield finding
 
 
-def usage(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window]) -> Usage:
+def count_calls(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window]) -> CallCounts:
     """Counts calls and requests from the first to the last reading in each window. Raises Unmeasurable."""
     assert run.record.load_started_at is not None, "a run with periods had a load"
     zero_ns = parse_wall_ns(run.record.load_started_at)
@@ -108,38 +110,42 @@ def usage(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window]) -> Us
         requested += sum(
             1 for _ in select_started_between(run.operations, first.time_ns - zero_ns, last.time_ns - zero_ns)
         )
-    return Usage(called, requested)
+    return CallCounts(called, requested)
 
 
-def _usual(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window], when: str) -> Usage:
-    usual = usage(calls, run, windows)
-    if min(usual) < FEWEST:
+def _count_baseline_calls(
+    calls: CallsRecord, run: RecordedRun, windows: Sequence[Window], when: str
+) -> CallCounts:
+    usual = count_calls(calls, run, windows)
+    if min(usual) < MIN_REQUESTS:
         raise Unmeasurable(
             f"there were {format_count(usual.calls, 'call')} for {format_count(usual.requests, 'request')} {when}, and "
-            f"{FEWEST} of each are needed: use a longer warm-up, or send more requests that need the target"
+            f"{MIN_REQUESTS} of each are needed: use a longer warm-up, or send more requests that need the target"
         )
     return usual
 
 
-def _compare(entry: ExpectEntry, calls: CallsRecord, found: Usage, usual: Usage, start_ns: int) -> _Finding:
+def _compare(
+    entry: ExpectEntry, calls: CallsRecord, observed: CallCounts, usual: CallCounts, start_ns: int
+) -> _Finding:
     """Compares the observed calls per request with the usual ones. Raises Unmeasurable."""
-    limit, when = float(entry.at_most or 0), in_words(entry.during or "fault")
+    limit, when = float(entry.at_most or 0), describe_period(entry.during or "fault")
     # A storm can be evident even if it leaves the users time for only a few requests.
-    requests = max(found.requests, FEWEST)
-    excess = found.calls - limit * usual.ratio * requests
+    requests = max(observed.requests, MIN_REQUESTS)
+    excess = observed.calls - limit * usual.ratio * requests
     variance = max(0.0, usual.ratio * (1 - usual.ratio)) * requests * (1 + requests / usual.requests)
-    is_evident = excess > limit * (EDGE_CALLS + DEVIATIONS * sqrt(variance))
-    if not found.requests or (found.requests < FEWEST and not is_evident):
+    is_evident = excess > limit * (EDGE_CALLS + MIN_DEVIATIONS * sqrt(variance))
+    if not observed.requests or (observed.requests < MIN_REQUESTS and not is_evident):
         raise Unmeasurable(
-            f"only {format_count(found.requests, 'request')} began {when}, and {FEWEST} are needed"
+            f"only {format_count(observed.requests, 'request')} began {when}, and {MIN_REQUESTS} are needed"
         )
-    factor = found.ratio / usual.ratio
+    factor = observed.ratio / usual.ratio
     message = (
-        f"{factor:.2f} times as many calls as usual ({calls.calls}): {format_count(found.calls, 'call')} for "
-        f"{format_count(found.requests, 'request')} {when}, and {usual.calls:,} for {usual.requests:,} "
-        f"{in_words(entry.relative_to or 'before')}; at most {entry.at_most} expected"
+        f"{factor:.2f} times as many calls as usual ({calls.calls}): {format_count(observed.calls, 'call')} for "
+        f"{format_count(observed.requests, 'request')} {when}, and {usual.calls:,} for {usual.requests:,} "
+        f"{describe_period(entry.relative_to or 'before')}; at most {entry.at_most} expected"
     )
     if factor > limit and not is_evident:
         message += "; but with so few calls that may be chance: use a longer run, or more users"
-        return _Finding("unknown", message, factor, found.requests, start_ns)
-    return _Finding("pass" if factor <= limit else "fail", message, factor, found.requests, start_ns)
+        return _Finding("unknown", message, factor, observed.requests, start_ns)
+    return _Finding("pass" if factor <= limit else "fail", message, factor, observed.requests, start_ns)

@@ -19,21 +19,21 @@ from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.steady.catalog import AUDIT
-from faultlab_operator.judge.steady.checks import UNHEALTHY, SteadyState
+from faultlab_operator.judge.steady.checks import MAX_HEALTHY_ERROR_RATE, SteadyState
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import Request, printable, status_of
-from faultlab_operator.judge.steady.users import report_in
-from faultlab_operator.judge.windows import load_end
+from faultlab_operator.judge.steady.requests import JudgedRequest, get_status_code, make_printable
+from faultlab_operator.judge.steady.users import read_users_report
+from faultlab_operator.judge.windows import find_load_end
 from faultlab_operator.runs.record import RunRecord
 
-LAST_NS: Final = 2 * NS_PER_S
+FINAL_WINDOW_NS: Final = 2 * NS_PER_S
 """The requests in this last part of the load show whether the service was healthy for the audits."""
-WAITED_NS: Final = NS_PER_S
+MIN_WAIT_NS: Final = NS_PER_S
 """A load takes less than this to end, unless the lab waits for the service."""
-FEWEST_ERRORS: Final = 3
+MIN_ERRORS: Final = 3
 MAX_MESSAGES: Final = 3
-MORE_TIME: Final = "a longer settle or auditTimeout gives it more time"
-MISLEADING: Final = (
+MORE_TIME_ADVICE: Final = "a longer settle or auditTimeout gives it more time"
+MISLEADING_DOUBTS: Final = (
     doubts.INTERRUPTED,
     doubts.HISTORY_INCOMPLETE,
     doubts.NO_OPERATIONS,
@@ -48,27 +48,27 @@ MISLEADING: Final = (
 def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[Reason]) -> list[CheckRecord]:
     """Returns a check for each audit, in the order of the Locust file. `reasons` are the run's doubts."""
     by_listener: dict[tuple[str, int, str], list[Audit]] = {}
-    for audit in report_in(measured.run).audits:
+    for audit in read_users_report(measured.run).audits:
         by_listener.setdefault((audit.file, audit.line, audit.name), []).append(audit)
     if not by_listener:
         return []
 
-    if any(reason.doubt in MISLEADING for reason in reasons):
+    if any(reason.doubt in MISLEADING_DOUBTS for reason in reasons):
         obstacle = "the run went wrong before it began"
-    elif down := _pods_down(measured.record) or _requests_down(measured, steady):
-        obstacle = f"the service had not recovered when it began: {down}; {MORE_TIME}"
+    elif down := _describe_unready_workload(measured.record) or _describe_final_failures(measured, steady):
+        obstacle = f"the service had not recovered when it began: {down}; {MORE_TIME_ADVICE}"
     else:
         obstacle = ""
 
     functions = [function for _, _, function in by_listener]
     checks: list[CheckRecord] = []
     for (file, line, function), audits in sorted(by_listener.items()):
-        name = _name(function, file, line, is_unique=functions.count(function) == 1)
-        checks.append(_check(name, audits, obstacle))
+        name = _format_audit_name(function, file, line, is_unique=functions.count(function) == 1)
+        checks.append(_check_listener(name, audits, obstacle))
     return checks
 
 
-def all_audits(checks: Sequence[CheckRecord]) -> CheckRecord:
+def select_worst_audit(checks: Sequence[CheckRecord]) -> CheckRecord:
     """Returns the worst result of `check_audits`, which decides an `audit` entry of `expect`."""
     if not checks:
         return CheckRecord(AUDIT.name, "unknown", 0, 0.0, "the Locust file has no audit that ran")
@@ -82,31 +82,31 @@ def describe_wait(measured: Measurements, steady: SteadyState, checks: Sequence[
     """
     operations = measured.run.operations
     is_decided = any(check.check == AUDIT.name and check.result != "unknown" for check in checks)
-    if not is_decided or operations[-1].start < steady.timeline.end_ns + WAITED_NS:
+    if not is_decided or operations[-1].start < steady.timeline.end_ns + MIN_WAIT_NS:
         return []
     return ["After the last period the load went on until the service had recovered. Then the audits ran."]
 
 
-def _name(function: str, file: str, line: int, *, is_unique: bool) -> str:
+def _format_audit_name(function: str, file: str, line: int, *, is_unique: bool) -> str:
     """Returns a name such as `audit nothing_is_lost`, or a location if the name is not distinct."""
     if not is_unique or function in ("_", "<lambda>"):
-        return printable(f"{AUDIT.name} {file}:{line}")
-    return AUDIT.name if function == AUDIT.name else printable(f"{AUDIT.name} {function}")
+        return make_printable(f"{AUDIT.name} {file}:{line}")
+    return AUDIT.name if function == AUDIT.name else make_printable(f"{AUDIT.name} {function}")
 
 
-def _check(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
+def _check_listener(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
     """Merges the results of one listener in all processes into a check.
 
     `obstacle` says why the audit may have been misled, which makes it unknown. It is empty otherwise.
     """
     time_ms = max(audit.time_ms for audit in audits)
     failed = [audit for audit in audits if audit.outcome == "failed"]
-    undecided = next(filter(None, map(_why_undecided, audits)), "")
+    undecided = next(filter(None, map(_explain_undecided, audits)), "")
 
     if failed:
-        clause = _messages(failed)
-        message = f"{clause} ({_where(failed)})"
-        if not obstacle and _only_the_master_disagrees(failed, audits):
+        clause = _join_messages(failed)
+        message = f"{clause} ({_format_location(failed)})"
+        if not obstacle and _has_failed_only_in_master(failed, audits):
             obstacle = (
                 "that assertion held in the workers. The master runs no users, and knows nothing of what "
                 "they did: let the audit return at once there"
@@ -126,7 +126,7 @@ def _check(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
     return CheckRecord(name, "pass", 0, time_ms, message, check=AUDIT.name, held=f"the {name} passed")
 
 
-def _why_undecided(audit: Audit) -> str:
+def _explain_undecided(audit: Audit) -> str:
     """Returns why an audit reached no result, or an empty string if it passed or failed."""
     text = make_one_line(audit.message)
     match audit.outcome:
@@ -147,23 +147,23 @@ def _why_undecided(audit: Audit) -> str:
     return ""
 
 
-def _messages(failed: Sequence[Audit]) -> str:
+def _join_messages(failed: Sequence[Audit]) -> str:
     """Joins the distinct messages. Each worker knows only its own users, so all their messages count."""
     messages = list(dict.fromkeys(make_one_line(audit.message).removesuffix(".") for audit in failed))
     return "; ".join(messages[:MAX_MESSAGES])
 
 
-def _where(failed: Sequence[Audit]) -> str:
+def _format_location(failed: Sequence[Audit]) -> str:
     """Returns text such as `locustfile.py, line 12, in 2 workers`."""
     workers = {audit.process for audit in failed if isinstance(audit.process, int)}
     processes = [format_count(len(workers), "worker")] if workers else []
     if any(audit.process == "master" for audit in failed):
         processes.append("the master")
-    location = printable(failed[0].place)
+    location = make_printable(failed[0].place)
     return f"{location}, in {join_names(processes)}" if processes else location
 
 
-def _only_the_master_disagrees(failed: Sequence[Audit], audits: Sequence[Audit]) -> bool:
+def _has_failed_only_in_master(failed: Sequence[Audit], audits: Sequence[Audit]) -> bool:
     """Returns whether an assertion failed in the master and held in a worker, as `assert ORDERS` does.
 
     An assertion that only the master reaches is meant for it, so its failure counts.
@@ -173,7 +173,7 @@ def _only_the_master_disagrees(failed: Sequence[Audit], audits: Sequence[Audit])
     return any(failed[0].place in audit.reached for audit in audits if audit.process != "master")
 
 
-def _pods_down(record: RunRecord) -> str:
+def _describe_unready_workload(record: RunRecord) -> str:
     """Names a workload without any ready pod. Requests do not show that a queue's consumer is missing."""
     unready = {container.pod for container in record.unready} | {crash.pod for crash in record.crashes}
     members = set[str]().union(*record.members.values())
@@ -182,30 +182,30 @@ def _pods_down(record: RunRecord) -> str:
     return f"{down[0]} was not ready" if down else ""
 
 
-def _requests_down(measured: Measurements, steady: SteadyState) -> str:
+def _describe_final_failures(measured: Measurements, steady: SteadyState) -> str:
     """Describes the load's last requests, if clearly more of them went unserved than before the fault."""
     operations = measured.run.operations
     # A load that ended by itself may have done so under a fault, long before the audits.
-    if not operations or load_end(measured.load_changes):
+    if not operations or find_load_end(measured.load_changes):
         return ""
     end_ns = operations[-1].start + 1
-    period = Period((Window(max(0, end_ns - LAST_NS), end_ns),), max(end_ns, steady.timeline.end_ns))
-    last = list(steady.requests.of(period))
+    period = Period((Window(max(0, end_ns - FINAL_WINDOW_NS), end_ns),), max(end_ns, steady.timeline.end_ns))
+    last = list(steady.requests.select(period))
     unserved = sum(map(_is_unserved, last))
     usual = 0.0
     with suppress(Unmeasurable):
         usual = steady.tally("before").error_rate or 0.0
-    if unserved >= min(FEWEST_ERRORS, len(last)) and unserved > (usual + UNHEALTHY) * len(last):
+    if unserved >= min(MIN_ERRORS, len(last)) and unserved > (usual + MAX_HEALTHY_ERROR_RATE) * len(last):
         return f"{unserved:,} of the load's last {format_count(len(last), 'request')} failed"
     return ""
 
 
-def _is_unserved(request: Request) -> bool:
+def _is_unserved(request: JudgedRequest) -> bool:
     """Returns whether a request hung, got no status or got a 5xx.
 
     A 404, or a response that the Locust file rejects, may be the very damage that the audit is to find.
     """
-    status = status_of(request.operation)
+    status = get_status_code(request.operation)
     return request.failed and (request.hung or status is None or status >= 500)
 
 

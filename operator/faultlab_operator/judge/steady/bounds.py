@@ -14,20 +14,29 @@ from faultlab_operator.common.formatting import (
 )
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.figures.bounds import describe_bounds
-from faultlab_operator.judge.steady.catalog import check_of, needed_requests, tolerated_share
+from faultlab_operator.judge.steady.catalog import (
+    count_needed_requests,
+    get_tolerated_share,
+    resolve_check_name,
+)
 from faultlab_operator.judge.steady.evidence import describe_problems
-from faultlab_operator.judge.steady.periods import in_words
-from faultlab_operator.judge.steady.requests import Request, Requests
-from faultlab_operator.judge.steady.stalls import endpoint_stalls, outage_ns, stuck_users, whole_stall
+from faultlab_operator.judge.steady.periods import describe_period
+from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier
+from faultlab_operator.judge.steady.stalls import (
+    find_endpoint_stalls,
+    find_stuck_users,
+    measure_outages_ns,
+    measure_service_stall,
+)
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
-LATENCIES: Final = {"p99": 99, "latencyMs": 50}
+LATENCY_PERCENTILES: Final = {"p99": 99, "latencyMs": 50}
 """The percentile that each latency check measures."""
 
 
-class Finding(NamedTuple):
+class BoundResult(NamedTuple):
     """The result of comparing a figure with its bounds."""
 
     result: Literal["pass", "fail", "unknown"]
@@ -37,7 +46,7 @@ class Finding(NamedTuple):
     is_hidden: bool = False
     """Whether hangs or an outage broke the bound, although the figure itself keeps it."""
 
-    def offends(self, request: Request) -> bool:
+    def is_offender(self, request: JudgedRequest) -> bool:
         """Returns whether the request counts against the bound: it failed, or exceeded the limit."""
         return (
             request.failed
@@ -53,10 +62,10 @@ class Bounds:
         self,
         entry: ExpectEntry,
         unit: float,
-        requests: Requests,
+        requests: RequestClassifier,
         before: Tally | None,
         *,
-        of_users: bool,
+        is_service: bool,
     ) -> None:
         """Reads the entry's bounds as multiples of `unit`.
 
@@ -64,106 +73,113 @@ class Bounds:
         clients give up by themselves.
         """
         self._entry, self._unit, self._requests, self._before = entry, unit, requests, before
-        self._of_users = of_users
-        self._figure = check_of(entry)
-        self._least, self._most = (_bound(entry, field, unit) for field in ("atLeast", "atMost"))
-        is_limited = self._figure in LATENCIES and self._most is not None
-        self._limit_ns = (self._most or 0) * NS_PER_MS if is_limited else None
+        self._is_service = is_service
+        self._figure = resolve_check_name(entry)
+        self._min, self._max = (_parse_bound(entry, field, unit) for field in ("atLeast", "atMost"))
+        is_limited = self._figure in LATENCY_PERCENTILES and self._max is not None
+        self._limit_ns = (self._max or 0) * NS_PER_MS if is_limited else None
 
-    def compare(self, tally: Tally, during: str) -> Finding:
+    def compare(self, tally: Tally, during: str) -> BoundResult:
         """Compares the tally of the period `during` with the bounds."""
         entry, figure = self._entry, self._figure
-        value, text = measure(figure, tally)
-        needed = needed_requests(entry)
-        count = len(tally.latencies_ns) if figure in LATENCIES else tally.total
+        value, text = measure_figure(figure, tally)
+        needed = count_needed_requests(entry)
+        count = len(tally.latencies_ns) if figure in LATENCY_PERCENTILES else tally.total
         if value is None:
-            return Finding("unknown", too_few(count, needed, during) + _unlisted(tally))
+            return BoundResult(
+                "unknown", describe_too_few_requests(count, needed, during) + _describe_unlisted(tally)
+            )
         if entry.relative_to:
-            text += f", {value / self._unit:.2f} times the figure {in_words(entry.relative_to)}"
-        is_met = (self._least is None or value >= self._least) and (self._most is None or value <= self._most)
+            text += f", {value / self._unit:.2f} times the figure {describe_period(entry.relative_to)}"
+        is_met = (self._min is None or value >= self._min) and (self._max is None or value <= self._max)
         is_evident, seems_met = bool(tally.traffic.hangs), is_met
-        if is_met and (hang := self._hidden_hang(tally) or self._hidden_outage(tally)):
+        if is_met and (hang := self._describe_hidden_hang(tally) or self._describe_hidden_outage(tally)):
             is_met, is_evident, text = False, True, f"{text}, but {hang}"
-        if not self._is_proven(tally, count, holds=is_met, is_evident=is_evident):
-            return Finding("unknown", f"{too_few(count, needed, during)} ({text}){_unlisted(tally)}")
-        message = f"{text}; {self._describe_bounds()} expected{_unlisted(tally)}"
-        return Finding("pass" if is_met else "fail", message, self._limit_ns, seems_met and not is_met)
+        if not self._is_proven(tally, count, is_met=is_met, is_evident=is_evident):
+            return BoundResult(
+                "unknown",
+                f"{describe_too_few_requests(count, needed, during)} ({text}){_describe_unlisted(tally)}",
+            )
+        message = f"{text}; {self._describe_bounds()} expected{_describe_unlisted(tally)}"
+        return BoundResult("pass" if is_met else "fail", message, self._limit_ns, seems_met and not is_met)
 
     def _describe_bounds(self) -> str:
         """Returns the bounds in the notation of the figure beside them: `at most 5%`, not `at most 0.05`."""
         if self._entry.relative_to or self._figure == "throughput":
             return describe_bounds(self._entry)
-        format_bound = format_milliseconds if self._figure in LATENCIES else _exact_percent
-        bounds = {"at least": self._least, "at most": self._most}
+        format_bound = format_milliseconds if self._figure in LATENCY_PERCENTILES else _format_exact_percent
+        bounds = {"at least": self._min, "at most": self._max}
         return " and ".join(
             f"{prefix} {format_bound(bound)}" for prefix, bound in bounds.items() if bound is not None
         )
 
-    def _is_proven(self, tally: Tally, count: int, *, holds: bool, is_evident: bool) -> bool:
+    def _is_proven(self, tally: Tally, count: int, *, is_met: bool, is_evident: bool) -> bool:
         """Returns whether `count` requests are enough for the result.
 
         `is_evident` means that a hang or an outage shows the result.
         """
         if self._figure == "throughput":
             return count > 0
-        needed, share = needed_requests(self._entry), tolerated_share(self._entry)
+        needed, share = count_needed_requests(self._entry), get_tolerated_share(self._entry)
         if count >= needed:
             return True
-        if holds:
+        if is_met:
             return share is None and is_evident
         # The bound is broken even if all the missing requests had been good.
-        bad = tally.failed if self._limit_ns is None else tally.slower_than(self._limit_ns)
+        bad = tally.failed if self._limit_ns is None else tally.count_slower_than(self._limit_ns)
         return is_evident or (share is not None and bad > share * needed)
 
     @property
-    def tolerated(self) -> float | None:
+    def tolerated_bad_share(self) -> float | None:
         """The share of the time that may go without responses.
 
         None if the bound is not about bad requests.
         """
         if self._figure == "errorRate":
-            return self._most
+            return self._max
         if self._figure == "availability":
-            return None if self._least is None else round(1 - self._least, 9)
-        return 0.01 if self._figure == "p99" and self._most is not None else None
+            return None if self._min is None else round(1 - self._min, 9)
+        return 0.01 if self._figure == "p99" and self._max is not None else None
 
-    def _hidden_hang(self, tally: Tally) -> str:
+    def _describe_hidden_hang(self, tally: Tally) -> str:
         """Describes hangs that break the bound although they produced too few requests to do so, or returns
         "".
         """
-        share, whole_ns = self.tolerated, tally.period.length_ns
+        share, whole_ns = self.tolerated_bad_share, tally.period.length_ns
         if share is None or not tally.traffic.hangs:
             return ""
         min_stall_ns = max(self._requests.timeout_ns, round(self._limit_ns or 0))
-        stalls = [whole_stall(tally, min_stall_ns)]
-        if self._of_users:
-            of_endpoints = endpoint_stalls(tally, min_stall_ns, self._before)
+        stalls = [measure_service_stall(tally, min_stall_ns)]
+        if self._is_service:
+            of_endpoints = find_endpoint_stalls(tally, min_stall_ns, self._before)
             stalls += sorted(of_endpoints, key=lambda stall: -stall.length_ns)
         for stall in stalls:
             if stall.length_ns > share * whole_ns:
                 return stall.describe(whole_ns)
-        if self._of_users:
+        if self._is_service:
             late = (
-                request for request in self._requests.of(tally.period) if request.latency_ns > min_stall_ns
+                request
+                for request in self._requests.select(tally.period)
+                if request.latency_ns > min_stall_ns
             )
-            if (stuck := stuck_users(tally, late)).share > share:
+            if (stuck := find_stuck_users(tally, late)).share > share:
                 return stuck.describe("waited for one answer for most of that time")
         return ""
 
-    def _hidden_outage(self, tally: Tally) -> str:
+    def _describe_hidden_outage(self, tally: Tally) -> str:
         """Describes an outage that breaks `errorRate` although it produced few requests, or returns "".
 
         Other bounds need no such rule: `availability` is measured by time, and errors have no latency.
         """
-        if self._figure != "errorRate" or self._most is None or not self._of_users:
+        if self._figure != "errorRate" or self._max is None or not self._is_service:
             return ""
-        length_ns, whole_ns = outage_ns(tally, self._requests.timeout_ns), tally.period.length_ns
-        if length_ns <= self._most * whole_ns:
+        length_ns, whole_ns = measure_outages_ns(tally, self._requests.timeout_ns), tally.period.length_ns
+        if length_ns <= self._max * whole_ns:
             return ""
         return f"for {format_duration(length_ns)} of {format_duration(whole_ns)} requests failed and none succeeded"
 
 
-def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
+def measure_figure(figure: str, tally: Tally) -> tuple[float | None, str]:
     """Returns the figure's value and a clause that states it, or (None, "").
 
     Latencies are in milliseconds.
@@ -171,8 +187,8 @@ def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
     requests = format_count(tally.total, "request")
     if figure == "throughput":
         return tally.per_second, f"{tally.per_second:,.1f} requests/s were served"
-    if figure in LATENCIES:
-        latency_ns = tally.percentile_ns(LATENCIES[figure])
+    if figure in LATENCY_PERCENTILES:
+        latency_ns = tally.percentile_ns(LATENCY_PERCENTILES[figure])
         if latency_ns is None:
             return None, ""
         subject = f"{'p99' if figure == 'p99' else 'the median'} of {format_count(len(tally.latencies_ns), 'request')}"
@@ -189,28 +205,28 @@ def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
     )
 
 
-def _bound(entry: ExpectEntry, field: str, unit: float) -> float | None:
-    text = entry.bound(field)
+def _parse_bound(entry: ExpectEntry, field: str, unit: float) -> float | None:
+    text = entry.get_bound(field)
     if not text:
         return None
-    is_time = check_of(entry) == "p99" and not entry.relative_to
+    is_time = resolve_check_name(entry) == "p99" and not entry.relative_to
     return Duration(text).ms if is_time else float(text) * unit
 
 
-def _exact_percent(share: float) -> str:
+def _format_exact_percent(share: float) -> str:
     """Formats a share as a percentage without rounding, which would spoil a bound such as 99.99%."""
     return f"{share * 100:g}%"
 
 
-def too_few(count: int, needed: int, period: str) -> str:
+def describe_too_few_requests(count: int, needed: int, period: str) -> str:
     longer = {"before": "warmUp.duration", "warmUp": "warmUp.duration", "after": "settle", "settle": "settle"}
     return (
-        f"only {format_count(count, 'request')} could be measured {in_words(period)}, and {needed:,} are needed: "
+        f"only {format_count(count, 'request')} could be measured {describe_period(period)}, and {needed:,} are needed: "
         f"use more users, or a longer {longer.get(period, 'fault')}"
     )
 
 
-def _unlisted(tally: Tally) -> str:
+def _describe_unlisted(tally: Tally) -> str:
     if not tally.unlisted:
         return ""
     return (

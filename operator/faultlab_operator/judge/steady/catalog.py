@@ -13,18 +13,18 @@ RECOVERED: Final = "recovered"
 READY_ENDPOINTS: Final = "readyEndpoints"
 RESTARTS: Final = "restarts"
 PERIODS: Final = ("before", "fault", "after")
-FEWEST: Final = 20
+MIN_REQUESTS: Final = 20
 """The number of requests that any share or baseline needs."""
-NEEDED_FOR_NONE: Final = 100
+MIN_REQUESTS_FOR_ZERO: Final = 100
 """The number of requests needed for a bound that tolerates no failure at all."""
-HOLD_S: Final = 5.0
+OBSERVATION_S: Final = 5.0
 """How long the load goes on after the time that `recovered` allows, to see that the service stays healthy."""
 
 
-class Bounded(NamedTuple):
+class BoundRule(NamedTuple):
     """Decides a check by bounds on a figure of a period."""
 
-    healthy: str = "atMost"
+    healthy_bound: str = "atMost"
     """The bound that a healthy service keeps, and that the check's anomaly violates."""
 
 
@@ -38,7 +38,7 @@ _DECLARED: Final = (
         held="the error rate was within its bounds",
         violated="the error rate was out of bounds",
         anomaly="errorRateTooHigh",
-        by=Bounded(),
+        by=BoundRule(),
     ),
     Check(
         name="p99",
@@ -48,7 +48,7 @@ _DECLARED: Final = (
         held="p99 was within its bounds",
         violated="p99 was out of bounds",
         anomaly="p99TooHigh",
-        by=Bounded(),
+        by=BoundRule(),
     ),
     Check(
         name="latencyMs",
@@ -57,7 +57,7 @@ _DECLARED: Final = (
         measures="the median latency in the period, in milliseconds",
         held="latency was within its bounds",
         violated="latency was out of bounds",
-        by=Bounded(),
+        by=BoundRule(),
     ),
     Check(
         name="throughput",
@@ -67,7 +67,7 @@ _DECLARED: Final = (
         held="throughput was within its bounds",
         violated="throughput was out of bounds",
         anomaly="throughputTooLow",
-        by=Bounded("atLeast"),
+        by=BoundRule("atLeast"),
     ),
     Check(
         name="availability",
@@ -78,7 +78,7 @@ _DECLARED: Final = (
         held="availability was within its bounds",
         violated="availability was out of bounds",
         anomaly="availabilityTooLow",
-        by=Bounded("atLeast"),
+        by=BoundRule("atLeast"),
     ),
     Check(
         name=RECOVERED,
@@ -88,10 +88,10 @@ _DECLARED: Final = (
         held="the service recovered in time",
         violated="the service did not recover in time",
         anomaly="notRecovered",
-        by=Bounded(),
+        by=BoundRule(),
     ),
 )
-STEADY: Final[Mapping[str, Check[Bounded]]] = {check.name: check for check in _DECLARED}
+STEADY_CHECKS: Final[Mapping[str, Check[BoundRule]]] = {check.name: check for check in _DECLARED}
 AUDIT: Final = Check(
     name="audit",
     question="Did your own assertions hold?",
@@ -113,12 +113,14 @@ AMPLIFICATION: Final = Check(
     held="callers did not multiply their calls",
     violated="callers multiplied their calls",
     anomaly="amplificationTooHigh",
-    by=Bounded(),
+    by=BoundRule(),
 )
-WITH_ANOMALY: Final = tuple(check for check in (*STEADY.values(), AMPLIFICATION) if check.anomaly)
-BY_ANOMALY: Final = {str(check.anomaly): check.name for check in WITH_ANOMALY}
+CHECKS_WITH_ANOMALY: Final = tuple(
+    check for check in (*STEADY_CHECKS.values(), AMPLIFICATION) if check.anomaly
+)
+CHECK_BY_ANOMALY: Final = {str(check.anomaly): check.name for check in CHECKS_WITH_ANOMALY}
 
-_DECLARED_OF_PODS: Final = (
+_DECLARED_POD_CHECKS: Final = (
     Check(
         name=READY_ENDPOINTS,
         question="Did the load's Service have enough ready endpoints at every moment?",
@@ -127,7 +129,7 @@ _DECLARED_OF_PODS: Final = (
         measures="the lowest number of ready endpoints of the load's Service",
         held="the Service had enough ready endpoints",
         violated="the Service had too few ready endpoints",
-        by=Bounded("atLeast"),
+        by=BoundRule("atLeast"),
     ),
     Check(
         name=RESTARTS,
@@ -137,24 +139,28 @@ _DECLARED_OF_PODS: Final = (
         measures="the number of container restarts that no fault caused directly",
         held="containers restarted no more often than allowed",
         violated="containers restarted too often",
-        by=Bounded(),
+        by=BoundRule(),
     ),
 )
-OF_PODS: Final[Mapping[str, Check[Bounded]]] = {check.name: check for check in _DECLARED_OF_PODS}
+POD_CHECKS: Final[Mapping[str, Check[BoundRule]]] = {check.name: check for check in _DECLARED_POD_CHECKS}
 """The checks that rest on the Kubernetes API, and not on requests. Each takes only its healthy bound."""
-OF_SERVICES: Final = (*STEADY, *OF_PODS, AMPLIFICATION.name, NO_LEAKS.name, AUDIT.name)
+SERVICE_CHECK_NAMES: Final = (*STEADY_CHECKS, *POD_CHECKS, AMPLIFICATION.name, NO_LEAKS.name, AUDIT.name)
 """The names of all checks that a service can be expected to pass."""
 
 
-def check_of(entry: ExpectEntry) -> str:
+def resolve_check_name(entry: ExpectEntry) -> str:
     """Returns the check that an entry of `expect` runs. Empty for an anomaly outside the steady state."""
-    return entry.check or BY_ANOMALY.get(entry.anomaly or "", "")
+    return entry.check or CHECK_BY_ANOMALY.get(entry.anomaly or "", "")
 
 
-def tolerated_share(entry: ExpectEntry) -> float | None:
+def get_tolerated_share(entry: ExpectEntry) -> float | None:
     """Returns the share of bad requests that an entry tolerates, or None if its bound is not a share."""
-    name = check_of(entry)
-    if entry.relative_to or name not in STEADY or not (bound := entry.bound(STEADY[name].by.healthy)):
+    name = resolve_check_name(entry)
+    if (
+        entry.relative_to
+        or name not in STEADY_CHECKS
+        or not (bound := entry.get_bound(STEADY_CHECKS[name].by.healthy_bound))
+    ):
         return None
     if name == "errorRate":
         return float(bound)
@@ -163,22 +169,24 @@ def tolerated_share(entry: ExpectEntry) -> float | None:
     return {"p99": 0.01, "latencyMs": 0.5}.get(name)
 
 
-def needed_requests(entry: ExpectEntry) -> int:
+def count_needed_requests(entry: ExpectEntry) -> int:
     """Returns how many requests the entry's bound needs to pass.
 
     With fewer, a single bad request would break the bound, so the absence of one says nothing about it.
     """
-    share = tolerated_share(entry)
+    share = get_tolerated_share(entry)
     if share is None:
-        return FEWEST
-    return max(FEWEST, ceil(round(1 / share, 6))) if share > 0 else NEEDED_FOR_NONE
+        return MIN_REQUESTS
+    return max(MIN_REQUESTS, ceil(round(1 / share, 6))) if share > 0 else MIN_REQUESTS_FOR_ZERO
 
 
-def claims_recovery(expect: Iterable[ExpectEntry]) -> bool:
+def expects_recovery(expect: Iterable[ExpectEntry]) -> bool:
     return any(entry.check == RECOVERED for entry in expect)
 
 
-def recovery_allowance_s(expect: Iterable[ExpectEntry]) -> float | None:
+def get_recovery_allowance_s(expect: Iterable[ExpectEntry]) -> float | None:
     """Returns the longest time that any expectation allows for recovery, or None if none is about that."""
-    bounds = (Duration(entry.at_most or "").seconds for entry in expect if check_of(entry) == RECOVERED)
+    bounds = (
+        Duration(entry.at_most or "").seconds for entry in expect if resolve_check_name(entry) == RECOVERED
+    )
     return max(bounds, default=None)

@@ -10,7 +10,7 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.runs.record import RunRecord
 
 
-class Level(NamedTuple):
+class EndpointCounts(NamedTuple):
     """A time in which the endpoints stayed the same."""
 
     window: Window
@@ -18,7 +18,7 @@ class Level(NamedTuple):
     draining: int
 
 
-class Endpoints:
+class ServiceEndpoints:
     """The ready endpoints of the load's Service over time.
 
     Simulations and runs of earlier releases have no record, and then nothing is known.
@@ -26,7 +26,7 @@ class Endpoints:
 
     def __init__(self, record: RunRecord) -> None:
         self.service = record.endpoints.service if record.endpoints else ""
-        self.levels: list[Level] = []
+        self.levels: list[EndpointCounts] = []
         """The counts in order of time. In a gap between them, the endpoints are not known."""
         self.pods: set[str] = set()
         """All pods that were ready endpoints at some time."""
@@ -39,10 +39,10 @@ class Endpoints:
                 self.pods.update(change.joined)
                 self.departures += [(pod, window.start_ns) for pod in change.left]
                 if change.ready is not None:
-                    self.levels.append(Level(window, change.ready, change.draining))
+                    self.levels.append(EndpointCounts(window, change.ready, change.draining))
         self._starts_ns = [level.window.start_ns for level in self.levels]
 
-    def within(self, windows: Sequence[Window]) -> Iterator[Level]:
+    def clip_to(self, windows: Sequence[Window]) -> Iterator[EndpointCounts]:
         """Yields the parts of the levels that lie in these windows."""
         for window in windows:
             first = max(0, bisect_right(self._starts_ns, window.start_ns) - 1)
@@ -51,20 +51,20 @@ class Endpoints:
                 if length_ns := level.window.overlap_ns(window):
                     yield level._replace(window=Window(start_ns, start_ns + length_ns))
 
-    def fewest(self, windows: Sequence[Window]) -> int | None:
+    def find_min_ready(self, windows: Sequence[Window]) -> int | None:
         """Returns the lowest number of ready endpoints in these windows, or None if nothing is known."""
-        return min((level.ready for level in self.within(windows)), default=None)
+        return min((level.ready for level in self.clip_to(windows)), default=None)
 
-    def below_ns(self, count: float, windows: Sequence[Window]) -> int:
+    def time_below_ns(self, count: float, windows: Sequence[Window]) -> int:
         """Returns for how long fewer than `count` endpoints were ready in these windows."""
-        return sum(level.window.length_ns for level in self.within(windows) if level.ready < count)
+        return sum(level.window.length_ns for level in self.clip_to(windows) if level.ready < count)
 
-    def closed_ns(self, windows: Sequence[Window]) -> int:
+    def time_closed_ns(self, windows: Sequence[Window]) -> int:
         """Returns for how long a new connection had no pod to go to in these windows."""
         return sum(
-            level.window.length_ns for level in self.within(windows) if not level.ready + level.draining
+            level.window.length_ns for level in self.clip_to(windows) if not level.ready + level.draining
         )
 
-    def unknown_ns(self, windows: Sequence[Window]) -> int:
-        known_ns = sum(level.window.length_ns for level in self.within(windows))
+    def time_unknown_ns(self, windows: Sequence[Window]) -> int:
+        known_ns = sum(level.window.length_ns for level in self.clip_to(windows))
         return sum(window.length_ns for window in windows) - known_ns

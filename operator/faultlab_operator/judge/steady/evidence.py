@@ -7,7 +7,7 @@ from typing import Any, Final
 from faultlab.contract.run import TableRecord
 from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.judge.steady.requests import Request, printable, status_of
+from faultlab_operator.judge.steady.requests import JudgedRequest, get_status_code, make_printable
 from faultlab_operator.judge.steady.tally import MAX_ENDPOINTS, OTHERS
 from faultlab_operator.judge.windows import FaultWindow
 
@@ -16,8 +16,10 @@ MAX_ROWS: Final = 12
 SLOW: Final = "slow"
 
 
-def evidence_of(
-    requests: Iterable[Request], offends: Callable[[Request], bool], faults: Sequence[FaultWindow]
+def collect_evidence(
+    requests: Iterable[JudgedRequest],
+    is_offender: Callable[[JudgedRequest], bool],
+    faults: Sequence[FaultWindow],
 ) -> dict[str, Any] | None:
     """Returns the first offending requests and their counts by endpoint, or None if there are none."""
     sent: Counter[str] = Counter()
@@ -28,13 +30,13 @@ def evidence_of(
         endpoint = request.endpoint
         endpoint = endpoint if endpoint in sent or len(sent) < MAX_ENDPOINTS else OTHERS
         sent[endpoint] += 1
-        if not offends(request):
+        if not is_offender(request):
             continue
         problems[endpoint][request.problem or SLOW] += 1
         start_ns, end_ns = spans.get(endpoint, (request.operation.start, 0))
         spans[endpoint] = min(start_ns, request.operation.start), max(end_ns, request.end_ns)
         if len(first) < MAX_REQUESTS:
-            first.append(_described(request, faults))
+            first.append(_serialize_request(request, faults))
     if not first:
         return None
     endpoints = [
@@ -54,7 +56,7 @@ def evidence_of(
     return {"count": count, "endpoints": endpoints, "requests": first}
 
 
-def _described(request: Request, faults: Sequence[FaultWindow]) -> dict[str, Any]:
+def _serialize_request(request: JudgedRequest, faults: Sequence[FaultWindow]) -> dict[str, Any]:
     operation = request.operation
     begun = [fault for fault in faults if fault.window.start_ns < request.end_ns]
     active = [fault.name for fault in begun if operation.start < fault.window.end_ns]
@@ -64,20 +66,20 @@ def _described(request: Request, faults: Sequence[FaultWindow]) -> dict[str, Any
         "endpoint": request.endpoint,
         "startNs": operation.start,
         "latencyNs": request.latency_ns,
-        "status": status_of(operation),
+        "status": get_status_code(operation),
         "problem": request.problem or SLOW,
-        "error": operation.error and printable(operation.error),
-        "member": operation.last_member and printable(operation.last_member),
+        "error": operation.error and make_printable(operation.error),
+        "member": operation.last_member and make_printable(operation.last_member),
         "faults": active,
         "after": None if active or last is None else last.name,
     }
 
 
-def evidence_tables(evidence: Any, most: int = MAX_REQUESTS) -> tuple[TableRecord, ...]:
+def build_evidence_tables(evidence: Any, max_requests: int = MAX_REQUESTS) -> tuple[TableRecord, ...]:
     """Returns the tables for the result of `collect_evidence`, or none for evidence of another kind."""
     if not isinstance(evidence, Mapping) or "requests" not in evidence:
         return ()
-    endpoints, requests, count = evidence["endpoints"], evidence["requests"][:most], evidence["count"]
+    endpoints, requests, count = evidence["endpoints"], evidence["requests"][:max_requests], evidence["count"]
     by_endpoint = TableRecord(
         "By endpoint" + (f", the worst {MAX_ROWS} of {len(endpoints)}" if len(endpoints) > MAX_ROWS else ""),
         ("endpoint", "requests", "when", "what happened"),
@@ -96,7 +98,7 @@ def evidence_tables(evidence: Any, most: int = MAX_REQUESTS) -> tuple[TableRecor
             f"{request['startNs'] / NS_PER_S:.3f} s",
             request["endpoint"] + (f" at {request['member']}" if request["member"] else ""),
             format_duration(request["latencyNs"]),
-            what_happened(request),
+            describe_request_failure(request),
             ", ".join(request["faults"]) or (f"after {request['after']}" if request["after"] else "none yet"),
         )
         for request in requests
@@ -107,7 +109,7 @@ def evidence_tables(evidence: Any, most: int = MAX_REQUESTS) -> tuple[TableRecor
     return by_endpoint, TableRecord(title, ("began", "request", "waited", "what happened", "fault"), rows)
 
 
-def what_happened(request: Mapping[str, Any]) -> str:
+def describe_request_failure(request: Mapping[str, Any]) -> str:
     """Describes one of the evidence's `requests`, with the client's own error text if that adds something."""
     problem, error = str(request["problem"]), request["error"] or ""
     if problem.startswith("status"):
@@ -118,17 +120,17 @@ def what_happened(request: Mapping[str, Any]) -> str:
     return f"{problem} ({details})" if details else problem
 
 
-class Failures:
+class FailureCounter:
     """Counts failed requests by their kind of problem, and keeps the latest of each kind."""
 
     def __init__(self) -> None:
         self._counts: Counter[str] = Counter()
-        self._latest: dict[str, Request] = {}
+        self._latest: dict[str, JudgedRequest] = {}
 
     def __len__(self) -> int:
         return self._counts.total()
 
-    def add(self, request: Request) -> None:
+    def add(self, request: JudgedRequest) -> None:
         self._counts[request.problem] += 1
         self._latest[request.problem] = request
 
@@ -138,7 +140,7 @@ class Failures:
         for problem, request in self._latest.items():
             # In a list, the ", then status 200" of a late response would read like another kind.
             is_brief = request.hung and len(self._latest) > 1
-            label = problem if is_brief else what_happened(_described(request, ()))
+            label = problem if is_brief else describe_request_failure(_serialize_request(request, ()))
             counts[label] = self._counts[problem]
         return describe_problems(counts)
 

@@ -22,12 +22,12 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import PERIODS
-from faultlab_operator.judge.steady.endpoints import Endpoints
+from faultlab_operator.judge.steady.endpoints import ServiceEndpoints
 from faultlab_operator.judge.steady.periods import Timeline
-from faultlab_operator.judge.steady.requests import KINDS, recorded_timeouts
+from faultlab_operator.judge.steady.requests import FAILURE_KINDS, read_timeouts
 from faultlab_operator.judge.steady.tally import Tally
-from faultlab_operator.judge.steady.users import report_in
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.steady.users import read_users_report
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
 
 NOTICE_NS: Final = 5 * NS_PER_S
@@ -44,13 +44,13 @@ _PROBLEMS: Final = {
 _LABELS: Final = {"before": "before", "fault": "during", "after": "after"}
 
 
-class Attempt(NamedTuple):
+class ConnectionAttempt(NamedTuple):
     """One attempt of the probe to open a connection to the Service."""
 
     time_ns: int
     problem: str
     """What went wrong, in a few words. Empty if the connection opened in time."""
-    counts: bool
+    is_failure: bool
     """Whether the problem is held against the service."""
 
 
@@ -58,80 +58,82 @@ class NewConnections:
     """The probe's attempts and the Service's endpoints. Runs of earlier releases have neither."""
 
     def __init__(self, run: RecordedRun) -> None:
-        self.endpoints = Endpoints(run.record)
-        self._report = _report_in(run)
-        self._old_connections = report_in(run).old_connections
+        self.endpoints = ServiceEndpoints(run.record)
+        self._report = _read_connections_report(run)
+        self._old_connections = read_users_report(run).old_connections
         self._spec = run.record.scenario_spec
-        self._kinds = self._spec.failures or KINDS
-        self._timeout_ms = recorded_timeouts(self._spec).request_ms
-        self._leaving = list(_leaving(run.record, self.endpoints))
-        self._attempts: list[Attempt] = []
+        self._kinds = self._spec.failures or FAILURE_KINDS
+        self._timeout_ms = read_timeouts(self._spec).request_ms
+        self._leaving_windows = list(_find_leaving_windows(run.record, self.endpoints))
+        self._attempts: list[ConnectionAttempt] = []
         for batch in self._report.attempts:
-            self._attempts.extend(self._classified(batch))
+            self._attempts.extend(self._classify(batch))
 
-    def within(self, windows: Sequence[Window]) -> list[Attempt]:
-        attempts: list[Attempt] = []
+    def select_attempts(self, windows: Sequence[Window]) -> list[ConnectionAttempt]:
+        attempts: list[ConnectionAttempt] = []
         for window in windows:
-            attempts += _during(window, self._attempts)
+            attempts += _slice_window(window, self._attempts)
         return attempts
 
-    def failed_share(self, windows: Sequence[Window]) -> float:
+    def compute_failed_share(self, windows: Sequence[Window]) -> float:
         """Returns the share of new connections that failed.
 
         Without the probe, returns the share of the time in which no pod accepted any.
         """
-        if attempts := self.within(windows):
-            return sum(attempt.counts for attempt in attempts) / len(attempts)
+        if attempts := self.select_attempts(windows):
+            return sum(attempt.is_failure for attempt in attempts) / len(attempts)
         if "connection" not in self._kinds:
             return 0.0
-        return self.endpoints.closed_ns(windows) / sum(window.length_ns for window in windows)
+        return self.endpoints.time_closed_ns(windows) / sum(window.length_ns for window in windows)
 
-    def hidden_outage(self, tally: Tally, tolerated: float) -> str:
+    def describe_hidden_outage(self, tally: Tally, tolerated: float) -> str:
         """Describes new connections that failed more often than `tolerated`, or returns an empty string.
 
         Like a bound on requests, the limit applies to the whole period and to each fault by itself.
         """
         whole = tally.period.windows
         for windows in (whole, *([window] for window in whole)):
-            if self.failed_share(windows) > tolerated and not self._load_was_new(tally, windows):
+            if self.compute_failed_share(windows) > tolerated and not self._used_only_new_connections(
+                tally, windows
+            ):
                 return self._describe(windows)
         return ""
 
-    def figures(self, timeline: Timeline, *, has_faults: bool) -> tuple[ConnectionFigures, ...]:
+    def build_figures(self, timeline: Timeline, *, has_faults: bool) -> tuple[ConnectionFigures, ...]:
         """Returns the figures of each period about which anything is known."""
         by_period: list[ConnectionFigures] = []
         for name in PERIODS if has_faults else PERIODS[:1]:
             with suppress(Unmeasurable):
-                windows = timeline.period(name).windows
-                attempts, fewest = self.within(windows), self.endpoints.fewest(windows)
+                windows = timeline.get_period(name).windows
+                attempts, fewest = self.select_attempts(windows), self.endpoints.find_min_ready(windows)
                 if attempts or fewest is not None:
-                    failed = sum(attempt.counts for attempt in attempts)
+                    failed = sum(attempt.is_failure for attempt in attempts)
                     excused = sum(bool(attempt.problem) for attempt in attempts) - failed
-                    closed_s = self.endpoints.below_ns(1, windows) / NS_PER_S
+                    closed_s = self.endpoints.time_below_ns(1, windows) / NS_PER_S
                     by_period.append(
                         ConnectionFigures(name, len(attempts), failed, excused, fewest, closed_s)
                     )
         return tuple(by_period)
 
-    def _classified(self, alike: Attempts) -> Iterator[Attempt]:
+    def _classify(self, batch: Attempts) -> Iterator[ConnectionAttempt]:
         # An attempt that was cut short by the end of the load may still have opened in time.
-        is_late = alike.waited_ms >= min(self._timeout_ms, CONNECT_TIMEOUT_MS)
-        if alike.outcome == "unanswered" and not is_late:
+        is_late = batch.waited_ms >= min(self._timeout_ms, CONNECT_TIMEOUT_MS)
+        if batch.outcome == "unanswered" and not is_late:
             return
-        problem, kind = _PROBLEMS.get("unanswered" if is_late else alike.outcome, ("", ""))
-        for time_ns in alike.times_ns():
-            yield Attempt(time_ns, problem, kind in self._kinds and not self._is_excused(time_ns))
+        problem, kind = _PROBLEMS.get("unanswered" if is_late else batch.outcome, ("", ""))
+        for time_ns in batch.times_ns():
+            yield ConnectionAttempt(time_ns, problem, kind in self._kinds and not self._is_excused(time_ns))
 
     def _is_excused(self, time_ns: int) -> bool:
         """Returns whether Kubernetes may have sent the connection to a dead pod while others were ready.
 
         No service can prevent that.
         """
-        if not any(window.contains(time_ns) for window in self._leaving):
+        if not any(window.contains(time_ns) for window in self._leaving_windows):
             return False
-        return self.endpoints.fewest([Window(time_ns, time_ns + NS_PER_MS)]) != 0
+        return self.endpoints.find_min_ready([Window(time_ns, time_ns + NS_PER_MS)]) != 0
 
-    def _load_was_new(self, tally: Tally, windows: Sequence[Window]) -> bool:
+    def _used_only_new_connections(self, tally: Tally, windows: Sequence[Window]) -> bool:
         """Returns whether each request opened its own connection, as a new user does."""
         if self._old_connections is None:
             return False
@@ -146,11 +148,11 @@ class NewConnections:
 
     def _describe(self, windows: Sequence[Window]) -> str:
         clauses: list[str] = []
-        attempts = self.within(windows)
-        if closed_ns := self.endpoints.below_ns(1, windows):
+        attempts = self.select_attempts(windows)
+        if closed_ns := self.endpoints.time_below_ns(1, windows):
             length = f"{format_duration(closed_ns)} of {format_duration(sum(window.length_ns for window in windows))}"
             clauses.append(f"the Service {self.endpoints.service} had no ready endpoint for {length}")
-        if problems := Counter(attempt.problem for attempt in attempts if attempt.counts):
+        if problems := Counter(attempt.problem for attempt in attempts if attempt.is_failure):
             failed, kinds = problems.total(), ", ".join(problem for problem, _ in problems.most_common())
             tried, share = (
                 format_count(len(attempts), "new connection"),
@@ -160,7 +162,9 @@ class NewConnections:
         return ", and ".join(clauses)
 
 
-def connection_tables(figures: Sequence[ConnectionFigures], *, has_faults: bool) -> tuple[TableRecord, ...]:
+def build_connection_tables(
+    figures: Sequence[ConnectionFigures], *, has_faults: bool
+) -> tuple[TableRecord, ...]:
     heads = ("period", "new connections", "failed", "not counted", "fewest ready endpoints", "none ready for")
     rows: list[tuple[str, ...]] = []
     for period in figures:
@@ -177,7 +181,7 @@ def connection_tables(figures: Sequence[ConnectionFigures], *, has_faults: bool)
     return (TableRecord("New connections by period", heads, tuple(rows)),) if rows else ()
 
 
-def _during(window: Window, attempts: Sequence[Attempt]) -> Sequence[Attempt]:
+def _slice_window(window: Window, attempts: Sequence[ConnectionAttempt]) -> Sequence[ConnectionAttempt]:
     """Returns the attempts within the window. `attempts` must be ordered by time."""
     first, last = (
         bisect_left(attempts, ns, key=lambda attempt: attempt.time_ns)
@@ -186,9 +190,9 @@ def _during(window: Window, attempts: Sequence[Attempt]) -> Sequence[Attempt]:
     return attempts[first:last]
 
 
-def _leaving(record: RunRecord, endpoints: Endpoints) -> Iterator[Window]:
+def _find_leaving_windows(record: RunRecord, endpoints: ServiceEndpoints) -> Iterator[Window]:
     """Yields the times in which the Service may have led to a pod that a fault had killed or removed."""
-    for pods, until_ns in _killed(record):
+    for pods, until_ns in _iter_ended_pods(record):
         # A container that is restarted at once may never leave the Service.
         kills_ns = {ns for pod, ns in pods.items() if pod in endpoints.pods or not endpoints.levels}
         yield from (Window(killed_ns, killed_ns + PROXY_LAG_NS) for killed_ns in kills_ns)
@@ -197,7 +201,7 @@ def _leaving(record: RunRecord, endpoints: Endpoints) -> Iterator[Window]:
                 yield Window(max(min(pods[pod], left_ns), left_ns - NOTICE_NS), left_ns + PROXY_LAG_NS)
 
 
-def _killed(record: RunRecord) -> Iterator[tuple[Mapping[str, int], int]]:
+def _iter_ended_pods(record: RunRecord) -> Iterator[tuple[Mapping[str, int], int]]:
     """Yields a pair for each fault that kills or removes pods.
 
     The first element says when the fault first hit each pod. The second is the time until which a pod's
@@ -212,11 +216,11 @@ def _killed(record: RunRecord) -> Iterator[tuple[Mapping[str, int], int]]:
             wall_times = {pod: fault.onsets.get(pod, fault.onset) for pod in fault.pods or fault.onsets}
         else:
             continue
-        until_ns = history_ns(record, fault.healed_at or fault.onset) + NOTICE_NS
-        yield {pod: history_ns(record, wall_time) for pod, wall_time in wall_times.items()}, until_ns
+        until_ns = to_history_ns(record, fault.healed_at or fault.onset) + NOTICE_NS
+        yield {pod: to_history_ns(record, wall_time) for pod, wall_time in wall_times.items()}, until_ns
 
 
-def _report_in(run: RecordedRun) -> ConnectionsReport:
+def _read_connections_report(run: RecordedRun) -> ConnectionsReport:
     for event in run.history.nemesis if isinstance(run.history, StoredHistory) else run.history:
         if event.process == NEMESIS and event.f == CONNECTIONS:
             with suppress(msgspec.ValidationError):

@@ -7,12 +7,12 @@ from faultlab.contract.load import START_UP_NS, LoadChange
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.figures.stated import fault_suffix
+from faultlab_operator.judge.figures.stated import get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.steady.catalog import recovery_allowance_s
-from faultlab_operator.judge.windows import FaultWindow, history_ns
+from faultlab_operator.judge.steady.catalog import get_recovery_allowance_s
+from faultlab_operator.judge.windows import FaultWindow, to_history_ns
 
-SHORTEST_NS: Final = 500 * NS_PER_MS
+MIN_PERIOD_NS: Final = 500 * NS_PER_MS
 _TENTH_NS: Final = 100 * NS_PER_MS
 
 
@@ -52,33 +52,35 @@ class Timeline:
         if not run.operations or record.load_started_at is None or not record.history_complete:
             return
         ends = [change.time_ns for change in changes if change.what == "ended"]
-        ends += [history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
+        ends += [
+            to_history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"
+        ]
         self.end_ns = min(ends, default=run.operations[-1].start)
-        onsets = (history_ns(record, fault.onset) for fault in record.faults if fault.onset)
+        onsets = (to_history_ns(record, fault.onset) for fault in record.faults if fault.onset)
         self.onset_ns = min([self.end_ns, *onsets])
         lowered = (
             change.time_ns for change in changes if change.by == "lab" and change.time_ns < self.onset_ns
         )
-        self.start_ns = _next_tenth(max([run.operations[0].start, *lowered]) + START_UP_NS)
+        self.start_ns = _round_up_to_tenth(max([run.operations[0].start, *lowered]) + START_UP_NS)
 
-    def period(self, name: str) -> Period:
+    def get_period(self, name: str) -> Period:
         """Returns the named period. Raises Unmeasurable if the run has none, or one that is too short."""
         if not self.end_ns:
             raise Unmeasurable("there is no complete history")
-        period = self._period(name)
+        period = self._build_period(name)
         if not period.windows:
             raise Unmeasurable("no fault was injected and healed while the load ran")
-        if period.length_ns < SHORTEST_NS:
-            raise Unmeasurable(f"the load did not run long enough {in_words(name)}")
+        if period.length_ns < MIN_PERIOD_NS:
+            raise Unmeasurable(f"the load did not run long enough {describe_period(name)}")
         return period
 
-    def whole(self) -> Period:
+    def get_whole_period(self) -> Period:
         """Returns all of the load that is judged as one period. Raises Unmeasurable."""
         if not self.end_ns:
             raise Unmeasurable("there is no complete history")
         return Period((Window(self.start_ns, self.end_ns),), self.end_ns)
 
-    def under(self, windows: Iterable[Window]) -> Period:
+    def merge_fault_windows(self, windows: Iterable[Window]) -> Period:
         """Returns the period in which at least one of these faults was active and the load ran."""
         merged: list[Window] = []
         for window in windows:
@@ -89,52 +91,54 @@ class Timeline:
                 merged.append(Window(start_ns, end_ns))
         return Period(tuple(merged), self.end_ns, is_fault=True)
 
-    def rests(self) -> list[Period]:
+    def list_recovery_periods(self) -> list[Period]:
         """Returns a period from each heal that leaves no fault active to the next fault or the load's end."""
-        broken = self._period("fault").windows
+        broken = self._build_period("fault").windows
         ends = [*(window.start_ns for window in broken[1:]), self.end_ns]
         return [Period((Window(fault.end_ns, end),), end) for fault, end in zip(broken, ends, strict=False)]
 
-    def _period(self, name: str) -> Period:
+    def _build_period(self, name: str) -> Period:
         if name == "fault":
-            return self.under(fault.window for fault in self.faults)
+            return self.merge_fault_windows(fault.window for fault in self.faults)
         if name in ("before", "warmUp"):
             phases = self._record.phases if name == "warmUp" else ()
-            ends = [history_ns(self._record, phase.started_at) for phase in phases if phase.name == "Fault"]
+            ends = [
+                to_history_ns(self._record, phase.started_at) for phase in phases if phase.name == "Fault"
+            ]
             return Period((Window(self.start_ns, min([self.onset_ns, *ends])),), self.onset_ns)
         if name in ("after", "settle"):
-            allowed_s = recovery_allowance_s(self._record.scenario_spec.expect) if name == "after" else 0
-            start_ns = self._healed_ns()
+            allowed_s = get_recovery_allowance_s(self._record.scenario_spec.expect) if name == "after" else 0
+            start_ns = self._find_last_heal_ns()
             if start_ns is None:
                 return Period((), self.end_ns)
-            start_ns = _next_tenth(start_ns + round((allowed_s or 0) * NS_PER_S))
+            start_ns = _round_up_to_tenth(start_ns + round((allowed_s or 0) * NS_PER_S))
             return Period((Window(start_ns, self.end_ns),), self.end_ns)
-        suffix = fault_suffix(name)
-        return self.under(
-            self._until_next(fault.window) for fault in self.faults if fault.name.endswith(suffix)
+        suffix = get_fault_suffix(name)
+        return self.merge_fault_windows(
+            self._clip_at_next_fault(fault.window) for fault in self.faults if fault.name.endswith(suffix)
         )
 
-    def _healed_ns(self) -> int | None:
+    def _find_last_heal_ns(self) -> int | None:
         """Returns the time of the last heal.
 
         In a run with only changes, returns when the last was complete.
         """
         settled = (phase.started_at for phase in self._record.phases if phase.name == "Settle")
-        otherwise = next((history_ns(self._record, started_at) for started_at in settled), None)
+        otherwise = next((to_history_ns(self._record, started_at) for started_at in settled), None)
         return max((fault.window.end_ns for fault in self.faults), default=otherwise)
 
-    def _until_next(self, window: Window) -> Window:
+    def _clip_at_next_fault(self, window: Window) -> Window:
         later = (fault.window.start_ns for fault in self.faults)
-        ends = (start for start in later if start > window.start_ns + SHORTEST_NS)
+        ends = (start for start in later if start > window.start_ns + MIN_PERIOD_NS)
         return Window(window.start_ns, min([window.end_ns, *ends]))
 
 
-def in_words(period: str) -> str:
+def describe_period(period: str) -> str:
     """Returns a phrase for a period's name, such as `during the fault`."""
     phrases = {"before": "before the fault", "fault": "during the fault", "after": "after the fault"}
     return phrases.get(period, f"during {period}")
 
 
-def _next_tenth(time_ns: int) -> int:
+def _round_up_to_tenth(time_ns: int) -> int:
     """Rounds up to a tenth of a second, so that a sentence can give the time exactly."""
     return -(-time_ns // _TENTH_NS) * _TENTH_NS

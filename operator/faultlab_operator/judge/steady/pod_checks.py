@@ -13,15 +13,15 @@ from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.judge.starved_probes import OUT_OF_MEMORY, drop_starved_probes, was_stopped
 from faultlab_operator.judge.steady.catalog import READY_ENDPOINTS, RESTARTS
-from faultlab_operator.judge.steady.endpoints import Endpoints
-from faultlab_operator.judge.steady.periods import Timeline, in_words
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.steady.endpoints import ServiceEndpoints
+from faultlab_operator.judge.steady.periods import Timeline, describe_period
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.pod_records import Restart
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.damage import sample_onsets
 
-UNSEEN_NS: Final = 3 * NS_PER_S
+MAX_UNRECORDED_NS: Final = 3 * NS_PER_S
 """How much of a period may go unrecorded. The last reading always comes a little before its end."""
 AFTERMATH_NS: Final = 10 * NS_PER_S
 """A paused container gets the kubelet's SIGTERM only at the heal, and ends some time later."""
@@ -33,9 +33,11 @@ def check_pods(
     entry: ExpectEntry, record: RunRecord, timeline: Timeline, starvation: Starvation
 ) -> CheckRecord:
     """Checks the entry over its period, or else over the whole run."""
-    name, when = str(entry.check), in_words(entry.during) if entry.during else "under load"
+    name, when = str(entry.check), describe_period(entry.during) if entry.during else "under load"
     try:
-        windows = timeline.period(entry.during).windows if entry.during else timeline.whole().windows
+        windows = (
+            timeline.get_period(entry.during).windows if entry.during else timeline.get_whole_period().windows
+        )
         check = _DECIDERS[name](entry, record, windows, when)
         if check.result == "fail":
             unstarved = drop_starved_probes(record, starvation)
@@ -44,30 +46,32 @@ def check_pods(
         if check.result == "fail" and record.faults and entry.during not in ("before", "warmUp"):
             # A fault is not to blame for a bound that the system did not keep without it.
             before = [Window(timeline.start_ns, timeline.onset_ns)]
-            earlier = _DECIDERS[name](entry, record, before, in_words("before"))
+            earlier = _DECIDERS[name](entry, record, before, describe_period("before"))
             if earlier.result == "fail":
                 return CheckRecord(name, "unknown", 0, 0.0, f"{_UNHEALTHY}: {earlier.message}")
     except Unmeasurable as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
-    if check.result == "pass" and record.aborted:
+    if check.result == "pass" and record.abort_reason:
         return CheckRecord(name, "unknown", 0, 0.0, f"the run was aborted; until then {check.message}")
     return check
 
 
-def _ready_endpoints(
+def _check_ready_endpoints(
     entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str
 ) -> CheckRecord:
-    endpoints, minimum = Endpoints(record), float(entry.at_least or 0)
-    fewest, expected = endpoints.fewest(windows), f"at least {entry.at_least} expected"
+    endpoints, minimum = ServiceEndpoints(record), float(entry.at_least or 0)
+    fewest, expected = endpoints.find_min_ready(windows), f"at least {entry.at_least} expected"
     subject = f"the Service {endpoints.service} had"
     if fewest is not None and fewest < minimum:
         count = f"only {format_count(fewest, 'ready endpoint')}" if fewest else "no ready endpoint"
-        clause = f"{subject} {count} for {format_duration(endpoints.below_ns(fewest + 1, windows))} {when}"
-        drops_ns = [level.window.start_ns for level in endpoints.within(windows) if level.ready < minimum]
+        clause = (
+            f"{subject} {count} for {format_duration(endpoints.time_below_ns(fewest + 1, windows))} {when}"
+        )
+        drops_ns = [level.window.start_ns for level in endpoints.clip_to(windows) if level.ready < minimum]
         damage = Damage(minimum - fewest, "count", clause, sample_onsets(drops_ns[:1]))
         return CheckRecord(READY_ENDPOINTS, "fail", 0, 0.0, f"{clause}; {expected}", damage=damage)
-    unknown_ns = endpoints.unknown_ns(windows)
-    if fewest is None or unknown_ns > UNSEEN_NS:
+    unknown_ns = endpoints.time_unknown_ns(windows)
+    if fewest is None or unknown_ns > MAX_UNRECORDED_NS:
         cause = f": {record.endpoints.error}" if record.endpoints and record.endpoints.error else ""
         message = f"the Service's endpoints were not recorded for {format_duration(unknown_ns)} {when}{cause}"
         return CheckRecord(READY_ENDPOINTS, "unknown", 0, 0.0, message)
@@ -75,7 +79,9 @@ def _ready_endpoints(
     return CheckRecord(READY_ENDPOINTS, "pass", 0, 0.0, f"{clause}; {expected}", held=clause)
 
 
-def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str) -> CheckRecord:
+def _check_restarts(
+    entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str
+) -> CheckRecord:
     if record.restarts is None or record.load_started_at is None:
         return CheckRecord(RESTARTS, "unknown", 0, 0.0, "the containers' restarts were not recorded")
     zero_ns, expected = parse_wall_ns(record.load_started_at), f"at most {entry.at_most} expected"
@@ -96,7 +102,7 @@ def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], 
             len(restarts), "count", clause, sample_onsets(restart.time_ns - zero_ns for restart in restarts)
         )
         return CheckRecord(RESTARTS, "fail", 0, 0.0, message, damage=damage)
-    if (unseen_ns := record.restarts.since_ns - zero_ns - windows[0].start_ns) > UNSEEN_NS:
+    if (unseen_ns := record.restarts.since_ns - zero_ns - windows[0].start_ns) > MAX_UNRECORDED_NS:
         message = f"restarts were not recorded for the first {format_duration(unseen_ns)} {when}"
         return CheckRecord(RESTARTS, "unknown", 0, 0.0, message)
     return CheckRecord(RESTARTS, "pass", 0, 0.0, message, held=clause)
@@ -112,10 +118,10 @@ def _was_kept_down(restart: Restart, time_ns: int, record: RunRecord) -> bool:
             continue
         is_target = restart.pod in (fault.pods or ())
         is_same = fault.containers.get(restart.pod, restart.container) == restart.container
-        end_ns = history_ns(record, fault.healed_at)
+        end_ns = to_history_ns(record, fault.healed_at)
         if was_stopped(restart):
             end_ns += AFTERMATH_NS
-        if is_target and is_same and history_ns(record, fault.onset) <= time_ns < end_ns:
+        if is_target and is_same and to_history_ns(record, fault.onset) <= time_ns < end_ns:
             return True
     return False
 
@@ -126,13 +132,13 @@ def _describe(restarts: Sequence[Restart]) -> str:
     latest = {(restart.pod, restart.container): restart for restart in restarts}
     named: list[str] = []
     for (pod, container), _ in counts.most_common(MAX_NAMED):
-        named.append(f"{container} of {pod}{_how_it_ended(latest[pod, container])}")
+        named.append(f"{container} of {pod}{_describe_exit(latest[pod, container])}")
     if len(counts) > MAX_NAMED:
         named.append(f"{len(counts) - MAX_NAMED:,} more")
     return f": {join_names(named)}" if named else ""
 
 
-def _how_it_ended(restart: Restart) -> str:
+def _describe_exit(restart: Restart) -> str:
     if restart.reason == OUT_OF_MEMORY:
         return " (out of memory)"
     if restart.has_liveness_probe and was_stopped(restart):
@@ -141,6 +147,6 @@ def _how_it_ended(restart: Restart) -> str:
 
 
 _DECIDERS: Final[Mapping[str, Callable[[ExpectEntry, RunRecord, Sequence[Window], str], CheckRecord]]] = {
-    READY_ENDPOINTS: _ready_endpoints,
-    RESTARTS: _restarts,
+    READY_ENDPOINTS: _check_ready_endpoints,
+    RESTARTS: _check_restarts,
 }

@@ -13,18 +13,18 @@ from typing import Final, NamedTuple
 from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.steady.catalog import HOLD_S
+from faultlab_operator.judge.steady.catalog import OBSERVATION_S
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import Request, Requests
-from faultlab_operator.judge.steady.stalls import endpoint_stalls
+from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier
+from faultlab_operator.judge.steady.stalls import find_endpoint_stalls
 from faultlab_operator.judge.steady.tally import Tally
 
-SHORTEST_HOLD_NS: Final = 3 * NS_PER_S
+MIN_HEALTHY_NS: Final = 3 * NS_PER_S
 """A service that was healthy for less than this at the end of the load is not known to stay so."""
-SLOWER_BY_NS: Final = 100 * NS_PER_MS
-SLOW_IN_A_SECOND: Final = 0.2
-SLOW_IN_THE_REST: Final = 0.1
-LEAST_THROUGHPUT: Final = 0.8
+MIN_SLOWDOWN_NS: Final = 100 * NS_PER_MS
+MAX_SLOW_SHARE_IN_SECOND: Final = 0.2
+MAX_SLOW_SHARE_IN_TAIL: Final = 0.1
+MIN_THROUGHPUT_SHARE: Final = 0.8
 _FAILED: Final = "requests failed or hung"
 
 
@@ -40,26 +40,26 @@ class Baseline(NamedTuple):
     """The shortest time over which throughput is compared: users may pause for long."""
     tally: Tally
     """The tally of the time before the fault."""
-    spares_newcomers: bool = False
+    exempts_new_routes: bool = False
     """Whether requests to a route that got none before the fault never count as slow."""
 
     @classmethod
-    def of(cls, before: Tally, *, constant_load: bool, percentile: int = 95) -> "Baseline":
+    def from_tally(cls, before: Tally, *, constant_load: bool, percentile: int = 95) -> "Baseline":
         usual_ns = before.prompt_percentile_ns(percentile) or 0
         return cls(
             before.error_rate or 0.0,
-            max(2 * usual_ns, usual_ns + SLOWER_BY_NS),
+            max(2 * usual_ns, usual_ns + MIN_SLOWDOWN_NS),
             before.prompt_per_second if constant_load else 0.0,
-            max(round(HOLD_S * NS_PER_S), *(2 * gap.length_ns for gap in before.gaps())),
+            max(round(OBSERVATION_S * NS_PER_S), *(2 * gap.length_ns for gap in before.iter_gaps())),
             before,
         )
 
-    def is_slow(self, request: Request) -> bool:
+    def is_slow(self, request: JudgedRequest) -> bool:
         if request.problem or request.timeout.is_long or request.latency_ns <= self.slow_ns:
             return False
-        return not self.spares_newcomers or self.tally.has(request.route)
+        return not self.exempts_new_routes or self.tally.may_contain(request.route)
 
-    def too_many_failed(self, failed: int, total: int) -> bool:
+    def has_too_many_failures(self, failed: int, total: int) -> bool:
         """Returns whether the failures exceed the usual rate by more than chance.
 
         Any does if that rate is 0.
@@ -67,9 +67,9 @@ class Baseline(NamedTuple):
         usual = total * self.error_rate
         return failed > (1.5 * usual + 3 * sqrt(usual) + 1 if usual else 0)
 
-    def too_few_served(self, served: float, length_ns: int) -> bool:
+    def has_low_throughput(self, served: float, length_ns: int) -> bool:
         usual = self.per_second * length_ns / NS_PER_S
-        return served < min(LEAST_THROUGHPUT * usual, usual - 3 * sqrt(usual))
+        return served < min(MIN_THROUGHPUT_SHARE * usual, usual - 3 * sqrt(usual))
 
 
 class Recovery(NamedTuple):
@@ -90,9 +90,9 @@ class Recovery(NamedTuple):
         return self.symptom == _FAILED
 
     @property
-    def lasted(self) -> bool:
+    def is_confirmed(self) -> bool:
         """Whether the service then stayed healthy for long enough to call it recovered."""
-        return not self.is_open and self.period.length_ns - self.after_ns >= SHORTEST_HOLD_NS
+        return not self.is_open and self.period.length_ns - self.after_ns >= MIN_HEALTHY_NS
 
     @property
     def is_too_short_to_tell(self) -> bool:
@@ -101,7 +101,7 @@ class Recovery(NamedTuple):
         seemed_over = (
             not self.is_open and self.requests_since > 0 and healthy_ns > min(self.after_ns, NS_PER_S)
         )
-        return seemed_over and not self.lasted
+        return seemed_over and not self.is_confirmed
 
 
 @dataclass(slots=True)
@@ -115,38 +115,38 @@ class _Second:
     last_failed_ns: int = 0
     last_slow_ns: int = 0
 
-    def count(self, request: Request, rest: Window) -> None:
+    def count(self, request: JudgedRequest, window: Window) -> None:
         """Counts a request, but not whether it was slow. Times are relative to the start of `window`."""
         self.total += 1
         self.served += not request.problem and not request.timeout.is_long
         if request.failed:
             self.failed += 1
-            self.last_failed_ns = max(self.last_failed_ns, request.end_ns - rest.start_ns)
+            self.last_failed_ns = max(self.last_failed_ns, request.end_ns - window.start_ns)
 
     @property
     def is_slow(self) -> bool:
-        return self.slow > SLOW_IN_A_SECOND * self.total
+        return self.slow > MAX_SLOW_SHARE_IN_SECOND * self.total
 
 
-def requests_after(requests: Requests, rest: Period) -> Iterable[Request]:
+def select_recovery_requests(requests: RequestClassifier, period: Period) -> Iterable[JudgedRequest]:
     """Returns the requests of the period after a heal, including those that the fault left open.
 
     The service has not recovered while those still wait.
     """
-    return chain(requests.left_open(rest), requests.of(rest))
+    return chain(requests.select_left_open(period), requests.select(period))
 
 
-def recovery(requests: Requests, rest: Period, baseline: Baseline) -> Recovery:
+def measure_recovery(requests: RequestClassifier, period: Period, baseline: Baseline) -> Recovery:
     """Finds the last symptom in `period`, which lasts from a heal to the next fault or the load's end."""
-    window = rest.windows[0]
+    window = period.windows[0]
     seconds = [_Second() for _ in range(window.length_ns // NS_PER_S + 1)]
-    for request in requests_after(requests, rest):
+    for request in select_recovery_requests(requests, period):
         second = seconds[max(0, request.operation.start - window.start_ns) // NS_PER_S]
         second.count(request, window)
         if baseline.is_slow(request):
             second.slow += 1
             second.last_slow_ns = max(second.last_slow_ns, request.end_ns - window.start_ns)
-    for request in requests.pending(rest):  # The end of the load cut them off, and not the service.
+    for request in requests.select_pending(period):  # The end of the load cut them off, and not the service.
         seconds[(request.operation.start - window.start_ns) // NS_PER_S].served += not request.timeout.is_long
     for index, second in enumerate(seconds):
         start_ns = window.start_ns + index * NS_PER_S
@@ -154,17 +154,19 @@ def recovery(requests: Requests, rest: Period, baseline: Baseline) -> Recovery:
         if any(near.total for near in seconds[max(index - 1, 0) : index + 2]):
             lost_s = requests.lost_ns(Window(start_ns, start_ns + NS_PER_S)) / NS_PER_S
             second.served += min(lost_s * baseline.per_second, max(baseline.per_second - second.served, 0))
-    symptoms = list(_troubles(seconds, baseline))
+    symptoms = list(_find_symptoms(seconds, baseline))
     if baseline.error_rate and any(second.failed for second in seconds):
-        symptoms += _troubles_of_endpoints(requests, rest, baseline)
+        symptoms += _find_endpoint_symptoms(requests, period, baseline)
     after_ns, symptom = max(symptoms, default=(0, ""))
-    if (low_until_ns := _low_until_ns(seconds, after_ns, window.length_ns, baseline)) is not None:
+    if (
+        low_until_ns := _find_low_throughput_end_ns(seconds, after_ns, window.length_ns, baseline)
+    ) is not None:
         after_ns, symptom = low_until_ns, "fewer requests were served than before"
     since = sum(second.total for second in seconds[after_ns // NS_PER_S :])
-    return Recovery(rest, after_ns, symptom, since)
+    return Recovery(period, after_ns, symptom, since)
 
 
-def _troubles(seconds: Sequence[_Second], baseline: Baseline) -> Iterable[tuple[int, str]]:
+def _find_symptoms(seconds: Sequence[_Second], baseline: Baseline) -> Iterable[tuple[int, str]]:
     """Yields (end, clause) for each abnormal second. The end is in nanoseconds since the heal."""
     tail, slow_seconds = _Second(), 0
     for index in reversed(range(len(seconds))):
@@ -174,34 +176,38 @@ def _troubles(seconds: Sequence[_Second], baseline: Baseline) -> Iterable[tuple[
         tail.slow += second.slow
         slow_seconds += bool(second.slow)
         if second.failed and (
-            baseline.too_many_failed(second.failed + earlier.failed, second.total + earlier.total)
-            or baseline.too_many_failed(tail.failed, tail.total)
+            baseline.has_too_many_failures(second.failed + earlier.failed, second.total + earlier.total)
+            or baseline.has_too_many_failures(tail.failed, tail.total)
         ):
             yield second.last_failed_ns, _FAILED
         # One slow second is a hiccup, such as a pause for garbage collection.
         lingers = second.is_slow and (not index or earlier.is_slow or earlier.failed)
-        if lingers or (second.slow and slow_seconds >= 3 and tail.slow > SLOW_IN_THE_REST * tail.total):
+        if lingers or (second.slow and slow_seconds >= 3 and tail.slow > MAX_SLOW_SHARE_IN_TAIL * tail.total):
             yield second.last_slow_ns, f"requests took longer than {format_duration(baseline.slow_ns)}"
 
 
-def _troubles_of_endpoints(requests: Requests, rest: Period, baseline: Baseline) -> Iterable[tuple[int, str]]:
+def _find_endpoint_symptoms(
+    requests: RequestClassifier, period: Period, baseline: Baseline
+) -> Iterable[tuple[int, str]]:
     """Applies `_find_symptoms` to each endpoint, whose few failures would pass for the usual errors."""
-    window, before = rest.windows[0], baseline.tally
-    for stall in endpoint_stalls(Tally(rest, requests.of(rest)), requests.timeout_ns, before):
+    window, before = period.windows[0], baseline.tally
+    for stall in find_endpoint_stalls(Tally(period, requests.select(period)), requests.timeout_ns, before):
         yield stall.end_ns - window.start_ns, _FAILED
     by_endpoint: dict[str, list[_Second]] = {}
     for name in before.sent:
         by_endpoint[name] = [_Second() for _ in range(window.length_ns // NS_PER_S + 1)]
-    for request in requests.of(rest):
+    for request in requests.select(period):
         if (seconds := by_endpoint.get(request.endpoint)) is not None:
             seconds[max(0, request.operation.start - window.start_ns) // NS_PER_S].count(request, window)
     for name, seconds in by_endpoint.items():
         # An endpoint with few requests may have had no error by chance.
         usual = max(baseline.error_rate, before.failures[name] / before.sent[name])
-        yield from _troubles(seconds, baseline._replace(error_rate=usual))
+        yield from _find_symptoms(seconds, baseline._replace(error_rate=usual))
 
 
-def _low_until_ns(seconds: Sequence[_Second], from_ns: int, length_ns: int, baseline: Baseline) -> int | None:
+def _find_low_throughput_end_ns(
+    seconds: Sequence[_Second], from_ns: int, length_ns: int, baseline: Baseline
+) -> int | None:
     """Returns until when throughput stayed low after `from_ns`, or None if it did not."""
     served, is_shortest = 0.0, True
     for index in reversed(range(ceil(from_ns / NS_PER_S), len(seconds))):
@@ -209,7 +215,7 @@ def _low_until_ns(seconds: Sequence[_Second], from_ns: int, length_ns: int, base
         tail_ns = length_ns - index * NS_PER_S
         if tail_ns < baseline.stretch_ns:
             continue
-        if baseline.too_few_served(served, tail_ns):
+        if baseline.has_low_throughput(served, tail_ns):
             return length_ns if is_shortest else (index + 1) * NS_PER_S
         is_shortest = False
     return None

@@ -19,16 +19,16 @@ from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import RecordedSpec
 
-KINDS: Final = ("status", "timeout", "connection", "rejected")
+FAILURE_KINDS: Final = ("status", "timeout", "connection", "rejected")
 """The ways in which a request fails; its error begins with one of them."""
-WAITED_NS: Final = 100 * NS_PER_MS
+MIN_TIMED_WAIT_NS: Final = 100 * NS_PER_MS
 """A request that failed without a status after this long has a latency: its user waited for it."""
 MAX_TEXT: Final = 120
 """The longest name or error, in characters. Both may come from the service."""
-MOST_REMEMBERED: Final = 4096
+MAX_CACHED_TIMEOUTS: Final = 4096
 
 
-class Timeout(NamedTuple):
+class RequestTimeout(NamedTuple):
     """How long a request may take."""
 
     ns: int
@@ -40,7 +40,7 @@ class Timeout(NamedTuple):
     """Whether it exceeds `requestTimeout`. Such an endpoint waits by design, so its pace says nothing."""
 
 
-class Request(NamedTuple):
+class JudgedRequest(NamedTuple):
     """An operation, classified for one period."""
 
     operation: Operation
@@ -52,7 +52,7 @@ class Request(NamedTuple):
     """Whether the problem counts. A request whose problem does not count is left out of all figures."""
     hung: bool
     """Whether the request had no response within the timeout, either the client's or the scenario's."""
-    timeout: Timeout
+    timeout: RequestTimeout
     excused_ns: int = 0
     """The part of its latency that is left out, because a busy machine may have caused it."""
 
@@ -70,8 +70,8 @@ class Request(NamedTuple):
         """Whether the latency is meaningful. A connection that is refused at once is not a fast response."""
         if not self.problem or self.hung:
             return True
-        waited = self.operation.f == REQUEST and self.end_ns - self.operation.start >= WAITED_NS
-        return self.failed and (waited or status_of(self.operation) is not None)
+        waited = self.operation.f == REQUEST and self.end_ns - self.operation.start >= MIN_TIMED_WAIT_NS
+        return self.failed and (waited or get_status_code(self.operation) is not None)
 
     @property
     def span(self) -> Window:
@@ -79,64 +79,64 @@ class Request(NamedTuple):
 
     @property
     def user(self) -> int | str:
-        return _user_of(self.operation)
+        return _get_user(self.operation)
 
     @property
     def endpoint(self) -> str:
         operation = self.operation
-        return printable(operation.key or "") if operation.f == REQUEST else operation.f
+        return make_printable(operation.key or "") if operation.f == REQUEST else operation.f
 
     @property
     def route(self) -> str:
         return route_of(self.endpoint)
 
 
-class Requests:
+class RequestClassifier:
     """A run's operations, classified by the scenario's `failures` and timeouts."""
 
     def __init__(self, operations: Sequence[Operation], spec: RecordedSpec, endpoint: str = "") -> None:
         """If `endpoint` is given, the requests to other endpoints are left out."""
         self._operations = operations
         self._endpoint = endpoint
-        self.timeouts = recorded_timeouts(spec)
-        self._usual = _timeout(self.timeouts, None)
-        self._own_timeout = lru_cache(MOST_REMEMBERED)(partial(_timeout_for, self.timeouts))
-        self.timeout_ns = self._usual.ns
+        self.timeouts = read_timeouts(spec)
+        self._default_timeout = _make_timeout(self.timeouts, None)
+        self._own_timeout = lru_cache(MAX_CACHED_TIMEOUTS)(partial(_find_timeout, self.timeouts))
+        self.timeout_ns = self._default_timeout.ns
         """`requestTimeout`. It is also the shortest stall, whatever timeouts the endpoints have."""
-        failures = spec.failures or KINDS
-        self._kinds = frozenset(failures).intersection(KINDS)
-        codes = [failure.replace("x", ".") for failure in failures if failure not in KINDS]
+        failures = spec.failures or FAILURE_KINDS
+        self._kinds = frozenset(failures).intersection(FAILURE_KINDS)
+        codes = [failure.replace("x", ".") for failure in failures if failure not in FAILURE_KINDS]
         self._is_listed = re.compile("|".join(codes)).fullmatch
 
     def lost_ns(self, window: Window) -> int:  # noqa: ARG002
         """Returns the time of the window that does not count against the throughput."""
         return 0
 
-    def exist(self) -> bool:
-        return any(not self._endpoint or _asks_for(op, self._endpoint) for op in self._operations)
+    def has_any(self) -> bool:
+        return any(not self._endpoint or _matches_endpoint(op, self._endpoint) for op in self._operations)
 
-    def of(self, period: Period) -> Iterator[Request]:
+    def select(self, period: Period) -> Iterator[JudgedRequest]:
         """Yields the requests that began in the period or hung in it, in the order in which they began."""
         windows = iter(period.windows)
         window, min_overlap_ns = next(windows), 1 if period.is_fault else self.timeout_ns
-        for operation in self._open_between(window.start_ns, period.windows[-1].end_ns):
+        for operation in self._select_open_between(window.start_ns, period.windows[-1].end_ns):
             while operation.start >= window.end_ns:
                 window = next(windows)
-            end_ns, is_open = _end_of(operation, period)
+            end_ns, is_open = _get_end_in_period(operation, period)
             if operation.start < window.start_ns and end_ns - window.start_ns < min_overlap_ns:
                 continue
-            if not is_open or end_ns - operation.due > self._timeout_of(operation).ns:
-                yield self._classified(operation, end_ns, is_open)
+            if not is_open or end_ns - operation.due > self._get_timeout(operation).ns:
+                yield self._classify(operation, end_ns, is_open)
 
-    def left_open(self, period: Period) -> Iterator[Request]:
+    def select_left_open(self, period: Period) -> Iterator[JudgedRequest]:
         """Yields the requests that were open when the period began, but ended too soon for `select`."""
         start_ns = period.windows[0].start_ns
-        for operation in self._open_between(start_ns, start_ns):
-            end_ns, is_open = _end_of(operation, period)
+        for operation in self._select_open_between(start_ns, start_ns):
+            end_ns, is_open = _get_end_in_period(operation, period)
             if 0 < end_ns - start_ns < self.timeout_ns and not is_open:
-                yield self._classified(operation, end_ns, is_open)
+                yield self._classify(operation, end_ns, is_open)
 
-    def pending(self, period: Period) -> Iterator[Request]:
+    def select_pending(self, period: Period) -> Iterator[JudgedRequest]:
         """Yields the requests that began in the period, and were still within their timeout at its cutoff.
 
         `select` leaves them out. Only timeouts above the default count, as the others leave out too few to
@@ -145,72 +145,85 @@ class Requests:
         if self.timeouts.longest_ms <= DEFAULT_TIMEOUT_MS:
             return
         for window in period.windows:
-            for operation in self._between(window.start_ns, window.end_ns):
-                end_ns, is_open = _end_of(operation, period)
-                timeout = self._timeout_of(operation)
+            for operation in self._select_between(window.start_ns, window.end_ns):
+                end_ns, is_open = _get_end_in_period(operation, period)
+                timeout = self._get_timeout(operation)
                 is_raised = timeout.ns > DEFAULT_TIMEOUT_MS * NS_PER_MS
                 if is_open and is_raised and end_ns - operation.due <= timeout.ns:
-                    yield Request(operation, end_ns, "", False, False, timeout)
+                    yield JudgedRequest(operation, end_ns, "", False, False, timeout)
 
-    def unused_timeouts(self) -> list[str]:
+    def find_unused_timeouts(self) -> list[str]:
         """Returns the entries of `endpointTimeouts` that no request of the whole run matched."""
         if not self.timeouts.endpoints_ms:
             return []
-        used = {self._timeout_of(operation).entry for operation in self._operations}
+        used = {self._get_timeout(operation).entry for operation in self._operations}
         return [entry for entry in self.timeouts.endpoints_ms if entry not in used]
 
-    def users_from(self, start_ns: int) -> set[int | str]:
+    def find_users_since(self, start_ns: int) -> set[int | str]:
         """Returns the users who began a request at this time or later."""
-        return set(map(_user_of, self._between(start_ns, self._operations[-1].start + 1)))
+        return set(map(_get_user, self._select_between(start_ns, self._operations[-1].start + 1)))
 
-    def outcome(self, completion: Event, latency_ns: int) -> EventType:
+    def classify_completion(self, completion: Event, latency_ns: int) -> EventType:
         """Returns the type that a completion event would have if the load counted as the scenario does."""
         kind: Outcome = "info" if completion.type == "invoke" else completion.type
         operation = Operation(
             0, 0, REQUEST, completion.key, None, completion.value, kind, 0, None, error=completion.error
         )
-        request = self._classified(operation, latency_ns, is_open=False)
+        request = self._classify(operation, latency_ns, is_open=False)
         if not request.problem:
             return "ok"
         return "info" if kind == "info" else "fail"
 
-    def _timeout_of(self, operation: Operation) -> Timeout:
-        return self._own_timeout(operation.key or "") if self.timeouts.endpoints_ms else self._usual
+    def _get_timeout(self, operation: Operation) -> RequestTimeout:
+        return self._own_timeout(operation.key or "") if self.timeouts.endpoints_ms else self._default_timeout
 
-    def _between(self, start_ns: int, end_ns: int) -> Iterable[Operation]:
+    def _select_between(self, start_ns: int, end_ns: int) -> Iterable[Operation]:
         operations = select_started_between(self._operations, start_ns, end_ns)
-        return (op for op in operations if _asks_for(op, self._endpoint)) if self._endpoint else operations
+        return (
+            (op for op in operations if _matches_endpoint(op, self._endpoint))
+            if self._endpoint
+            else operations
+        )
 
-    def _open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
+    def _select_open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
         """Yields at least those operations that were open at some time from `start_ns` to `end_ns`."""
-        for from_ns, completed_ns in _last_completions(self._operations).items():
+        for from_ns, completed_ns in _index_last_completions(self._operations).items():
             if from_ns + NS_PER_S > min(start_ns, end_ns):
-                yield from self._between(from_ns, end_ns)
+                yield from self._select_between(from_ns, end_ns)
                 return
             if completed_ns >= start_ns:
-                yield from self._between(from_ns, from_ns + NS_PER_S)
+                yield from self._select_between(from_ns, from_ns + NS_PER_S)
 
-    def _classified(self, operation: Operation, end_ns: int, is_open: bool) -> Request:
-        kind, status = ("timeout", None) if is_open else (_kind_of(operation), status_of(operation))
-        timeout = self._timeout_of(operation)
+    def _classify(self, operation: Operation, end_ns: int, is_open: bool) -> JudgedRequest:
+        kind, status = (
+            ("timeout", None) if is_open else (_get_failure_kind(operation), get_status_code(operation))
+        )
+        timeout = self._get_timeout(operation)
         late = end_ns - operation.due > timeout.ns
         hung = late or kind == "timeout"
         # A file that fails an error status in its own words has not accepted it.
         is_unlisted_error = kind == "rejected" and kind not in self._kinds and (status or 0) >= 400
         is_error_status = "status" in self._kinds and (kind == "status" or is_unlisted_error)
         if status is not None and (is_error_status or self._is_listed(str(status))):
-            return Request(operation, end_ns, f"status {status}", True, hung, timeout)
+            return JudgedRequest(operation, end_ns, f"status {status}", True, hung, timeout)
         if kind in self._kinds and kind != "timeout":
-            return Request(operation, end_ns, _WORDS[kind], True, hung, timeout)
+            return JudgedRequest(operation, end_ns, _PROBLEM_BY_KIND[kind], True, hung, timeout)
         if hung and "timeout" in self._kinds:
-            return Request(
-                operation, end_ns, timeout.problem if late else _WORDS["timeout"], True, hung, timeout
+            return JudgedRequest(
+                operation,
+                end_ns,
+                timeout.problem if late else _PROBLEM_BY_KIND["timeout"],
+                True,
+                hung,
+                timeout,
             )
         served = not kind or status is not None
-        return Request(operation, end_ns, "" if served else _WORDS[kind], False, hung, timeout)
+        return JudgedRequest(
+            operation, end_ns, "" if served else _PROBLEM_BY_KIND[kind], False, hung, timeout
+        )
 
 
-_WORDS: Final = {
+_PROBLEM_BY_KIND: Final = {
     "status": "error status",
     "timeout": "no answer",
     "connection": "connection error",
@@ -218,25 +231,27 @@ _WORDS: Final = {
 }
 
 
-def recorded_timeouts(spec: RecordedSpec) -> Timeouts:
+def read_timeouts(spec: RecordedSpec) -> Timeouts:
     request_ms = Duration(spec.request_timeout).ms if spec.request_timeout else DEFAULT_TIMEOUT_MS
     return Timeouts(
         request_ms, {entry.endpoint: Duration(entry.timeout).ms for entry in spec.endpoint_timeouts}
     )
 
 
-def _timeout(timeouts: Timeouts, entry: str | None) -> Timeout:
+def _make_timeout(timeouts: Timeouts, entry: str | None) -> RequestTimeout:
     timeout_ms = timeouts.request_ms if entry is None else timeouts.endpoints_ms[entry]
     ns = round(timeout_ms * NS_PER_MS)
-    return Timeout(ns, f"no answer within {format_duration(ns)}", entry, timeout_ms > timeouts.request_ms)
+    return RequestTimeout(
+        ns, f"no answer within {format_duration(ns)}", entry, timeout_ms > timeouts.request_ms
+    )
 
 
-def _timeout_for(timeouts: Timeouts, key: str) -> Timeout:
-    return _timeout(timeouts, timeouts.entry_for(key))
+def _find_timeout(timeouts: Timeouts, key: str) -> RequestTimeout:
+    return _make_timeout(timeouts, timeouts.entry_for(key))
 
 
 @once_per_run
-def _last_completions(operations: Sequence[Operation]) -> dict[int, float]:
+def _index_last_completions(operations: Sequence[Operation]) -> dict[int, float]:
     """Maps the start of each second to the time by which all operations that began in it had completed.
 
     With this index, a period finds the requests that were open at its start without reading the whole run.
@@ -248,11 +263,11 @@ def _last_completions(operations: Sequence[Operation]) -> dict[int, float]:
     return last_completions
 
 
-def _user_of(operation: Operation) -> int | str:
+def _get_user(operation: Operation) -> int | str:
     return operation.process if operation.session is None else operation.session
 
 
-def _asks_for(operation: Operation, endpoint: str) -> bool:
+def _matches_endpoint(operation: Operation, endpoint: str) -> bool:
     """Returns whether the request went to this endpoint.
 
     A key is Locust's type and name, such as `GET /cart`. The name alone matches all types.
@@ -261,7 +276,7 @@ def _asks_for(operation: Operation, endpoint: str) -> bool:
     return endpoint in (key, key.partition(" ")[2])
 
 
-def _end_of(operation: Operation, period: Period) -> tuple[int, bool]:
+def _get_end_in_period(operation: Operation, period: Period) -> tuple[int, bool]:
     """Returns when the operation ended as far as the period is concerned, and whether it was still open."""
     completed = operation.completed
     if completed is None or completed > period.cutoff_ns:
@@ -269,24 +284,24 @@ def _end_of(operation: Operation, period: Period) -> tuple[int, bool]:
     return completed, operation.error == USER_STOPPED
 
 
-def _kind_of(operation: Operation) -> str:
+def _get_failure_kind(operation: Operation) -> str:
     """Returns one of `FAILURE_KINDS`, or an empty string for a success."""
     if operation.outcome == "ok" or operation.error == CAS_MISMATCH:
         return ""
     kind = (operation.error or "").partition(":")[0]
-    if kind in KINDS:
+    if kind in FAILURE_KINDS:
         return kind
     # A store's errors have no such prefix.
     return "timeout" if operation.outcome == "info" else "rejected"
 
 
-def status_of(operation: Operation) -> int | None:
+def get_status_code(operation: Operation) -> int | None:
     """Returns the response's status code, or None. Locust reports 0 if there was no response."""
     result = operation.result
     return result if operation.f == REQUEST and isinstance(result, int) and result else None
 
 
-def printable(text: str) -> str:
+def make_printable(text: str) -> str:
     """Returns the text as one short line without control characters."""
     line = text[:MAX_TEXT]
     if not line.isprintable():

@@ -14,23 +14,23 @@ from faultlab_operator.common.formatting import format_count, format_duration
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import Requests
+from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.judge.traffic import is_measured
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
 
 NEAR_NS: Final = NS_PER_S
-FEWEST_NEAR: Final = 10
+MIN_REQUESTS_NEAR: Final = 10
 """The number of requests needed within NEAR_NS of each of those two times."""
 
 
-def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> str:
+def describe_missed_shutdown(record: RunRecord, requests: RequestClassifier, period: Period) -> str:
     """Describes a pod whose removal in the period the load may have missed. Empty if there is none."""
     replacements: dict[str, Replacement] = {}
     for fault in record.faults if period.is_fault else ():
         if fault.replacement is None or fault.onset is None:
             continue
-        onset_ns = history_ns(record, fault.onset)
+        onset_ns = to_history_ns(record, fault.onset)
         if any(window.contains(onset_ns) for window in period.windows):
             replacements[fault.name] = fault.replacement
     if not replacements:
@@ -39,37 +39,41 @@ def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> st
     starts_ns: list[int] = []
     ends_ns: list[int] = []
     users: set[int | str] = set()
-    for request in requests.of(period._replace(windows=(around,))):
+    for request in requests.select(period._replace(windows=(around,))):
         starts_ns.append(request.operation.start)
         ends_ns.append(request.end_ns)
         users.add(request.user)
     ends_ns.sort()
     for name, replacement in replacements.items():
-        for stage, time_ns in _moments(record, replacement):
+        for stage, time_ns in _list_shutdown_times(record, replacement):
             near = bisect_left(starts_ns, time_ns + NEAR_NS) - bisect_right(ends_ns, time_ns - NEAR_NS)
-            if near < FEWEST_NEAR:
+            if near < MIN_REQUESTS_NEAR:
                 return (
                     f"the load made only {format_count(near, 'request')} within {format_duration(NEAR_NS)} of when "
-                    f"{stage}, and {FEWEST_NEAR} are needed: use more users"
+                    f"{stage}, and {MIN_REQUESTS_NEAR} are needed: use more users"
                 )
-        if not is_measured(record, name) and (spared := _too_few_users(record, replacement, len(users))):
+        if not is_measured(record, name) and (
+            spared := _describe_too_few_users(record, replacement, len(users))
+        ):
             return spared
     return ""
 
 
-def _moments(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, int]]:
+def _list_shutdown_times(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, int]]:
     for pod in replacement.removed:
-        yield f"{pod.name} began to terminate", history_ns(record, pod.removed_at)
+        yield f"{pod.name} began to terminate", to_history_ns(record, pod.removed_at)
         if pod.gone_at is not None:
-            yield f"{pod.name} was gone", history_ns(record, pod.gone_at)
+            yield f"{pod.name} was gone", to_history_ns(record, pod.gone_at)
 
 
-def _too_few_users(record: RunRecord, replacement: Replacement, users: int) -> str:
+def _describe_too_few_users(record: RunRecord, replacement: Replacement, users: int) -> str:
     """Describes a load with too few users to have reached a removed pod, or returns an empty string.
 
     This is a guess for runs that did not measure traffic: a user's open connection stays with one pod.
     """
-    replicas = Counter(record.workloads.get(member) for member in record.members.get(record.under_load, ()))
+    replicas = Counter(
+        record.workloads.get(member) for member in record.members.get(record.system_under_load, ())
+    )
     for workload, removed in Counter(pod.workload for pod in replacement.removed).items():
         if users * removed < replicas[workload]:
             return (

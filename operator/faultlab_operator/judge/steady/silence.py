@@ -13,18 +13,18 @@ from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period, Timeline
-from faultlab_operator.judge.steady.recovery import SHORTEST_HOLD_NS, Recovery
-from faultlab_operator.judge.steady.requests import Requests
-from faultlab_operator.judge.steady.stalls import ABANDONED, User
-from faultlab_operator.judge.steady.usage import ONSET_ERROR_NS, Pace, Usage, longest_gap_ns
+from faultlab_operator.judge.steady.recovery import MIN_HEALTHY_NS, Recovery
+from faultlab_operator.judge.steady.requests import RequestClassifier
+from faultlab_operator.judge.steady.stalls import MIN_DUE_REQUESTS, User
+from faultlab_operator.judge.steady.usage import ONSET_ERROR_NS, EndpointUsage, Pace, find_longest_gap_ns
 
-LONGER_GAP: Final = 4
+MIN_GAP_FACTOR: Final = 4
 """A silence lasts at least this many times the endpoint's longest gap before the first fault."""
 BACKLOG_NS: Final = 2 * NS_PER_S
 """What a fault held back may still arrive for this long after it, from a source that is dead."""
-NEXT_STEP: Final = 3
+MIN_NEXT_STEP_REQUESTS: Final = 3
 """A user who sends this many requests for an endpoint that is new to it has moved on."""
-MOST_ROUTES: Final = 1000
+MAX_ROUTES: Final = 1000
 MAX_NAMED: Final = 3
 _ANY_NAME: Final = " *"
 
@@ -40,7 +40,7 @@ class SilentEndpoint(NamedTuple):
     """Whether the endpoint was never used again."""
     due: int
     """The number of requests that its earlier rate predicts for its longest silence without a fault."""
-    shortest_ns: int
+    min_length_ns: int
     """A shorter silence of this endpoint would mean nothing."""
     users: tuple[int, int] | None = None
     """How many users lost it, of how many; None if all did."""
@@ -54,36 +54,40 @@ class SilentEndpoint(NamedTuple):
     def counts_in(self, window: Window) -> bool:
         """Returns whether enough of the silence lies in the window to count there."""
         overlap_ns = self.window.overlap_ns(window)
-        return overlap_ns > 0 if self.is_final else overlap_ns >= self.shortest_ns
+        return overlap_ns > 0 if self.is_final else overlap_ns >= self.min_length_ns
 
 
 class Silences:
     """The silent endpoints of one run."""
 
-    def __init__(self, requests: Requests, timeline: Timeline, users_left: Callable[[Window], bool]) -> None:
+    def __init__(
+        self, requests: RequestClassifier, timeline: Timeline, may_have_lost_users: Callable[[Window], bool]
+    ) -> None:
         """`may_have_lost_users` says whether the load may have lost an endpoint's users in a window."""
-        self._timeline, self._users_left = timeline, users_left
-        self._faults = timeline.under(fault.window for fault in timeline.faults).windows
-        self._rests = [period.windows[0] for period in timeline.rests()]
-        self._usages: dict[str, Usage] = {}
+        self._timeline, self._may_have_lost_users = timeline, may_have_lost_users
+        self._faults = timeline.merge_fault_windows(fault.window for fault in timeline.faults).windows
+        self._recovery_windows = [period.windows[0] for period in timeline.list_recovery_periods()]
+        self._usages: dict[str, EndpointUsage] = {}
         self._last_start_ns: dict[User, int] = {}
         if self._faults:
             self._read(requests)
         silences: list[SilentEndpoint] = []
         for name in self._usages:
-            silences.extend(self._silences_of(name))
+            silences.extend(self._find_silences(name))
         # A whole type is named only where no single name has the evidence, as when each message has its own.
-        covered = {_type_of(silence.name) for silence in silences if not silence.name.endswith(_ANY_NAME)}
+        covered = {
+            _get_type_pattern(silence.name) for silence in silences if not silence.name.endswith(_ANY_NAME)
+        }
         distinct = [silence for silence in silences if silence.name not in covered]
-        self.found = sorted(distinct, key=lambda silence: -silence.due)
+        self.endpoints = sorted(distinct, key=lambda silence: -silence.due)
 
-    def added_to(self, recovery: Recovery) -> Recovery:
+    def extend_recovery(self, recovery: Recovery) -> Recovery:
         """Returns the recovery prolonged until no endpoint is silent any more."""
         window = recovery.period.windows[0]
         # Until the other symptoms are over, an endpoint may be silent because its users hang elsewhere.
         healthy = Window(window.start_ns + recovery.after_ns, window.end_ns)
-        silent = [silence for silence in self.found if silence.counts_in(healthy)]
-        if not silent or not recovery.lasted:
+        silent = [silence for silence in self.endpoints if silence.counts_in(healthy)]
+        if not silent or not recovery.is_confirmed:
             return recovery
         until_ns = min(max(silence.window.end_ns for silence in silent), window.end_ns)
         last = [silence for silence in silent if silence.window.end_ns >= until_ns]
@@ -92,61 +96,71 @@ class Silences:
         symptom = f"nothing was recorded for {whose}{join_names(endpoints[:MAX_NAMED])}"
         return recovery._replace(after_ns=until_ns - window.start_ns, symptom=symptom)
 
-    def _read(self, requests: Requests) -> None:
+    def _read(self, requests: RequestClassifier) -> None:
         end_ns = self._timeline.end_ns
-        for request in requests.of(Period((Window(0, end_ns),), end_ns)):
+        for request in requests.select(Period((Window(0, end_ns),), end_ns)):
             route = request.route
             self._last_start_ns[request.user] = request.operation.start
             # Types still find room when URLs without a `name=` have taken that of the routes.
-            for name, limit in ((_type_of(route), 2 * MOST_ROUTES), (route, MOST_ROUTES)):
+            for name, limit in ((_get_type_pattern(route), 2 * MAX_ROUTES), (route, MAX_ROUTES)):
                 if name not in self._usages and len(self._usages) < limit:
-                    self._usages[name] = Usage()
+                    self._usages[name] = EndpointUsage()
                 if name in self._usages:
                     self._usages[name].add(request)
 
-    def _silences_of(self, name: str) -> Iterator[SilentEndpoint]:
+    def _find_silences(self, name: str) -> Iterator[SilentEndpoint]:
         usage, end_ns = self._usages[name], self._timeline.end_ns
-        pace = usage.steady_pace(self._timeline.onset_ns)
+        pace = usage.measure_steady_pace(self._timeline.onset_ns)
         if pace is None:
             return
-        min_length_ns = _shortest_silence_ns(pace.longest_gap_ns)
-        for gap in usage.gaps(end_ns):
-            if gap.length_ns < min_length_ns or (due := self._due(gap, pace, min_length_ns)) < ABANDONED:
+        min_length_ns = _get_min_silence_ns(pace.longest_gap_ns)
+        for gap in usage.iter_gaps(end_ns):
+            if (
+                gap.length_ns < min_length_ns
+                or (due := self._count_due(gap, pace, min_length_ns)) < MIN_DUE_REQUESTS
+            ):
                 continue
-            fault = _cause_of(gap, self._faults, usage, pace)
-            users = usage.places_before(gap.end_ns)
-            if not fault or self._lost_its_users(usage, pace, gap) or self._finished(usage, users, fault):
+            fault = _find_cause(gap, self._faults, usage, pace)
+            users = usage.get_indexes_before(gap.end_ns)
+            if (
+                not fault
+                or self._has_lost_its_users(usage, pace, gap)
+                or self._have_finished(usage, users, fault)
+            ):
                 continue
-            has_resumed = _served_until(usage, gap)[-1] > fault.end_ns + BACKLOG_NS
-            if has_resumed and not self._cut_off_again(usage, users):
+            has_resumed = _list_served_times(usage, gap)[-1] > fault.end_ns + BACKLOG_NS
+            if has_resumed and not self._were_cut_off_again(usage, users):
                 continue
             yield SilentEndpoint(name, gap, gap.end_ns == end_ns, int(due), min_length_ns)
-        if silence := self._silence_of_some_users(name):
+        if silence := self._find_partial_silence(name):
             yield silence
 
-    def _silence_of_some_users(self, name: str) -> SilentEndpoint | None:
+    def _find_partial_silence(self, name: str) -> SilentEndpoint | None:
         """Looks for a silence of each user that is still running, if others still use the endpoint."""
-        usage, onset_ns, last_window = self._usages[name], self._timeline.onset_ns, self._rests[-1]
+        usage, onset_ns, last_window = self._usages[name], self._timeline.onset_ns, self._recovery_windows[-1]
         tail = Window(last_window.start_ns + last_window.length_ns // 2, last_window.end_ns)
-        earlier = usage.places_before(onset_ns)
+        earlier = usage.get_indexes_before(onset_ns)
         stopped = {
             user: indexes
-            for user, indexes in usage.places.items()
+            for user, indexes in usage.indexes.items()
             if user in earlier and usage.ends[indexes[-1]] < tail.start_ns <= self._last_start_ns[user]
         }
-        if not stopped or not usage.served_in(tail) or not self._ended_unusually(usage, stopped):
+        if not stopped or not usage.count_served_in(tail) or not self._ended_unusually(usage, stopped):
             return None
         # Among many users who send at random, one always looks steady and then pauses. So the longest gap of
         # any user is the yardstick.
-        calm = (Window(0, onset_ns), *self._rests)
-        min_length_ns = _shortest_silence_ns(max(map(usage.longest_gap_of_a_user_ns, calm)))
+        calm = (Window(0, onset_ns), *self._recovery_windows)
+        min_length_ns = _get_min_silence_ns(max(map(usage.find_longest_user_gap_ns, calm)))
         lost, since_ns, due, per_second = 0, 0, 0.0, 0.0
         for user, indexes in stopped.items():
-            user_usage = usage.of(user)
-            gap, pace = Window(max(user_usage.ends), last_window.end_ns), user_usage.steady_pace(onset_ns)
-            if pace is None or not (user_due := self._due(gap, pace, min_length_ns)):
+            user_usage = usage.select_user(user)
+            gap, pace = (
+                Window(max(user_usage.ends), last_window.end_ns),
+                user_usage.measure_steady_pace(onset_ns),
+            )
+            if pace is None or not (user_due := self._count_due(gap, pace, min_length_ns)):
                 continue
-            if _cause_of(gap, self._faults, user_usage, pace) and not self._chose_to_stop(
+            if _find_cause(gap, self._faults, user_usage, pace) and not self._chose_to_stop(
                 usage, user, indexes
             ):
                 lost += 1
@@ -155,24 +169,24 @@ class Silences:
                 per_second += pace.per_second
         # If the others got their share, the users have one feed between them, or were replaced.
         share = per_second * tail.length_ns / NS_PER_S
-        if due < ABANDONED or not usage.fell_by(share / 2, tail, onset_ns):
+        if due < MIN_DUE_REQUESTS or not usage.has_fallen_by(share / 2, tail, onset_ns):
             return None
         window = Window(since_ns, last_window.end_ns)
         return SilentEndpoint(name, window, True, int(due), min_length_ns, (lost, len(earlier)))
 
-    def _ended_unusually(self, usage: Usage, stopped: Mapping[User, Sequence[int]]) -> bool:
+    def _ended_unusually(self, usage: EndpointUsage, stopped: Mapping[User, Sequence[int]]) -> bool:
         """Returns whether these users were cut off, rather than the first to have finished a sequence."""
-        are_ahead = min(map(len, stopped.values())) >= max(map(len, usage.places.values()))
-        if are_ahead or self._finished(usage, stopped, self._faults[0]):
+        are_ahead = min(map(len, stopped.values())) >= max(map(len, usage.indexes.values()))
+        if are_ahead or self._have_finished(usage, stopped, self._faults[0]):
             return False
-        step_ns = usage.longest_gap_of_a_user_ns(Window(0, self._timeline.onset_ns)) + ONSET_ERROR_NS
+        step_ns = usage.find_longest_user_gap_ns(Window(0, self._timeline.onset_ns)) + ONSET_ERROR_NS
         faults = [Window(fault.start_ns - step_ns, fault.end_ns + BACKLOG_NS) for fault in self._faults]
         last_starts_ns = [usage.starts[indexes[-1]] for indexes in stopped.values()]
         if all(_is_within_any(last_ns, faults) for last_ns in last_starts_ns):
             return True
-        return self._cut_off_again(usage, stopped)
+        return self._were_cut_off_again(usage, stopped)
 
-    def _cut_off_again(self, usage: Usage, users: Mapping[User, Sequence[int]]) -> bool:
+    def _were_cut_off_again(self, usage: EndpointUsage, users: Mapping[User, Sequence[int]]) -> bool:
         """Returns whether users lost an endpoint that had resumed after the fault.
 
         Without a failure, only a feed shows that: its users receive nothing during the fault and then lose it
@@ -183,36 +197,38 @@ class Silences:
         }
         if not all(usage.served[indexes[-1]] for indexes in cut_off.values()):
             return True
-        step_ns = usage.longest_gap_of_a_user_ns(Window(0, self._timeline.onset_ns)) + ONSET_ERROR_NS
+        step_ns = usage.find_longest_user_gap_ns(Window(0, self._timeline.onset_ns)) + ONSET_ERROR_NS
         last_starts_ns = [usage.starts[indexes[-1]] for indexes in cut_off.values()]
         # Those who lost it with the fault do not count here.
         last_starts_ns = [last_ns for last_ns in last_starts_ns if last_ns > self._faults[0].end_ns]
         if not last_starts_ns or max(last_starts_ns) - min(last_starts_ns) > step_ns:
             return False
         for user in cut_off:
-            for pause in usage.of(user).gaps(min(last_starts_ns)):
+            for pause in usage.select_user(user).iter_gaps(min(last_starts_ns)):
                 if any(pause.overlap_ns(fault) > step_ns for fault in self._faults):
                     return True
         return False
 
-    def _due(self, gap: Window, pace: Pace, shortest_ns: int) -> float:
+    def _count_due(self, gap: Window, pace: Pace, min_length_ns: int) -> float:
         """Returns how many requests were due in a gap, or 0 if it is too short.
 
         None are due during a fault.
         """
-        calm_ns = max(gap.overlap_ns(window) for window in self._rests)
-        return pace.per_second * calm_ns / NS_PER_S if calm_ns >= shortest_ns else 0.0
+        calm_ns = max(gap.overlap_ns(window) for window in self._recovery_windows)
+        return pace.per_second * calm_ns / NS_PER_S if calm_ns >= min_length_ns else 0.0
 
-    def _lost_its_users(self, usage: Usage, pace: Pace, gap: Window) -> bool:
+    def _has_lost_its_users(self, usage: EndpointUsage, pace: Pace, gap: Window) -> bool:
         """Returns whether the endpoint fell silent because its users left the load.
 
         Other doubts cover that.
         """
-        then = Window(gap.start_ns, gap.start_ns + LONGER_GAP * pace.tolerated_gap_ns)
-        users = usage.places_before(gap.start_ns + 1)
-        return self._users_left(then) and all(self._last_start_ns[user] <= then.end_ns for user in users)
+        then = Window(gap.start_ns, gap.start_ns + MIN_GAP_FACTOR * pace.tolerated_gap_ns)
+        users = usage.get_indexes_before(gap.start_ns + 1)
+        return self._may_have_lost_users(then) and all(
+            self._last_start_ns[user] <= then.end_ns for user in users
+        )
 
-    def _finished(self, usage: Usage, done: Mapping[User, Sequence[int]], fault: Window) -> bool:
+    def _have_finished(self, usage: EndpointUsage, done: Mapping[User, Sequence[int]], fault: Window) -> bool:
         """Returns whether these users had completed a fixed number of requests, rather than being cut off."""
         if not all(usage.served[indexes[-1]] for indexes in done.values()):
             return False
@@ -223,30 +239,30 @@ class Silences:
             return False
         # The subscribers of one feed get equally many messages too, but they lose it at the same time.
         last_starts_ns = {user: usage.starts[indexes[-1]] for user, indexes in done.items()}
-        step_ns = min(longest_gap_ns(usage.starts_at(indexes)) for indexes in done.values())
+        step_ns = min(find_longest_gap_ns(usage.get_starts(indexes)) for indexes in done.values())
         if max(last_starts_ns.values()) - min(last_starts_ns.values()) > step_ns:
             return True
         outlived_onset = max(last_starts_ns.values()) > fault.start_ns + ONSET_ERROR_NS
         return outlived_onset and all(
-            self._moved_on(user, Window(0, ns)) for user, ns in last_starts_ns.items()
+            self._has_moved_on(user, Window(0, ns)) for user, ns in last_starts_ns.items()
         )
 
-    def _chose_to_stop(self, usage: Usage, user: User, places: Sequence[int]) -> bool:
+    def _chose_to_stop(self, usage: EndpointUsage, user: User, indexes: Sequence[int]) -> bool:
         """Returns whether the user stopped using the endpoint by its own choice.
 
         After a good HTTP response, only the user can send the next request. A pushed message has no status.
         """
-        if usage.served[places[-1]] and usage.has_status[places[-1]]:
+        if usage.served[indexes[-1]] and usage.has_status[indexes[-1]]:
             return True
-        return self._moved_on(user, Window(usage.starts[places[0]], usage.starts[places[-1]]))
+        return self._has_moved_on(user, Window(usage.starts[indexes[0]], usage.starts[indexes[-1]]))
 
-    def _moved_on(self, user: User, used: Window) -> bool:
+    def _has_moved_on(self, user: User, used: Window) -> bool:
         """Returns whether the user was later served at an endpoint that it did not use in the window."""
         for usage in self._usages.values():
-            indexes: Sequence[int] = usage.places.get(user, ())
+            indexes: Sequence[int] = usage.indexes.get(user, ())
             later = indexes[bisect_left(indexes, usage.count_before(used.start_ns)) :]
             is_new = bool(later) and usage.starts[later[0]] > used.end_ns
-            if is_new and usage.count_served(later) >= NEXT_STEP:
+            if is_new and usage.count_served(later) >= MIN_NEXT_STEP_REQUESTS:
                 return True
         return False
 
@@ -255,13 +271,13 @@ def _is_within_any(time_ns: int, windows: Sequence[Window]) -> bool:
     return any(window.contains(time_ns) for window in windows)
 
 
-def _shortest_silence_ns(usual_gap_ns: int) -> int:
-    return max(SHORTEST_HOLD_NS, LONGER_GAP * usual_gap_ns)
+def _get_min_silence_ns(usual_gap_ns: int) -> int:
+    return max(MIN_HEALTHY_NS, MIN_GAP_FACTOR * usual_gap_ns)
 
 
-def _cause_of(gap: Window, faults: Sequence[Window], usage: Usage, pace: Pace) -> Window | None:
+def _find_cause(gap: Window, faults: Sequence[Window], usage: EndpointUsage, pace: Pace) -> Window | None:
     """Returns the fault that found the endpoint in use, and after which it worked at most briefly."""
-    served = _served_until(usage, gap)
+    served = _list_served_times(usage, gap)
     for fault in faults:
         if gap.end_ns <= fault.end_ns or served[-1] - fault.end_ns > gap.length_ns:
             continue
@@ -272,15 +288,15 @@ def _cause_of(gap: Window, faults: Sequence[Window], usage: Usage, pace: Pace) -
             return fault
         # It was served after the fault, which is to blame only if it had interrupted the endpoint.
         meanwhile = served[bisect_left(served, fault.start_ns) : bisect_left(served, fault.end_ns) + 1]
-        if longest_gap_ns([fault.start_ns, *meanwhile]) > pace.tolerated_gap_ns:
+        if find_longest_gap_ns([fault.start_ns, *meanwhile]) > pace.tolerated_gap_ns:
             return fault
     return None
 
 
-def _served_until(usage: Usage, gap: Window) -> list[int]:
+def _list_served_times(usage: EndpointUsage, gap: Window) -> list[int]:
     """Returns when the requests before the gap were served, in order."""
     return sorted(compress(usage.ends[: usage.count_before(gap.end_ns)], usage.served))
 
 
-def _type_of(route: str) -> str:
+def _get_type_pattern(route: str) -> str:
     return route.partition(" ")[0] + _ANY_NAME

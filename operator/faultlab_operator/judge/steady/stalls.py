@@ -13,14 +13,14 @@ from typing import Final, NamedTuple
 from faultlab_operator.common.formatting import format_count, format_duration
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import Request, Requests
+from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier
 from faultlab_operator.judge.steady.tally import OTHERS, Tally
 
-MISSED_REQUESTS: Final = 3
+MIN_MISSED_REQUESTS: Final = 3
 """A pause after a failure is unusual if the user would have sent this many requests in that time before."""
-LONGER_PAUSE: Final = 3
+MIN_PAUSE_FACTOR: Final = 3
 """Any other pause is unusual if it is this many times the longest of such users before the fault."""
-ABANDONED: Final = 10
+MIN_DUE_REQUESTS: Final = 10
 """An endpoint without requests is abandoned if it would have had this many at its earlier rate."""
 
 User = int | str
@@ -40,65 +40,65 @@ class Stall(NamedTuple):
         return f"for {format_duration(self.length_ns)} of {format_duration(period_ns)} {requests} hung and none succeeded"
 
 
-class Silence(NamedTuple):
+class SilentUsers(NamedTuple):
     """Users who sent nothing for most of a fault or period."""
 
     users: int
-    of: int
+    total_users: int
     share: float
     """The silent time, as a share of the time of all users."""
 
-    def describe(self, what: str) -> str:
-        return f"{self.users:,} of {format_count(self.of, 'user')} {what}"
+    def describe(self, predicate: str) -> str:
+        return f"{self.users:,} of {format_count(self.total_users, 'user')} {predicate}"
 
 
-def whole_stall(tally: Tally, least_ns: int) -> Stall:
+def measure_service_stall(tally: Tally, min_length_ns: int) -> Stall:
     """Sums the stalls of the whole service that lasted at least `min_length_ns`. The length may be 0."""
-    stalls = list(tally.traffic.stalls(tally.period, least_ns))
+    stalls = list(tally.traffic.iter_stalls(tally.period, min_length_ns))
     end_ns = max((stall.end_ns for stall in stalls), default=0)
     return Stall("", sum(stall.length_ns for stall in stalls), end_ns)
 
 
-def outage_ns(tally: Tally, least_ns: int) -> int:
+def measure_outages_ns(tally: Tally, min_length_ns: int) -> int:
     """Sums the intervals of at least `min_length_ns` in which requests failed and none succeeded.
 
     Errors that come slowly produce as few requests as a hang does.
     """
     total_ns = 0
-    for gap in tally.gaps():
-        if gap.length_ns >= least_ns:
+    for gap in tally.iter_gaps():
+        if gap.length_ns >= min_length_ns:
             first, last = (bisect_left(tally.failed_at, ns) for ns in (gap.start_ns, gap.end_ns))
             length_ns = tally.failed_at[last - 1] - tally.failed_at[first] if last > first else 0
-            total_ns += length_ns if length_ns >= least_ns else 0
+            total_ns += length_ns if length_ns >= min_length_ns else 0
     return total_ns
 
 
-def endpoint_stalls(tally: Tally, least_ns: int, before: Tally | None) -> Iterator[Stall]:
+def find_endpoint_stalls(tally: Tally, min_length_ns: int, before: Tally | None) -> Iterator[Stall]:
     """Yields the total stall of each endpoint that stalled.
 
     At a rarely used endpoint, one slow request may be the only one for a while. So a single request is a
     stall only if it waited much longer and the endpoint was served before, since unnamed requests make each
     URL an endpoint.
     """
-    lone_ns = min(2 * least_ns, tally.period.length_ns // 2)
+    lone_ns = min(2 * min_length_ns, tally.period.length_ns // 2)
     for endpoint, traffic in tally.endpoints.items():
         was_served = before is not None and before.sent[endpoint] > before.failures[endpoint]
         stalls = [
             stall
-            for stall in traffic.stalls(tally.period, least_ns)
+            for stall in traffic.iter_stalls(tally.period, min_length_ns)
             if stall.requests > 1 or (was_served and stall.length_ns >= lone_ns)
         ]
         if stalls:
             yield Stall(endpoint, sum(stall.length_ns for stall in stalls), stalls[-1].end_ns)
 
 
-def stuck_users(tally: Tally, requests: Iterable[Request]) -> Silence:
+def find_stuck_users(tally: Tally, requests: Iterable[JudgedRequest]) -> SilentUsers:
     """Counts the users who had one request hang for most of the time. `requests` are those of the tally."""
     waits = ((request.user, request.span) for request in requests if request.failed and request.hung)
-    return _silence(tally.period, waits, len(tally.users))
+    return _count_silent_users(tally.period, waits, len(tally.users))
 
 
-def idle_users(period: Period, requests: Requests, before: Tally, left: int) -> Silence:
+def find_idle_users(period: Period, requests: RequestClassifier, before: Tally, departed: int) -> SilentUsers:
     """Counts the users who paused for much longer than before the fault.
 
     Such users back off or give up after a failure, or wait for something that is not a recorded request.
@@ -107,40 +107,40 @@ def idle_users(period: Period, requests: Requests, before: Tally, left: int) -> 
     min_pause_ns = min(window.length_ns for window in period.windows) / 2
     users = set(before.users)
     long_pauses: list[_Pause] = []
-    for pause in _pauses(period, requests, before.users):
+    for pause in _iter_pauses(period, requests, before.users):
         users.add(pause.user)
         if pause.window.length_ns > min_pause_ns:
             long_pauses.append(pause)
-    longest_ns = _usual_pauses(requests, before) if long_pauses else {}
+    longest_ns = _measure_usual_pauses(requests, before) if long_pauses else {}
     # A user who sends again had not left, however many did at other times.
-    stayed = requests.users_from(period.windows[-1].end_ns) if long_pauses and left else set()
+    stayed = requests.find_users_since(period.windows[-1].end_ns) if long_pauses and departed else set()
     unusual: list[tuple[User, Window]] = []
     for user, window, after_failure, is_last in long_pauses:
         missed = before.users[user] * window.length_ns / before.period.length_ns
-        if missed < MISSED_REQUESTS:
+        if missed < MIN_MISSED_REQUESTS:
             continue
-        if not after_failure and is_last and left and user not in stayed:
-            left -= 1
-        elif after_failure or window.length_ns > LONGER_PAUSE * longest_ns[user]:
+        if not after_failure and is_last and departed and user not in stayed:
+            departed -= 1
+        elif after_failure or window.length_ns > MIN_PAUSE_FACTOR * longest_ns[user]:
             unusual.append((user, window))
-    return _silence(period, unusual, len(users))
+    return _count_silent_users(period, unusual, len(users))
 
 
-def is_deserted(period: Period, requests: Requests, before: Tally) -> bool:
+def is_deserted(period: Period, requests: RequestClassifier, before: Tally) -> bool:
     """Returns whether no request was open for most of a window of the period, unlike before the fault."""
-    usual_ns = max(gap.length_ns for gap in before.gaps())
+    usual_ns = max(gap.length_ns for gap in before.iter_gaps())
     for window in period.windows:
         longest_ns, open_until_ns = 0, window.start_ns
-        for request in requests.of(period._replace(windows=(window,))):
+        for request in requests.select(period._replace(windows=(window,))):
             longest_ns = max(longest_ns, request.operation.start - open_until_ns)
             open_until_ns = max(open_until_ns, request.end_ns)
         longest_ns = max(longest_ns, window.end_ns - open_until_ns)
-        if longest_ns > max(window.length_ns / 2, LONGER_PAUSE * usual_ns):
+        if longest_ns > max(window.length_ns / 2, MIN_PAUSE_FACTOR * usual_ns):
             return True
     return False
 
 
-def abandoned_endpoints(tally: Tally, before: Tally) -> list[str]:
+def find_abandoned_endpoints(tally: Tally, before: Tally) -> list[str]:
     """Returns the endpoints that were often served before the fault, and got no request in this period."""
     scale = tally.period.length_ns / before.period.length_ns
     # Not `tally.has`, which gives every name the benefit of the doubt once there are too many to list.
@@ -148,21 +148,21 @@ def abandoned_endpoints(tally: Tally, before: Tally) -> list[str]:
     return [
         name
         for name, traffic in before.endpoints.items()
-        if len(traffic.successes) * scale >= ABANDONED and name not in requested
+        if len(traffic.successes) * scale >= MIN_DUE_REQUESTS and name not in requested
     ]
 
 
-def _usual_pauses(requests: Requests, before: Tally) -> dict[User, int]:
+def _measure_usual_pauses(requests: RequestClassifier, before: Tally) -> dict[User, int]:
     """Returns, for each user, the longest pause before the fault of any user of the same endpoints.
 
     Users are pooled because a rare pause shows in only a few of them.
     """
     own_ns: defaultdict[User, int] = defaultdict(int)
-    for pause in _pauses(before.period, requests, before.users):
+    for pause in _iter_pauses(before.period, requests, before.users):
         own_ns[pause.user] = max(own_ns[pause.user], pause.window.length_ns)
     users_by_endpoint: defaultdict[str, set[User]] = defaultdict(set)
-    for request in requests.of(before.period):
-        users_by_endpoint[before.endpoint_of(request)].add(request.user)
+    for request in requests.select(before.period):
+        users_by_endpoint[before.get_endpoint(request)].add(request.user)
     longest_ns = dict(own_ns)
     for users in users_by_endpoint.values():
         shared_ns = max(own_ns[user] for user in users)
@@ -180,7 +180,7 @@ class _Pause(NamedTuple):
     is_last: bool
 
 
-def _pauses(period: Period, requests: Requests, known: Iterable[User]) -> Iterator[_Pause]:
+def _iter_pauses(period: Period, requests: RequestClassifier, known: Iterable[User]) -> Iterator[_Pause]:
     """Yields the users' pauses, including those at both ends of the period.
 
     A `known` user who sent nothing in the period has one pause that spans all of it.
@@ -188,8 +188,8 @@ def _pauses(period: Period, requests: Requests, known: Iterable[User]) -> Iterat
     start_ns, end_ns = period.windows[0].start_ns, period.windows[-1].end_ns
     since = dict.fromkeys(known, (start_ns, False))
     whole = period._replace(windows=(Window(start_ns, end_ns),))
-    open_polls = (request for request in requests.pending(whole) if request.timeout.is_long)
-    for request in chain(requests.of(whole), open_polls):
+    open_polls = (request for request in requests.select_pending(whole) if request.timeout.is_long)
+    for request in chain(requests.select(whole), open_polls):
         from_ns, failed = since.get(request.user, (request.operation.start, False))
         yield _Pause(request.user, Window(from_ns, request.operation.start), failed, is_last=False)
         since[request.user] = request.operation.start if request.failed else request.end_ns, request.failed
@@ -197,12 +197,14 @@ def _pauses(period: Period, requests: Requests, known: Iterable[User]) -> Iterat
         yield _Pause(user, Window(from_ns, end_ns), failed, is_last=True)
 
 
-def _silence(period: Period, silences: Iterable[tuple[User, Window]], everybody: int) -> Silence:
+def _count_silent_users(
+    period: Period, silences: Iterable[tuple[User, Window]], total_users: int
+) -> SilentUsers:
     # Only the longest silence of a user in each window counts: requests that are sent together wait together.
     longest_ns: dict[tuple[User, Window], int] = {}
     for user, silence in silences:
         for window in period.windows:
             if (silent_ns := silence.overlap_ns(window)) > window.length_ns / 2:
                 longest_ns[user, window] = max(silent_ns, longest_ns.get((user, window), 0))
-    share = sum(longest_ns.values()) / (max(everybody, 1) * period.length_ns)
-    return Silence(len({user for user, _ in longest_ns}), everybody, share)
+    share = sum(longest_ns.values()) / (max(total_users, 1) * period.length_ns)
+    return SilentUsers(len({user for user, _ in longest_ns}), total_users, share)

@@ -14,20 +14,20 @@ from faultlab.contract.users import TASK
 from faultlab_operator.common.formatting import format_times, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.steady.evidence import Failures
+from faultlab_operator.judge.steady.evidence import FailureCounter
 from faultlab_operator.judge.steady.periods import Period, Timeline
-from faultlab_operator.judge.steady.recovery import SHORTEST_HOLD_NS, Baseline, Recovery
-from faultlab_operator.judge.steady.requests import Request, Requests, status_of
+from faultlab_operator.judge.steady.recovery import MIN_HEALTHY_NS, Baseline, Recovery
+from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, get_status_code
 
-FIRST_MOMENTS_NS: Final = 2 * NS_PER_S
+GRACE_PERIOD_NS: Final = 2 * NS_PER_S
 """Any request may fail for this long after a heal, while clients reconnect."""
 OUTAGE_GAP_NS: Final = NS_PER_S
 """An outage is over once no request has failed for this long."""
-CHANCE: Final = 0.001
+MAX_CHANCE: Final = 0.001
 """Failures in a row mean nothing if they are more likely than this at the error rate before the fault."""
-FAILURES_OF_NEWCOMER: Final = 3
+MIN_FAILURES_OF_NEW_ROUTE: Final = 3
 """The failures needed of an endpoint that was never seen to work. A single URL may just not exist."""
-MOST_ROUTES: Final = 10_000
+MAX_ROUTES: Final = 10_000
 """Routes beyond this limit are not tracked."""
 MAX_NAMED: Final = 3
 
@@ -37,7 +37,7 @@ class FailingEndpoint(NamedTuple):
     """A route."""
     failures: int
     """The number of failures since its last success, not counting those during a fault."""
-    last: Request
+    last: JudgedRequest
     problems: str
     """A description of the kinds of these failures."""
 
@@ -47,21 +47,21 @@ class _Route:
     sent_before: int = 0
     failed_before: int = 0
     has_worked: bool = False
-    failures: Failures = field(default_factory=Failures)
+    failures: FailureCounter = field(default_factory=FailureCounter)
     """The failures since the route's last success, not counting those during a fault."""
     unexcused: int = 0
     """The number of those failures that came after the grace period of a recovery."""
     recent_starts: "array[int]" = field(default_factory=lambda: array("q"))
     """The start times of the failures since the latest heal."""
-    last: Request | None = None
+    last: JudgedRequest | None = None
 
     def succeed(self) -> None:
         if self.last is not None:
-            self.failures = Failures()
+            self.failures = FailureCounter()
         self.has_worked, self.last, self.unexcused = True, None, 0
         del self.recent_starts[:]
 
-    def fail(self, request: Request) -> None:
+    def fail(self, request: JudgedRequest) -> None:
         self.failures.add(request)
         self.recent_starts.append(request.operation.start)
         self.last = request
@@ -70,51 +70,51 @@ class _Route:
 class _Outage:
     """The failures that follow a heal without a pause."""
 
-    def __init__(self, rest: Window) -> None:
-        self._rest = rest
-        self._end_ns = rest.start_ns + FIRST_MOMENTS_NS
+    def __init__(self, window: Window) -> None:
+        self._window = window
+        self._end_ns = window.start_ns + GRACE_PERIOD_NS
         self._ends_ns: Counter[str] = Counter()
         """The end of each route's share of the outage."""
 
-    def add(self, failed: Request) -> None:
+    def add(self, failed: JudgedRequest) -> None:
         if failed.operation.start <= self._end_ns:
             end_ns = failed.end_ns + OUTAGE_GAP_NS
             self._end_ns = max(self._end_ns, end_ns)
             self._ends_ns[failed.route] = max(self._ends_ns[failed.route], end_ns)
 
-    def excuses_until_ns(self, route: str) -> int:
+    def get_excused_until_ns(self, route: str) -> int:
         """Returns until when the route may fail: as long as other routes do, if their outage ends."""
-        grace_end_ns = self._rest.start_ns + FIRST_MOMENTS_NS
-        if self._end_ns - OUTAGE_GAP_NS > self._rest.end_ns - SHORTEST_HOLD_NS:
+        grace_end_ns = self._window.start_ns + GRACE_PERIOD_NS
+        if self._end_ns - OUTAGE_GAP_NS > self._window.end_ns - MIN_HEALTHY_NS:
             return grace_end_ns
         others = (end_ns for name, end_ns in self._ends_ns.most_common(2) if name != route)
         return max(grace_end_ns, next(others, 0))
 
 
-class StillFailing:
+class FailingEndpoints:
     """The endpoints of one run that were still failing when the next fault began, or the load ended."""
 
-    def __init__(self, requests: Requests, timeline: Timeline) -> None:
+    def __init__(self, requests: RequestClassifier, timeline: Timeline) -> None:
         self._requests = requests
         self._routes: dict[str, _Route] = {}
         self._usual_error_rate = 0.0
-        self.by_rest: dict[Period, list[FailingEndpoint]] = {}
+        self.by_period: dict[Period, list[FailingEndpoint]] = {}
         """The endpoints that were failing at the end of each recovery period, in order of the periods."""
-        periods, from_ns = timeline.rests(), timeline.onset_ns
+        periods, from_ns = timeline.list_recovery_periods(), timeline.onset_ns
         if periods:
             self._read_before(from_ns)
         for period in periods:
             self._read_until_end_of(period, from_ns)
-            self.by_rest[period] = sorted(self._failing(), key=lambda endpoint: -endpoint.failures)
+            self.by_period[period] = sorted(self._find_failing(), key=lambda endpoint: -endpoint.failures)
             from_ns = period.cutoff_ns
 
     @property
     def at_the_end(self) -> list[FailingEndpoint]:
-        return next(reversed(self.by_rest.values()), [])
+        return next(reversed(self.by_period.values()), [])
 
-    def added_to(self, recovery: Recovery) -> Recovery:
+    def extend_recovery(self, recovery: Recovery) -> Recovery:
         """Returns the recovery marked as open, and prolonged, if an endpoint is still failing."""
-        failing, window = self.by_rest[recovery.period], recovery.period.windows[0]
+        failing, window = self.by_period[recovery.period], recovery.period.windows[0]
         if not failing:
             return recovery
         until_ns = max(endpoint.last.end_ns for endpoint in failing) - window.start_ns
@@ -126,25 +126,25 @@ class StillFailing:
             symptom = f"{symptom}; also {recovery.symptom}"
         return recovery._replace(after_ns=max(recovery.after_ns, until_ns), symptom=symptom, is_open=True)
 
-    def describe_remaining(self, rest: Period, late: Iterable[Request], baseline: Baseline) -> str:
+    def describe_remaining(self, period: Period, late: Iterable[JudgedRequest], baseline: Baseline) -> str:
         """Describes the endpoints that failed unusually often among the `late` requests, with their errors.
 
         Returns an empty string if there are none.
         """
         sent: Counter[str] = Counter()
-        failures: defaultdict[str, Failures] = defaultdict(Failures)
+        failures: defaultdict[str, FailureCounter] = defaultdict(FailureCounter)
         for request in late:
             name = request.route
-            if name in sent or len(sent) < MOST_ROUTES:
+            if name in sent or len(sent) < MAX_ROUTES:
                 sent[name] += 1
                 if request.failed:
                     failures[name].add(request)
-        failing = {endpoint.name for endpoint in self.by_rest[rest]}
+        failing = {endpoint.name for endpoint in self.by_period[period]}
         clauses: list[str] = []
         for name in sorted(failures, key=lambda name: (name not in failing, -len(failures[name]))):
-            usual = baseline._replace(error_rate=self._error_rate(self._routes.get(name, _Route())))
+            usual = baseline._replace(error_rate=self._estimate_error_rate(self._routes.get(name, _Route())))
             count = len(failures[name])
-            if name in failing or usual.too_many_failed(count, sent[name]):
+            if name in failing or usual.has_too_many_failures(count, sent[name]):
                 clauses.append(f"{name} failed {format_times(count)}: {failures[name].describe()}")
         if len(clauses) > MAX_NAMED:
             clauses[MAX_NAMED:] = [f"{len(clauses) - MAX_NAMED:,} more failed too"]
@@ -155,7 +155,7 @@ class StillFailing:
 
         The load's first second is included, because it may have a rare endpoint's only success.
         """
-        for request, route in self._between(0, onset_ns):
+        for request, route in self._iter_requests(0, onset_ns):
             route.sent_before += 1
             route.failed_before += request.failed
             route.has_worked |= not request.failed
@@ -164,10 +164,10 @@ class StillFailing:
             failed = sum(route.failed_before for route in working)
             self._usual_error_rate = failed / sum(route.sent_before for route in working)
 
-    def _read_until_end_of(self, rest: Period, from_ns: int) -> None:
-        window = rest.windows[0]
+    def _read_until_end_of(self, period: Period, from_ns: int) -> None:
+        window = period.windows[0]
         outage = _Outage(window)
-        for request, route in self._between(from_ns, window.end_ns):
+        for request, route in self._iter_requests(from_ns, window.end_ns):
             if not request.failed:
                 route.succeed()
                 continue
@@ -176,39 +176,39 @@ class StillFailing:
                 route.fail(request)
         for name, route in self._routes.items():
             if route.recent_starts:
-                excused_ns = outage.excuses_until_ns(name)
+                excused_ns = outage.get_excused_until_ns(name)
                 route.unexcused += sum(start_ns > excused_ns for start_ns in route.recent_starts)
                 del route.recent_starts[:]
 
-    def _between(self, start_ns: int, end_ns: int) -> Iterator[tuple[Request, _Route]]:
+    def _iter_requests(self, start_ns: int, end_ns: int) -> Iterator[tuple[JudgedRequest, _Route]]:
         """Yields each request that began in this time and either succeeded or counts as failed, with its
         route.
         """
         if start_ns >= end_ns:
             return
-        for request in self._requests.of(Period((Window(start_ns, end_ns),), end_ns)):
+        for request in self._requests.select(Period((Window(start_ns, end_ns),), end_ns)):
             if request.operation.start < start_ns or (request.problem and not request.failed):
                 continue
             name = request.route
             # A task's exception is recorded, but its success is not.
             if (
                 name not in self._routes
-                and len(self._routes) < MOST_ROUTES
+                and len(self._routes) < MAX_ROUTES
                 and not name.startswith(f"{TASK} ")
             ):
                 self._routes[name] = _Route()
             if name in self._routes:
                 yield request, self._routes[name]
 
-    def _error_rate(self, route: _Route) -> float:
+    def _estimate_error_rate(self, route: _Route) -> float:
         """Returns the route's usual error rate, but at least the overall one, as samples are small."""
         return max(self._usual_error_rate, route.failed_before / max(1, route.sent_before))
 
-    def _failing(self) -> Iterator[FailingEndpoint]:
+    def _find_failing(self) -> Iterator[FailingEndpoint]:
         for name, route in self._routes.items():
-            if route.last is None or self._error_rate(route) ** route.unexcused > CHANCE:
+            if route.last is None or self._estimate_error_rate(route) ** route.unexcused > MAX_CHANCE:
                 continue
             # Without a status, the name may be one under which the Locust file reports nothing but errors.
-            was_answered = status_of(route.last.operation) is not None
-            if route.has_worked or (was_answered and route.unexcused >= FAILURES_OF_NEWCOMER):
+            was_answered = get_status_code(route.last.operation) is not None
+            if route.has_worked or (was_answered and route.unexcused >= MIN_FAILURES_OF_NEW_ROUTE):
                 yield FailingEndpoint(name, len(route.failures), route.last, route.failures.describe())

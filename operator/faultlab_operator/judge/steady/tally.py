@@ -10,14 +10,14 @@ from typing import Final, NamedTuple
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import Request
+from faultlab_operator.judge.steady.requests import JudgedRequest
 
 MAX_ENDPOINTS: Final = 200
 """The limit on endpoints. A Locust file that names no requests has an endpoint for each URL."""
 OTHERS: Final = "(others)"
 
 
-class Hanging(NamedTuple):
+class HangingGap(NamedTuple):
     """How requests hung between two successes."""
 
     length_ns: int
@@ -26,7 +26,7 @@ class Hanging(NamedTuple):
     requests: int
 
 
-class Traffic:
+class RequestTimes:
     """When the requests of a service, or of one endpoint, succeeded and hung."""
 
     def __init__(self) -> None:
@@ -35,33 +35,36 @@ class Traffic:
         self.hangs: list[Window] = []
         """The spans of the requests that hung and count as failed, ordered by start."""
 
-    def gaps(self, period: Period) -> Iterator[Window]:
+    def iter_gaps(self, period: Period) -> Iterator[Window]:
         """Yields the intervals of the period in which no request succeeded."""
         for window in period.windows:
             first, last = (bisect_left(self.successes, ns) for ns in (window.start_ns, window.end_ns))
             times_ns = window.start_ns, *self.successes[first:last], window.end_ns
             yield from (Window(*pair) for pair in pairwise(times_ns))
 
-    def stalls(self, period: Period, least_ns: int) -> Iterator[Hanging]:
+    def iter_stalls(self, period: Period, min_length_ns: int) -> Iterator[HangingGap]:
         """Yields the gaps between successes in which requests hung for at least `min_length_ns`."""
-        for gap in self.gaps(period) if self.hangs else ():
-            if gap.length_ns >= least_ns and (hanging := self._hanging(gap)).length_ns >= least_ns:
+        for gap in self.iter_gaps(period) if self.hangs else ():
+            if (
+                gap.length_ns >= min_length_ns
+                and (hanging := self._measure_hanging(gap)).length_ns >= min_length_ns
+            ):
                 yield hanging
 
-    def _hanging(self, gap: Window) -> Hanging:
+    def _measure_hanging(self, gap: Window) -> HangingGap:
         total_ns, counted_to, requests = 0, gap.start_ns, 0
         for hang in self.hangs:
             requests += hang.overlap_ns(gap) > 0
             start_ns, end_ns = max(hang.start_ns, counted_to), min(hang.end_ns, gap.end_ns)
             if end_ns > start_ns:
                 total_ns, counted_to = total_ns + end_ns - start_ns, end_ns
-        return Hanging(total_ns, counted_to, requests)
+        return HangingGap(total_ns, counted_to, requests)
 
 
 class Tally:
     """Counts and latencies of a period."""
 
-    def __init__(self, period: Period, requests: Iterable[Request], lost_ns: int = 0) -> None:
+    def __init__(self, period: Period, requests: Iterable[JudgedRequest], lost_ns: int = 0) -> None:
         """Counts the requests. `lost_ns` is the time that does not count against the throughput."""
         self.period, self._lost_ns = period, lost_ns
         self.sent: Counter[str] = Counter()
@@ -76,11 +79,11 @@ class Tally:
         """The number of requests of each user."""
         self.failed_at = array("q")
         """When the requests that failed began, in order."""
-        self.traffic = Traffic()
-        self.endpoints: defaultdict[str, Traffic] = defaultdict(Traffic)
+        self.traffic = RequestTimes()
+        self.endpoints: defaultdict[str, RequestTimes] = defaultdict(RequestTimes)
         """The request times of each endpoint, and of the route of each endpoint that has an id in its name.
         """
-        self._seconds = list(_seconds_of(period))
+        self._seconds = list(_split_into_seconds(period))
         self._starts = [second.start_ns for second in self._seconds]
         self._outcomes: defaultdict[int, list[int]] = defaultdict(lambda: [0, 0])
         """The numbers of served and of failed requests, by the index in `_seconds`."""
@@ -100,28 +103,28 @@ class Tally:
         for traffic in (self.traffic, *self.endpoints.values()):
             traffic.successes = array("q", sorted(traffic.successes))
 
-    def endpoint_of(self, request: Request) -> str:
+    def get_endpoint(self, request: JudgedRequest) -> str:
         """Returns the request's endpoint, or OTHERS once there are too many to list."""
         name = request.endpoint
         return name if name in self.sent or len(self.sent) < MAX_ENDPOINTS else OTHERS
 
-    def has(self, name: str) -> bool:
+    def may_contain(self, name: str) -> bool:
         """Returns whether this endpoint or route got a request in the period, or may have."""
         return name in self.endpoints or name in self.sent or OTHERS in self.sent
 
-    def _traffic_of(self, request: Request, endpoint: str) -> Iterator[Traffic]:
+    def _iter_request_times(self, request: JudgedRequest, endpoint: str) -> Iterator[RequestTimes]:
         yield self.traffic
         yield self.endpoints[endpoint]
         route = request.route
         if route != request.endpoint and (route in self.endpoints or len(self.endpoints) < 2 * MAX_ENDPOINTS):
             yield self.endpoints[route]
 
-    def _holds(self, time_ns: int) -> bool:
+    def _contains_time(self, time_ns: int) -> bool:
         index = bisect_right(self._starts, time_ns)
         return index > 0 and time_ns < self._seconds[index - 1].end_ns
 
-    def _count(self, request: Request) -> None:
-        endpoint, start_ns = self.endpoint_of(request), request.operation.start
+    def _count(self, request: JudgedRequest) -> None:
+        endpoint, start_ns = self.get_endpoint(request), request.operation.start
         self.sent[endpoint] += 1
         self.users[request.user] += 1
         first = last = bisect_right(self._starts, start_ns) - 1
@@ -133,12 +136,12 @@ class Tally:
             self.problems[request.problem] += 1
             self.first_error = self.first_error or request.operation.error
             if request.hung:
-                for traffic in self._traffic_of(request, endpoint):
+                for traffic in self._iter_request_times(request, endpoint):
                     traffic.hangs.append(request.span)
                 last = max(first, bisect_right(self._starts, request.end_ns - 1) - 1)
-        elif self._holds(request.end_ns):
+        elif self._contains_time(request.end_ns):
             self._long_successes += request.timeout.is_long
-            for traffic in self._traffic_of(request, endpoint):
+            for traffic in self._iter_request_times(request, endpoint):
                 traffic.successes.append(request.end_ns)
         for index in range(first, last + 1):
             self._outcomes[index][request.failed] += 1
@@ -188,18 +191,18 @@ class Tally:
         """Returns a latency percentile without the endpoints that wait by design."""
         return _percentile(self._prompt_ns, percent)
 
-    def slower_than(self, limit_ns: float) -> int:
+    def count_slower_than(self, limit_ns: float) -> int:
         return len(self.latencies_ns) - bisect_right(self.latencies_ns, limit_ns)
 
-    def gaps(self) -> Iterator[Window]:
-        return self.traffic.gaps(self.period)
+    def iter_gaps(self) -> Iterator[Window]:
+        return self.traffic.iter_gaps(self.period)
 
 
 def _percentile(ordered: Sequence[int], percent: int) -> int | None:
     return ordered[-(-len(ordered) * percent // 100) - 1] if ordered else None
 
 
-def _seconds_of(period: Period) -> Iterator[Window]:
+def _split_into_seconds(period: Period) -> Iterator[Window]:
     for window in period.windows:
         for start_ns in range(window.start_ns, window.end_ns, NS_PER_S):
             yield Window(start_ns, min(start_ns + NS_PER_S, window.end_ns))

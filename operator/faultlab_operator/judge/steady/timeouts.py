@@ -12,19 +12,24 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import Request, Requests, printable, status_of
-from faultlab_operator.judge.steady.unstarved import UnstarvedRequests
+from faultlab_operator.judge.steady.requests import (
+    JudgedRequest,
+    RequestClassifier,
+    get_status_code,
+    make_printable,
+)
+from faultlab_operator.judge.steady.unstarved import UnstarvedClassifier
 
 MAX_NAMED: Final = 3
 HEADROOM: Final = 2
 """A suggested timeout is this many times the longest wait."""
 
 
-class Late(NamedTuple):
+class LatePath(NamedTuple):
     """The requests for one path that failed only by their timeout."""
 
     path: str
-    longest: Request
+    longest: JudgedRequest
     was_answered: bool
     """Whether one got a good response in the end. Otherwise they were still open when the period ended."""
 
@@ -34,67 +39,69 @@ class Late(NamedTuple):
         return self.longest.timeout.entry or self.path
 
     @property
-    def needed(self) -> str:
+    def suggested_timeout(self) -> str:
         return f"{ceil(HEADROOM * self.longest.latency_ns / NS_PER_S)}s"
 
 
-class LateAnswers:
+class LateResponses:
     """The endpoints that took longer than their timeout while no fault was active."""
 
-    def __init__(self, requests: Requests, before: Period, unstarved: UnstarvedRequests) -> None:
+    def __init__(self, requests: RequestClassifier, before: Period, unstarved: UnstarvedClassifier) -> None:
         self._requests, self._before, self._unstarved = requests, before, unstarved
-        self._by_path: dict[str, Late] = {}
+        self._by_path: dict[str, LatePath] = {}
         self._failed_otherwise: set[str] = set()
         self._late: Counter[str] = Counter()
         self._served: Counter[str] = Counter()
-        for request in requests.of(before):
+        for request in requests.select(before):
             if not request.problem:
-                self._served[_path_of(request.endpoint)] += 1
+                self._served[_get_path(request.endpoint)] += 1
             elif request.failed:
                 self._count(request, before)
 
-    def _count(self, request: Request, before: Period) -> None:
-        operation, path = request.operation, _path_of(request.endpoint)
+    def _count(self, request: JudgedRequest, before: Period) -> None:
+        operation, path = request.operation, _get_path(request.endpoint)
         is_open = operation.completed is None or operation.completed > before.cutoff_ns
-        is_good = operation.outcome == "ok" or (not is_open and status_of(operation) is not None)
+        is_good = operation.outcome == "ok" or (not is_open and get_status_code(operation) is not None)
         if not request.is_only_late or not (is_good or is_open):
             self._failed_otherwise.add(path)
             return
         self._late[path] += 1
         if is_good and operation.completed is not None:
             request = request._replace(end_ns=operation.completed)
-        previous, late = self._by_path.get(path), Late(path, request, is_good)
+        previous, late = self._by_path.get(path), LatePath(path, request, is_good)
         if previous is None or (is_good, request.latency_ns) > (
             previous.was_answered,
             previous.longest.latency_ns,
         ):
             self._by_path[path] = late
 
-    def explain(self, endpoint: str) -> bool:
+    def is_only_late(self, endpoint: str) -> bool:
         """Returns whether this endpoint gave good responses, and failed only by being late."""
-        late = self._by_path.get(_path_of(endpoint))
+        late = self._by_path.get(_get_path(endpoint))
         return late is not None and late.was_answered and late.path not in self._failed_otherwise
 
     @property
-    def explain_all(self) -> bool:
+    def are_all_only_late(self) -> bool:
         """Whether some requests failed, and all of them only by being late."""
-        return bool(self._by_path) and not self._failed_otherwise and all(map(self.explain, self._by_path))
-
-    def explain_failures_in(self, period: Period) -> bool:
-        """Returns whether requests failed in the period, all by being late at endpoints that usually are."""
-        usual = set(filter(self._is_usually_late, self._by_path))
-        failed = [request for request in self._requests.of(period) if request.failed] if usual else []
-        return bool(failed) and all(
-            request.is_only_late and _path_of(request.endpoint) in usual for request in failed
+        return (
+            bool(self._by_path) and not self._failed_otherwise and all(map(self.is_only_late, self._by_path))
         )
 
-    def fitting_timeouts(self, *, only_usual: bool) -> list[dict[str, str]]:
+    def explains_failures_in(self, period: Period) -> bool:
+        """Returns whether requests failed in the period, all by being late at endpoints that usually are."""
+        usual = set(filter(self._is_usually_late, self._by_path))
+        failed = [request for request in self._requests.select(period) if request.failed] if usual else []
+        return bool(failed) and all(
+            request.is_only_late and _get_path(request.endpoint) in usual for request in failed
+        )
+
+    def suggest_timeouts(self, *, only_usual: bool) -> list[dict[str, str]]:
         """Returns entries of `endpointTimeouts` within which the late responses would have come.
 
         With `only_usual`, only the endpoints that were late more often than not get an entry.
         """
         return [
-            {"endpoint": late.endpoint, "timeout": late.needed}
+            {"endpoint": late.endpoint, "timeout": late.suggested_timeout}
             for path, late in self._by_path.items()
             if (self._is_usually_late(path) if only_usual else late.was_answered)
         ]
@@ -102,7 +109,7 @@ class LateAnswers:
     def _is_usually_late(self, path: str) -> bool:
         return self._by_path[path].was_answered and self._late[path] > self._served[path]
 
-    def advice(self) -> str:
+    def format_advice(self) -> str:
         """Says what took how long, and how to allow for it. Returns an empty string if nothing was late."""
         if not self._by_path:
             return ""
@@ -113,24 +120,26 @@ class LateAnswers:
         entries: list[str] = []
         for late in slowest:
             endpoint = json.dumps(late.endpoint, ensure_ascii=False)
-            entries.append(f"{{endpoint: {endpoint}, timeout: {late.needed}}}")
+            entries.append(f"{{endpoint: {endpoint}, timeout: {late.suggested_timeout}}}")
         text = (
             f"{join_names([_describe(late) for late in slowest])}. If that is by design, as in a long poll, "
         )
         text += f"write `endpointTimeouts: [{', '.join(entries)}]` in the scenario"
         if not all(late.longest.timeout.entry for late in slowest):
-            text += f", or raise the timeout of all requests with `--set requestTimeout={slowest[0].needed}`"
-        if unused := self._requests.unused_timeouts():
-            text += f" (no request matched {join_names([printable(entry) for entry in unused[:MAX_NAMED]])})"
+            text += f", or raise the timeout of all requests with `--set requestTimeout={slowest[0].suggested_timeout}`"
+        if unused := self._requests.find_unused_timeouts():
+            text += (
+                f" (no request matched {join_names([make_printable(entry) for entry in unused[:MAX_NAMED]])})"
+            )
         return text
 
 
-def _path_of(endpoint: str) -> str:
+def _get_path(endpoint: str) -> str:
     """Returns the endpoint's route without its query, in which a long poll usually has a cursor."""
     return route_of(endpoint.partition("?")[0])
 
 
-def _describe(late: Late) -> str:
+def _describe(late: LatePath) -> str:
     timeout, waited = late.longest.timeout, format_duration(late.longest.latency_ns)
     limit = f"{'its own timeout' if timeout.entry else 'requestTimeout'} of {format_duration(timeout.ns)}"
     if late.was_answered:
@@ -138,14 +147,14 @@ def _describe(late: Late) -> str:
     return f"{late.path} was still open after {waited}, which is longer than {limit}"
 
 
-def slow_by_design(requests: Requests, period: Period, limit_ns: float) -> str:
+def advise_on_slow_endpoints(requests: RequestClassifier, period: Period, limit_ns: float) -> str:
     """Returns advice if only endpoints with a longer timeout took more than `limit_ns`, and otherwise ""."""
     paths: set[str] = set()
-    for request in requests.of(period):
+    for request in requests.select(period):
         if request.is_timed and request.latency_ns > limit_ns:
             if request.failed or not request.timeout.is_long:
                 return ""
-            paths.add(_path_of(request.endpoint))
+            paths.add(_get_path(request.endpoint))
     if not paths:
         return ""
     return (
@@ -154,18 +163,20 @@ def slow_by_design(requests: Requests, period: Period, limit_ns: float) -> str:
     )
 
 
-def timeout_doubts(requests: Requests, whole: Period, judged_until_ns: int) -> Iterator[Reason]:
+def find_timeout_doubts(requests: RequestClassifier, whole: Period, judged_until_ns: int) -> Iterator[Reason]:
     """Yields the reasons why the endpoints' own timeouts rule out a Pass. `whole` spans the whole load."""
     # A longer timeout that matches nothing can only make the run stricter than it was meant to be.
     timeouts = requests.timeouts
-    for entry in requests.unused_timeouts():
+    for entry in requests.find_unused_timeouts():
         if timeouts.endpoints_ms[entry] < timeouts.request_ms:
-            yield doubts.TIMEOUT_UNUSED.about(endpoint=printable(entry))
-    pending = [request for request in requests.pending(whole) if request.operation.start < judged_until_ns]
+            yield doubts.TIMEOUT_UNUSED.make_reason(endpoint=make_printable(entry))
+    pending = [
+        request for request in requests.select_pending(whole) if request.operation.start < judged_until_ns
+    ]
     if not any(request.timeout.is_long for request in pending):
         return
     longest_ns: Counter[str | None] = Counter()
-    for request in requests.of(whole):
+    for request in requests.select(whole):
         if not request.problem:
             timeout_entry = request.timeout.entry
             longest_ns[timeout_entry] = max(longest_ns[timeout_entry], request.latency_ns)
@@ -174,5 +185,5 @@ def timeout_doubts(requests: Requests, whole: Period, judged_until_ns: int) -> I
         usual_ns = longest_ns[request.timeout.entry] + requests.timeout_ns
         if request.timeout.is_long and request.latency_ns > usual_ns:
             waited, timeout = format_duration(request.latency_ns), format_duration(request.timeout.ns)
-            yield doubts.STILL_OPEN.about(endpoint=request.endpoint, waited=waited, timeout=timeout)
+            yield doubts.STILL_OPEN.make_reason(endpoint=request.endpoint, waited=waited, timeout=timeout)
             return

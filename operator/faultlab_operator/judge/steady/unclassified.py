@@ -10,20 +10,20 @@ from math import sqrt
 from faultlab.contract.users import UNCLASSIFIED
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.judge.steady.periods import Period, Timeline
-from faultlab_operator.judge.steady.requests import Request, Requests, printable
+from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, make_printable
 
 
-class CountingUnclassified(Requests):
+class StrictRequestClassifier(RequestClassifier):
     """Classifies requests like its base class, but counts the unclassified errors as failures."""
 
-    def of(self, period: Period) -> Iterator[Request]:
-        return map(_counted, super().of(period))
+    def select(self, period: Period) -> Iterator[JudgedRequest]:
+        return map(_count_as_failure, super().select(period))
 
-    def left_open(self, period: Period) -> Iterator[Request]:
-        return map(_counted, super().left_open(period))
+    def select_left_open(self, period: Period) -> Iterator[JudgedRequest]:
+        return map(_count_as_failure, super().select_left_open(period))
 
 
-def left_out(requests: Requests, timeline: Timeline, period: Period) -> str:
+def describe_uncounted_errors(requests: RequestClassifier, timeline: Timeline, period: Period) -> str:
     """Describes the period's unclassified errors that did not count as failures. Raises Unmeasurable.
 
     Returns an empty string if there were none, or no more than before the fault, which makes them usual.
@@ -32,21 +32,21 @@ def left_out(requests: Requests, timeline: Timeline, period: Period) -> str:
     if not count:
         return ""
     if period.windows[0].start_ns >= timeline.onset_ns:
-        count_before, total_before, _ = _count(requests, timeline.period("before"))
+        count_before, total_before, _ = _count(requests, timeline.get_period("before"))
         usual = total * count_before / max(total_before, 1)
         if count <= usual + 3 * sqrt(usual):
             return ""
     return (
         f"{format_count(count, 'request')} ended with an error that the lab cannot classify, such as "
-        f'"{printable(first_error)}", and the bound may not hold if they count. To count them, add '
+        f'"{make_printable(first_error)}", and the bound may not hold if they count. To count them, add '
         "`rejected` to `failures`. To leave them out, let the Locust file report them as an AssertionError"
     )
 
 
-def _count(requests: Requests, period: Period) -> tuple[int, int, str]:
+def _count(requests: RequestClassifier, period: Period) -> tuple[int, int, str]:
     """Returns the number of uncounted errors, the number of all requests, and the first such error."""
     count, total, first_error = 0, 0, ""
-    for request in requests.of(period):
+    for request in requests.select(period):
         total += 1
         if _is_left_out(request):
             count += 1
@@ -54,7 +54,7 @@ def _count(requests: Requests, period: Period) -> tuple[int, int, str]:
     return count, total, first_error
 
 
-def _is_left_out(request: Request) -> bool:
+def _is_left_out(request: JudgedRequest) -> bool:
     """Returns whether the request had an unclassified error that did not count as a failure.
 
     A request with a status got a response, so it has no `problem` unless `failures` lists that status.
@@ -63,5 +63,5 @@ def _is_left_out(request: Request) -> bool:
     return is_unlisted and (request.operation.error or "").startswith(UNCLASSIFIED)
 
 
-def _counted(request: Request) -> Request:
+def _count_as_failure(request: JudgedRequest) -> JudgedRequest:
     return request._replace(problem="unclassified error", failed=True) if _is_left_out(request) else request

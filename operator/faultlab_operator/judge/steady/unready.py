@@ -10,12 +10,12 @@ from typing import Final
 from faultlab_operator.common.pod_problems import UnreadyContainer
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.steady.catalog import claims_recovery
+from faultlab_operator.judge.steady.catalog import expects_recovery
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
 from faultlab_operator.runs.record import RunRecord
 
-MOST_NOTES: Final = 3
-_WHAT: Final = {
+MAX_NOTES: Final = 3
+_STATE_CLAUSES: Final = {
     "crashed": "had exited with code {code}",
     "restarting": "was waiting for Kubernetes to restart it",
     "starting": "was running, and may have needed more time",
@@ -24,17 +24,17 @@ _WHAT: Final = {
 }
 
 
-def unready_doubts(record: RunRecord, unready: Sequence[UnreadyContainer]) -> list[Reason]:
+def find_unready_doubts(record: RunRecord, unready: Sequence[UnreadyContainer]) -> list[Reason]:
     """Returns a reason for each of these containers that rules out a Pass."""
     deciding = [container for container in unready if _rules_out_a_pass(record, container)]
-    return [doubts.POD_UNREADY.about(state=_describe(container)) for container in deciding[:MAX_ROWS]]
+    return [doubts.POD_UNREADY.make_reason(state=_describe(container)) for container in deciding[:MAX_ROWS]]
 
 
-def unready_notes(record: RunRecord, unready: Sequence[UnreadyContainer]) -> list[str]:
+def build_unready_notes(record: RunRecord, unready: Sequence[UnreadyContainer]) -> list[str]:
     """Returns sentences about the containers that do not affect the verdict, the broken ones first."""
     others = [container for container in unready if not _rules_out_a_pass(record, container)]
     others.sort(key=lambda container: not _is_broken(container))
-    return [f"The pod {_describe(container)}." for container in others[:MOST_NOTES]]
+    return [f"The pod {_describe(container)}." for container in others[:MAX_NOTES]]
 
 
 def _is_broken(container: UnreadyContainer) -> bool:
@@ -44,9 +44,9 @@ def _is_broken(container: UnreadyContainer) -> bool:
 def _rules_out_a_pass(record: RunRecord, container: UnreadyContainer) -> bool:
     # A member does well to refuse to run on damaged data.
     is_excused = container.pod in record.corrupted
-    return _is_broken(container) and not is_excused and claims_recovery(record.scenario_spec.expect)
+    return _is_broken(container) and not is_excused and expects_recovery(record.scenario_spec.expect)
 
 
-def _describe(each: UnreadyContainer) -> str:
-    state = _WHAT[each.state].format(code=each.exit_code)
-    return f"{each.pod} was not Ready again at the end: its container {each.container} {state}"
+def _describe(unready: UnreadyContainer) -> str:
+    state = _STATE_CLAUSES[unready.state].format(code=unready.exit_code)
+    return f"{unready.pod} was not Ready again at the end: its container {unready.container} {state}"

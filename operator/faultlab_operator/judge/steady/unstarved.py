@@ -10,10 +10,10 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.starvation import Starvation
-from faultlab_operator.judge.steady.requests import Request, Requests, status_of
+from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, get_status_code
 
 
-class UnstarvedRequests(Requests):
+class UnstarvedClassifier(RequestClassifier):
     """Subtracts the machine's delay from each request. `usual_ns` is the latency before the fault."""
 
     def __init__(self, run: RecordedRun, endpoint: str, starvation: Starvation, usual_ns: int) -> None:
@@ -23,7 +23,7 @@ class UnstarvedRequests(Requests):
     def lost_ns(self, window: Window) -> int:
         return self.starvation.lost_ns(window)
 
-    def discount(self, request: Request) -> Request:
+    def discount(self, request: JudgedRequest) -> JudgedRequest:
         """Returns the request without the machine's delay, and as served if only that made it fail."""
         operation, delay_ns = request.operation, self.starvation.delay_ns(request.span, self._usual_ns)
         backlog_ns = self.lost_ns(Window(min(operation.due, operation.start), operation.start))
@@ -31,16 +31,18 @@ class UnstarvedRequests(Requests):
         if not request.failed or faster.latency_ns > request.timeout.ns:
             return faster
         # Nobody knows when a response would have come after a timeout, the client's or the service's own.
-        timed_out = request.hung or (request.latency_ns >= NS_PER_S and (status_of(operation) or 0) >= 500)
+        timed_out = request.hung or (
+            request.latency_ns >= NS_PER_S and (get_status_code(operation) or 0) >= 500
+        )
         was_starved = timed_out and faster.excused_ns > faster.latency_ns and self._was_alive(request)
         if was_starved or (request.is_only_late and operation.outcome == "ok"):
             return faster._replace(problem="", failed=False, hung=False)
         return request
 
-    def _classified(self, operation: Operation, end_ns: int, is_open: bool) -> Request:
-        return self.discount(super()._classified(operation, end_ns, is_open))
+    def _classify(self, operation: Operation, end_ns: int, is_open: bool) -> JudgedRequest:
+        return self.discount(super()._classify(operation, end_ns, is_open))
 
-    def _was_alive(self, request: Request) -> bool:
+    def _was_alive(self, request: JudgedRequest) -> bool:
         """Returns whether its route served another request meanwhile, or within as long again."""
         ends_ns, span = self._successes[_get_route(request.operation)], request.span
         return bisect_left(ends_ns, span.start_ns) < bisect_left(ends_ns, span.end_ns + span.length_ns)

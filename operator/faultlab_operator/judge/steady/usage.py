@@ -11,10 +11,10 @@ from typing import Final, NamedTuple
 
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.steady.requests import Request, status_of
+from faultlab_operator.judge.steady.requests import JudgedRequest, get_status_code
 from faultlab_operator.judge.steady.stalls import User
 
-SHORTEST_USE_NS: Final = 2 * NS_PER_S
+MIN_USE_NS: Final = 2 * NS_PER_S
 LONG_USE_NS: Final = 10 * NS_PER_S
 """An endpoint is in steady use after this long, or after half of the time before the first fault."""
 ONSET_ERROR_NS: Final = 250 * NS_PER_MS
@@ -34,31 +34,31 @@ class Pace(NamedTuple):
         return self.longest_gap_ns * 3 // 2 + ONSET_ERROR_NS
 
 
-class Usage:
+class EndpointUsage:
     """The requests for one endpoint, in the order in which they began."""
 
     def __init__(self) -> None:
         self.starts, self.ends = array("q"), array("q")
         self.served = bytearray()
         self.has_status = bytearray()
-        self.places: defaultdict[User, array[int]] = defaultdict(lambda: array("q"))
+        self.indexes: defaultdict[User, array[int]] = defaultdict(lambda: array("q"))
         """The indexes of each user's requests in the other arrays."""
 
-    def add(self, request: Request) -> None:
-        has_status = status_of(request.operation) is not None
+    def add(self, request: JudgedRequest) -> None:
+        has_status = get_status_code(request.operation) is not None
         self._append(request.user, request.operation.start, request.end_ns, not request.problem, has_status)
 
     def _append(self, user: User, start_ns: int, end_ns: int, served: int, has_status: int) -> None:
-        self.places[user].append(len(self.starts))
+        self.indexes[user].append(len(self.starts))
         self.starts.append(start_ns)
         self.ends.append(end_ns)
         self.served.append(served)
         self.has_status.append(has_status)
 
-    def of(self, user: User) -> "Usage":
+    def select_user(self, user: User) -> "EndpointUsage":
         """Returns the usage of one user alone."""
-        user_usage = Usage()
-        for index in self.places[user]:
+        user_usage = EndpointUsage()
+        for index in self.indexes[user]:
             user_usage._append(
                 user, self.starts[index], self.ends[index], self.served[index], self.has_status[index]
             )
@@ -67,25 +67,25 @@ class Usage:
     def count_before(self, time_ns: int) -> int:
         return bisect_left(self.starts, time_ns)
 
-    def places_before(self, time_ns: int) -> dict[User, Sequence[int]]:
+    def get_indexes_before(self, time_ns: int) -> dict[User, Sequence[int]]:
         """Returns the indexes of the requests that had begun by this time, for each user who had any."""
         count = self.count_before(time_ns)
         return {
             user: indexes[: bisect_left(indexes, count)]
-            for user, indexes in self.places.items()
+            for user, indexes in self.indexes.items()
             if indexes[0] < count
         }
 
-    def starts_at(self, places: Sequence[int]) -> list[int]:
-        return [self.starts[index] for index in places]
+    def get_starts(self, indexes: Sequence[int]) -> list[int]:
+        return [self.starts[index] for index in indexes]
 
     def count_served(self, indexes: Sequence[int]) -> int:
         return sum(self.served[index] for index in indexes)
 
-    def served_in(self, window: Window) -> int:
+    def count_served_in(self, window: Window) -> int:
         return sum(self.served[self.count_before(window.start_ns) : self.count_before(window.end_ns)])
 
-    def gaps(self, end_ns: int) -> Iterator[Window]:
+    def iter_gaps(self, end_ns: int) -> Iterator[Window]:
         """Yields the intervals up to `end_ns` in which no request was open."""
         open_until_ns = self.starts[0]
         for start_ns, ended_ns in zip(self.starts, self.ends, strict=True):
@@ -95,54 +95,54 @@ class Usage:
         if end_ns > open_until_ns:
             yield Window(open_until_ns, end_ns)
 
-    def longest_gap_of_a_user_ns(self, window: Window) -> int:
-        return max(self._gaps_of_users(window), default=0)
+    def find_longest_user_gap_ns(self, window: Window) -> int:
+        return max(self._iter_user_gaps(window), default=0)
 
-    def _gaps_of_users(self, window: Window) -> Iterator[int]:
+    def _iter_user_gaps(self, window: Window) -> Iterator[int]:
         """Yields the time from each request to the same user's next, where both began in the window."""
         first = self.count_before(window.start_ns)
-        for indexes in self.places_before(window.end_ns).values():
+        for indexes in self.get_indexes_before(window.end_ns).values():
             for earlier, later in pairwise(indexes[bisect_left(indexes, first) :]):
                 yield self.starts[later] - self.starts[earlier]
 
-    def steady_pace(self, onset_ns: int) -> Pace | None:
+    def measure_steady_pace(self, onset_ns: int) -> Pace | None:
         """Returns the pace before the first fault, or None unless the endpoint was served again and again."""
-        served = self.served_in(Window(0, onset_ns))
+        served = self.count_served_in(Window(0, onset_ns))
         if served < 2:
             return None
         length_ns = onset_ns - self.starts[0]
-        if length_ns < max(SHORTEST_USE_NS, min(onset_ns // 2, LONG_USE_NS)):
+        if length_ns < max(MIN_USE_NS, min(onset_ns // 2, LONG_USE_NS)):
             return None
-        gap_ns = longest_gap_ns(self.starts[: self.count_before(onset_ns)])
+        gap_ns = find_longest_gap_ns(self.starts[: self.count_before(onset_ns)])
         if gap_ns > length_ns / 2:
             return None
-        by_user = [self.starts_at(indexes) for indexes in self.places_before(onset_ns).values()]
+        by_user = [self.get_starts(indexes) for indexes in self.get_indexes_before(onset_ns).values()]
         # While users are being started, their logins are steady too. But none of them comes back to it.
         if not any(starts[-1] - starts[0] >= min(length_ns // 2, LONG_USE_NS) for starts in by_user):
             return None
         occasions = sum(_count_bursts_once(starts, gap_ns // 3) for starts in by_user)
         return Pace((min(served, occasions) - 1) * NS_PER_S / length_ns, gap_ns)
 
-    def fell_by(self, missing: float, window: Window, onset_ns: int) -> bool:
+    def has_fallen_by(self, missing: float, window: Window, onset_ns: int) -> bool:
         """Returns whether the window had at least `missing` fewer requests than the earlier rate predicts.
 
         The drop must also exceed what chance explains. The endpoint must have had a steady pace.
         """
         before = Window(self.starts[0], onset_ns)
-        gaps_ns = list(self._gaps_of_users(before))
+        gaps_ns = list(self._iter_user_gaps(before))
         scale = window.length_ns / before.length_ns
         usual = len(gaps_ns) * scale
         # A count of random arrivals varies by its square root, and one of regular ticks hardly at all.
         # Users who take turns at one random feed each see it as more regular than it is.
         mean_ns = fmean(gaps_ns)
         variance = fmean((gap_ns / mean_ns - 1) ** 2 for gap_ns in gaps_ns)
-        randomness = min(1.0, variance * len(self.places))
+        randomness = min(1.0, variance * len(self.indexes))
         by_chance = 3 * sqrt(randomness * usual * (1 + scale))
-        return usual - self.served_in(window) >= max(missing, by_chance)
+        return usual - self.count_served_in(window) >= max(missing, by_chance)
 
 
-def longest_gap_ns(moments: Sequence[int]) -> int:
-    return max((later - earlier for earlier, later in pairwise(moments)), default=0)
+def find_longest_gap_ns(times_ns: Sequence[int]) -> int:
+    return max((later - earlier for earlier, later in pairwise(times_ns)), default=0)
 
 
 def _count_bursts_once(starts: Sequence[int], burst_ns: int) -> int:

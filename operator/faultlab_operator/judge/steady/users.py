@@ -16,23 +16,23 @@ from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.steady.catalog import RECOVERED, check_of
+from faultlab_operator.judge.steady.catalog import RECOVERED, resolve_check_name
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
 from faultlab_operator.judge.steady.periods import Timeline
-from faultlab_operator.judge.steady.requests import printable
-from faultlab_operator.judge.windows import history_ns, load_end
+from faultlab_operator.judge.steady.requests import make_printable
+from faultlab_operator.judge.windows import find_load_end, to_history_ns
 
-MOST_TOLD: Final = 3
+MAX_MENTIONED: Final = 3
 """The limit on exceptions in the reasons and in the story. The table and verdict.json have more."""
 
 
-class Users:
+class LoadUsers:
     """What a service's load reported about its users. Histories of earlier releases have no such report."""
 
     def __init__(self, run: RecordedRun, timeline: Timeline, changes: Sequence[LoadChange]) -> None:
         self._record, self._timeline, self._changes = run.record, timeline, changes
-        self._report = report_in(run)
-        self.exceptions = _by_line(self._report.exceptions)
+        self._report = read_users_report(run)
+        self.exceptions = _group_by_line(self._report.exceptions)
 
     @property
     def counts(self) -> UserCounts | None:
@@ -47,14 +47,14 @@ class Users:
         )
 
     @property
-    def left(self) -> int:
+    def departed_count(self) -> int:
         """The number of users who stopped, or whom a shape took away."""
         return sum(
             user_class.started - user_class.running - user_class.died for user_class in self._report.classes
         )
 
     @property
-    def dwindled(self) -> bool:
+    def has_dwindled(self) -> bool:
         """Whether users ended after the start-up, so that throughput fell through no fault of the service."""
         return any(
             (user_class.last_end_ns or 0) > self._timeline.start_ns for user_class in self._report.classes
@@ -75,25 +75,35 @@ class Users:
             window.contains(user_class.last_end_ns or 0) for user_class in ended
         )
 
-    def broken(self) -> list[Reason]:
+    def find_broken_load_doubts(self) -> list[Reason]:
         """Returns the reasons that make the run invalid: the Locust file lacks data, or fails by itself."""
-        reasons = [doubts.MISSING_FILES.about(miss=describe_miss(miss)) for miss in self._report.misses]
+        reasons = [doubts.MISSING_FILES.make_reason(miss=describe_miss(miss)) for miss in self._report.misses]
         broken = [raised for raised in self._report.exceptions if self._breaks_load(raised)]
-        return reasons + [doubts.LOAD_BROKEN.about(exception=text) for text in self._most_frequent(broken)]
+        return reasons + [
+            doubts.LOAD_BROKEN.make_reason(exception=text) for text in self._describe_most_frequent(broken)
+        ]
 
-    def doubts(self) -> list[Reason]:
+    def find_doubts(self) -> list[Reason]:
         """Returns the reasons why the run cannot pass. A bound that its requests broke is still broken."""
         suspects: list[ExceptionTally] = []
         for raised in self._report.exceptions:
             # A task that always raises never gets to its later requests.
-            always = raised.after != "failure" and self._never_ends(raised)
+            always = raised.after != "failure" and self._never_completes(raised)
             if (raised.deaths or always) and not self._breaks_load(raised):
                 suspects.append(raised)
-        reasons = list(self._reported_at_end())
-        reasons += [doubts.TASKS_NOT_RUN.about(exception=text) for text in self._most_frequent(suspects)]
-        return [*reasons, *self._classes_without_users(), *self._gone_classes(), *self._early_end()]
+        reasons = list(self._find_doubts_at_end())
+        reasons += [
+            doubts.TASKS_NOT_RUN.make_reason(exception=text)
+            for text in self._describe_most_frequent(suspects)
+        ]
+        return [
+            *reasons,
+            *self._find_classes_without_users(),
+            *self._find_stopped_classes(),
+            *self._find_early_end(),
+        ]
 
-    def sentences(self) -> list[str]:
+    def describe(self) -> list[str]:
         """Returns the story's sentences on the users. Empty for the lab's own users, which raise nothing."""
         counts = self.counts
         if counts is None or not self._record.scenario_spec.load.locustfile:
@@ -104,20 +114,20 @@ class Users:
             sentences.append(f"{counts.died:,} of {users} died of an exception.")
         if counts.stopped:
             sentences.append(f"{counts.stopped:,} of {users} stopped by their own wish.")
-        if dismissed := self.left - counts.stopped:
+        if dismissed := self.departed_count - counts.stopped:
             sentences.append(f"{users} ran, of whom the shape took {dismissed:,} away.")
         if not sentences:
             sentences.append(f"{users} ran, and none ended early.")
         raised = [
-            f"{error.type} {format_times(error.count)}, in {_place(error)}"
-            for error in self.exceptions[:MOST_TOLD]
+            f"{error.type} {format_times(error.count)}, in {_format_location(error)}"
+            for error in self.exceptions[:MAX_MENTIONED]
         ]
         return [*sentences, *(f"The Locust file raised {what}." for what in raised or ["no exception"])]
 
     def build_tables(self) -> tuple[TableRecord, ...]:
         rows = tuple(
             (
-                _place(raised),
+                _format_location(raised),
                 raised.type,
                 f"{raised.count:,}",
                 format_history_time(raised.first_ns),
@@ -141,14 +151,14 @@ class Users:
         """
         if raised.after != "nothing":
             return False
-        return not raised.task or self._never_ends(raised) or raised.last_ns > self._timeline.start_ns
+        return not raised.task or self._never_completes(raised) or raised.last_ns > self._timeline.start_ns
 
-    def _never_ends(self, raised: ExceptionTally) -> bool:
+    def _never_completes(self, raised: ExceptionTally) -> bool:
         return bool(raised.task) and raised.task not in self._report.completed_tasks
 
-    def _most_frequent(self, exceptions: Sequence[ExceptionTally]) -> list[str]:
+    def _describe_most_frequent(self, exceptions: Sequence[ExceptionTally]) -> list[str]:
         """Describes the few exceptions that were raised most often."""
-        return [self._describe(raised) for raised in _by_line(exceptions)[:MOST_TOLD]]
+        return [self._describe(raised) for raised in _group_by_line(exceptions)[:MAX_MENTIONED]]
 
     def _describe(self, raised: ExceptionRecord) -> str:
         text = describe_exception(raised.type, raised.file, raised.line, raised.message)
@@ -157,32 +167,34 @@ class Users:
             return f"{raised.deaths:,} of {format_count(counts.started, 'user')} died of {text}"
         return f"{text} ({format_times(raised.count)})"
 
-    def _reported_at_end(self) -> Iterator[Reason]:
+    def _find_doubts_at_end(self) -> Iterator[Reason]:
         """Yields what went wrong when the load ended, outside every period.
 
         A failed audit is a check instead.
         """
         report = self._report
-        for requests in report.failed_at_end[:MOST_TOLD]:
-            text = f"{printable(requests.endpoint)} failed {format_times(requests.count)}"
-            yield doubts.REPORTED_AT_END.about(what=f"that {text} ({printable(requests.error)})")
-        for raised in self._most_frequent([exception for exception in report.exceptions if exception.at_end]):
-            yield doubts.REPORTED_AT_END.about(what=f"an exception: {raised}")
+        for requests in report.failed_at_end[:MAX_MENTIONED]:
+            text = f"{make_printable(requests.endpoint)} failed {format_times(requests.count)}"
+            yield doubts.REPORTED_AT_END.make_reason(what=f"that {text} ({make_printable(requests.error)})")
+        for raised in self._describe_most_frequent(
+            [exception for exception in report.exceptions if exception.at_end]
+        ):
+            yield doubts.REPORTED_AT_END.make_reason(what=f"an exception: {raised}")
         if report.exit_code:
-            yield doubts.REPORTED_AT_END.about(what=f"the exit code {report.exit_code}")
+            yield doubts.REPORTED_AT_END.make_reason(what=f"the exit code {report.exit_code}")
         if report.unfinished:
-            yield doubts.LISTENER_UNFINISHED.about(limit_s=round(report.waited_s))
+            yield doubts.LISTENER_UNFINISHED.make_reason(limit_s=round(report.waited_s))
 
-    def _classes_without_users(self) -> Iterator[Reason]:
+    def _find_classes_without_users(self) -> Iterator[Reason]:
         ran = {user_class.name for user_class in self._report.classes}
         missing = {name: users for name, users in self._report.needed_users.items() if name not in ran}
         if ran and missing:
             # The one that needs most comes first: enough users for it are enough for all.
-            for name in sorted(missing, key=lambda name: -missing[name])[:MOST_TOLD]:
+            for name in sorted(missing, key=lambda name: -missing[name])[:MAX_MENTIONED]:
                 users = format_count(missing[name], "user")
-                yield doubts.CLASS_WITHOUT_USERS.about(name=printable(name), users=users)
+                yield doubts.CLASS_WITHOUT_USERS.make_reason(name=make_printable(name), users=users)
 
-    def _gone_classes(self) -> Iterator[Reason]:
+    def _find_stopped_classes(self) -> Iterator[Reason]:
         """Yields a doubt for each class whose last user stopped in the time that is judged.
 
         `StopUser` is not an error, but then nobody sends the requests of that class any more.
@@ -192,45 +204,45 @@ class Users:
             if (
                 user_class.stopped
                 and not user_class.running
-                and self._timeline.onset_ns <= end_ns < self.judged_until()
+                and self._timeline.onset_ns <= end_ns < self.get_judged_until_ns()
             ):
-                yield doubts.CLASS_STOPPED.about(
-                    name=printable(user_class.name), time=format_history_time(end_ns)
+                yield doubts.CLASS_STOPPED.make_reason(
+                    name=make_printable(user_class.name), time=format_history_time(end_ns)
                 )
 
     @property
-    def judges_after(self) -> bool:
+    def expects_after_faults(self) -> bool:
         """Whether an expectation is about the time after the faults."""
         return any(
-            check_of(entry) == RECOVERED or set(entry.periods) & {"after", "settle"}
+            resolve_check_name(entry) == RECOVERED or set(entry.periods) & {"after", "settle"}
             for entry in self._record.scenario_spec.expect
         )
 
-    def judged_until(self) -> int:
+    def get_judged_until_ns(self) -> int:
         """Returns the end of the last period that an expectation is about, or 0 if that is before faults."""
-        if self.judges_after:
+        if self.expects_after_faults:
             return self._timeline.end_ns
         return max((fault.window.end_ns for fault in self._timeline.faults), default=0)
 
-    def _early_end(self) -> Iterator[Reason]:
+    def _find_early_end(self) -> Iterator[Reason]:
         """Yields a doubt if the load ended before the faults did.
 
         The scenario's own `stop` is exempt: it may end a load under a fault, to find where the service
         breaks.
         """
         record = self._record
-        ended = load_end(self._changes)
+        ended = find_load_end(self._changes)
         if ended is None or not (record.faults or record.scenario_spec.changes):
             return
         if ended.by == "plan" and record.scenario_spec.load.stop:
             return
         for phase in record.phases:
-            if phase.name == "Heal" and ended.time_ns < history_ns(record, phase.started_at):
+            if phase.name == "Heal" and ended.time_ns < to_history_ns(record, phase.started_at):
                 planned = "faults" if record.faults else "changes"
-                yield doubts.LOAD_ENDED_EARLY.about(planned=planned, end=ended.message)
+                yield doubts.LOAD_ENDED_EARLY.make_reason(planned=planned, end=ended.message)
 
 
-def report_in(run: RecordedRun) -> UsersReport:
+def read_users_report(run: RecordedRun) -> UsersReport:
     """Returns the load's report on its users, or an empty report if the history has none."""
     events = run.history.nemesis if isinstance(run.history, StoredHistory) else run.history
     for event in events:
@@ -239,7 +251,7 @@ def report_in(run: RecordedRun) -> UsersReport:
     return UsersReport()
 
 
-def _by_line(exceptions: Sequence[ExceptionTally]) -> tuple[ExceptionRecord, ...]:
+def _group_by_line(exceptions: Sequence[ExceptionTally]) -> tuple[ExceptionRecord, ...]:
     """Returns one record for each exception type and source line, the most frequent first."""
     groups: dict[tuple[str, str, int | None], list[ExceptionTally]] = {}
     for raised in sorted(exceptions, key=lambda raised: raised.first_ns):
@@ -247,11 +259,11 @@ def _by_line(exceptions: Sequence[ExceptionTally]) -> tuple[ExceptionRecord, ...
     records: list[ExceptionRecord] = []
     for (kind, file, line), group in groups.items():
         record = ExceptionRecord(
-            type=printable(kind),
-            file=printable(file),
+            type=make_printable(kind),
+            file=make_printable(file),
             line=line,
             count=sum(raised.count for raised in group),
-            message=printable(group[0].message),
+            message=make_printable(group[0].message),
             first_ns=group[0].first_ns,
             deaths=sum(raised.deaths for raised in group),
         )
@@ -259,5 +271,5 @@ def _by_line(exceptions: Sequence[ExceptionTally]) -> tuple[ExceptionRecord, ...
     return tuple(sorted(records, key=lambda record: -record.count))
 
 
-def _place(raised: ExceptionRecord) -> str:
+def _format_location(raised: ExceptionRecord) -> str:
     return raised.file if raised.line is None else f"{raised.file}, line {raised.line}"

@@ -7,7 +7,7 @@ from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_count, format_duration, format_history_time, join_names
 from faultlab_operator.judge.activity import is_unequal_cas
-from faultlab_operator.judge.availability import Window, invoked_within
+from faultlab_operator.judge.availability import Window, select_invoked_within
 
 
 def describe_outage(gap: Window, *, writes_lost: bool) -> str:
@@ -35,11 +35,11 @@ def describe_sides(
     """
     sent = Counter(
         (op.last_member, op.outcome != "ok" and not is_unequal_cas(op))
-        for op in invoked_within(operations, window)
+        for op in select_invoked_within(operations, window)
     )
     contacted = {member for member, _ in sent}
     counts: list[tuple[int, int, list[str]]] = []
-    for side in _sides(fault, [member for member in members if member in contacted]):
+    for side in _group_into_sides(fault, [member for member in members if member in contacted]):
         failed = sum(sent[member, True] for member in side)
         counts.append((failed, failed + sum(sent[member, False] for member in side), side))
     if not any(failed for failed, _, _ in counts):
@@ -53,7 +53,7 @@ def describe_sides(
     return f"{when}, {worst}{', compared with ' if rest else ''}{'; '.join(rest)}."
 
 
-def _sides(fault: FaultRecord, members: Sequence[str]) -> list[list[str]]:
+def _group_into_sides(fault: FaultRecord, members: Sequence[str]) -> list[list[str]]:
     """Groups the members that the fault treats alike into sides, whatever the topology."""
     if fault.degraded_edges:  # The two ends of a slow link can fare very differently.
         return [[member] for member in members]

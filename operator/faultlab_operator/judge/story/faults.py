@@ -13,10 +13,10 @@ from faultlab_operator.common.formatting import (
 )
 from faultlab_operator.common.workloads import MAX_NAMED, summarize_pods
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.reachability import reachability_during, system_hit_by
+from faultlab_operator.judge.reachability import compute_reachability, find_system_hit_by
 from faultlab_operator.judge.story.replacement import describe_removal, describe_succession
 from faultlab_operator.judge.story.topology import describe_links, describe_partition
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import Sentence
@@ -37,8 +37,8 @@ def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> lis
         clause = describe_removal(fault, fault.replacement, record, window)
         return [Sentence(window.start_ns, f"At {format_history_time(window.start_ns)} {clause}.")]
     if fault.action and fault.onsets:
-        return list(_process_fault(fault, record, window.end_ns))
-    reachability, lasted = reachability_during(fault, record), _lasted(fault, window)
+        return list(_describe_process_fault(fault, record, window.end_ns))
+    reachability, lasted = compute_reachability(fault, record), _format_length(fault, window)
     if fault.when and fault.began_at is None:
         awaited = "its target's next write" if fault.when == "beforeWrite" else f"the moment {fault.when}"
         clause = f"a fault began to wait for {awaited}, but was never seen to trigger"
@@ -53,9 +53,9 @@ def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> lis
     return [Sentence(window.start_ns, f"At {format_history_time(window.start_ns)} {clause}.")]
 
 
-def fenced_members(fault: FaultRecord, record: RunRecord, events: Iterable[RunEvent]) -> set[str]:
+def find_fenced_members(fault: FaultRecord, record: RunRecord, events: Iterable[RunEvent]) -> set[str]:
     """Returns the members whose pods were ended by the system itself, which this fault affected."""
-    system = SYSTEMS.get(record.kinds_of_systems.get(system_hit_by(fault, record), ""))
+    system = SYSTEMS.get(record.kinds_of_systems.get(find_system_hit_by(fault, record), ""))
     if system is None:
         return set()
     fenced: set[str] = set()
@@ -78,8 +78,8 @@ def describe_restarts(fault: FaultRecord, fenced: Collection[str] = ()) -> list[
     ]
 
 
-def _process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterator[Sentence]:
-    onsets = {member: history_ns(record, onset) for member, onset in sorted(fault.onsets.items())}
+def _describe_process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterator[Sentence]:
+    onsets = {member: to_history_ns(record, onset) for member, onset in sorted(fault.onsets.items())}
     when = f" {describe_failpoint(fault.when, fault.nth)}" if fault.when else ""
     down = "and kept down" if fault.kept_down else "and allowed to restart; the fault lasted"
     action = f"killed{when} {down}" if fault.action == "kill" else f"paused{when}{when and ','}"
@@ -89,10 +89,10 @@ def _process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterat
         subject = join_names_with_was(label_with_containers(members, fault.containers))
         if record.workloads and len(members) > MAX_NAMED:
             subject = f"{summarize_pods(members, record.workloads)} were"
-        yield Sentence(window.start_ns, f"At {time_text} {subject} {action} {_lasted(fault, window)}.")
+        yield Sentence(window.start_ns, f"At {time_text} {subject} {action} {_format_length(fault, window)}.")
 
 
-def _lasted(fault: FaultRecord, window: Window) -> str:
+def _format_length(fault: FaultRecord, window: Window) -> str:
     length = format_duration(window.end_ns - window.start_ns) if fault.healed_at else "the rest of the run"
     if fault.gaps:
         length += f", on and off (lifted {format_times(fault.gaps[-1].number)})"

@@ -12,7 +12,7 @@ from faultlab_operator.common.formatting import format_count, format_duration, f
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.leadership import LeadershipPeriod, leading
+from faultlab_operator.judge.leadership import LeadershipPeriod, find_leader_at
 from faultlab_operator.systems.contract import Sentence
 
 POLLING_DELAY_NS: Final = 550 * NS_PER_MS
@@ -24,7 +24,7 @@ member's status every 100 ms.
 
 
 @dataclass(frozen=True)
-class Leadership:
+class LeadershipNarrator:
     """Describes who led one system, from the start of a fault to the start of the next."""
 
     fault: FaultRecord
@@ -43,9 +43,9 @@ class Leadership:
     decides_by_majority: bool
 
     @cached_property
-    def old(self) -> LeadershipPeriod | None:
+    def old_leader(self) -> LeadershipPeriod | None:
         """The leadership period that was current when the fault began."""
-        return leading(self.periods, self.window.start_ns)
+        return find_leader_at(self.periods, self.window.start_ns)
 
     @cached_property
     def elected(self) -> list[LeadershipPeriod]:
@@ -61,27 +61,28 @@ class Leadership:
             (period for period in self.periods if self.window.end_ns < period.start_ns < self.until_ns), None
         )
 
-    def takeover(self) -> str:
+    def describe_takeover(self) -> str:
         """Describes the first election during the fault in a clause. Empty if there was none."""
         if not self.elected:
             return ""
         new = self.elected[0]
-        if self.old is None:
+        if self.old_leader is None:
             action = f"became {self.title}"
-        elif self.old.leader == new.leader:
+        elif self.old_leader.leader == new.leader:
             action = f"became {self.title} again"
         else:
-            action = f"took over from {self.old.leader} as {self.title}"
-        return f"{new.leader} {action} {self._since_start(new.start_ns)}"
+            action = f"took over from {self.old_leader.leader} as {self.title}"
+        return f"{new.leader} {action} {self._format_since_start(new.start_ns)}"
 
-    def during(self) -> Iterator[Sentence]:
-        start_ns, end_ns, old = self.window.start_ns, self.window.end_ns, self.old
-        yield from (Sentence(start_ns, text) for text in self._situation())
+    def describe_during_fault(self) -> Iterator[Sentence]:
+        start_ns, end_ns, old = self.window.start_ns, self.window.end_ns, self.old_leader
+        yield from (Sentence(start_ns, text) for text in self._describe_situation())
         if self.elected:
             new = self.elected[0]
             majority = self._needs_majority and self.reachability.can_lead(new.leader)
             yield Sentence(
-                new.start_ns, f"{self.takeover()}.{f' {self._reach(new.leader)}.' if majority else ''}"
+                new.start_ns,
+                f"{self.describe_takeover()}.{f' {self._describe_reach(new.leader)}.' if majority else ''}",
             )
             if len(self.elected) > 1:
                 more = format_count(len(self.elected) - 1, "more election")
@@ -91,15 +92,15 @@ class Leadership:
         elif self.periods:
             yield Sentence(end_ns, f"No new {self.title} was elected before {self.ending}.")
         if old is not None:
-            yield from self._old_leader(old)
+            yield from self._describe_old_leader(old)
 
-    def afterwards(self) -> Iterator[Sentence]:
+    def describe_after_fault(self) -> Iterator[Sentence]:
         """Describes who led after the heal. Applies only to a fault that ended before the next began."""
         healed_ns, new = self.window.end_ns, self.elected_later
-        leader = leading(self.periods, healed_ns - 1)
+        leader = find_leader_at(self.periods, healed_ns - 1)
         if new is not None:
             if leader is not None:
-                yield from self._disrupted(leader)
+                yield from self._describe_disruption(leader)
             again = " again" if leader is not None and new.leader == leader.leader else ""
             when = format_duration(new.start_ns - healed_ns)
             yield Sentence(
@@ -131,15 +132,15 @@ class Leadership:
             return period.leader in self.fault.onsets
         return self._needs_majority and not self.reachability.can_lead(period.leader)
 
-    def _since_start(self, time_ns: int) -> str:
+    def _format_since_start(self, time_ns: int) -> str:
         return f"{format_duration(time_ns - self.window.start_ns)} after the fault began"
 
-    def _reach(self, member: str) -> str:
+    def _describe_reach(self, member: str) -> str:
         votes, total = self.reachability.count_votes(member), len(self.reachability.voters)
         return f"{member} could reach {votes} of the {total} members, counting itself"
 
-    def _situation(self) -> Iterator[str]:
-        reachability, old, groups = self.reachability, self.old, self.reachability.find_groups()
+    def _describe_situation(self) -> Iterator[str]:
+        reachability, old, groups = self.reachability, self.old_leader, self.reachability.find_groups()
         subject = "every decision" if self.decides_by_majority else "electing a leader"
         total, needed = len(reachability.voters), f"{subject} needs a majority of {reachability.quorum}"
         if not self._needs_majority:
@@ -152,9 +153,9 @@ class Leadership:
         elif not any(reachability.can_lead(member) for member in reachability.members):
             yield f"No member could reach enough of the others: {needed}."
         elif old is not None:
-            yield f"The {self.title} {self._reach(old.leader)}; {needed}."
+            yield f"The {self.title} {self._describe_reach(old.leader)}; {needed}."
 
-    def _old_leader(self, old: LeadershipPeriod) -> Iterator[Sentence]:
+    def _describe_old_leader(self, old: LeadershipPeriod) -> Iterator[Sentence]:
         kills_process = self.fault.action == "kill" or self.fault.restart_cause or self.fault.replacement
         if kills_process and old.leader in self.fault.onsets:
             return  # A dead process reports no end of its leadership, and believes nothing.
@@ -166,7 +167,9 @@ class Leadership:
         )
         if self._needs_majority and self._is_disabled(old):
             if old.end_ns is not None and old.end_ns <= self.window.end_ns:
-                yield Sentence(old.end_ns, f"{old.leader} stepped down {self._since_start(old.end_ns)}.")
+                yield Sentence(
+                    old.end_ns, f"{old.leader} stepped down {self._format_since_start(old.end_ns)}."
+                )
             else:
                 text = f"{old.leader} had no majority, but had not stepped down when {self.ending}."
                 yield Sentence(self.window.end_ns, text)
@@ -177,7 +180,7 @@ class Leadership:
             else:
                 yield Sentence(old.end_ns or self.until_ns, f"{old.leader} {stayed}.")
 
-    def _disrupted(self, leader: LeadershipPeriod) -> Iterator[Sentence]:
+    def _describe_disruption(self, leader: LeadershipPeriod) -> Iterator[Sentence]:
         """Describes a healthy leader that stepped down because a member came back with a higher term."""
         term = leader.ended_by_term
         if term is None or leader.end_ns is None or not self._needs_majority or self._is_disabled(leader):

@@ -12,19 +12,19 @@ from faultlab_operator.judge.lost_writes import Staleness
 
 
 def explain_lost_writes(
-    gone: Sequence[Operation], periods: Sequence[LeadershipPeriod], *, by_own_client: bool = False
+    lost: Sequence[Operation], periods: Sequence[LeadershipPeriod], *, by_own_client: bool = False
 ) -> Iterator[str]:
     """Yields sentences on who acknowledged the lost writes, if there are any.
 
     `periods` are those of the system under load. For the user's own client, only the member that it was
     assigned to is known, and not where its driver really sent the write.
     """
-    by_member = Counter(write.last_member for write in gone if write.last_member is not None)
+    by_member = Counter(write.last_member for write in lost if write.last_member is not None)
     if not by_member:
         return
     member, count = by_member.most_common(1)[0]
-    member_writes = [write for write in gone if write.last_member == member]
-    if count < len(gone):
+    member_writes = [write for write in lost if write.last_member == member]
+    if count < len(lost):
         whose = f"{count:,} of them"
     elif count == 1:
         whose = "it"
@@ -36,7 +36,7 @@ def explain_lost_writes(
     rival = _find_rival(member, member_writes, periods)
     if rival is None:
         # Where several members acknowledged them, the one with the most may have done nothing wrong.
-        if count == len(gone):
+        if count == len(lost):
             yield f"{acknowledged}."
         return
     # The other clients need not have followed: their drivers may have stayed with the old leader too.
@@ -47,12 +47,17 @@ def explain_lost_writes(
     yield f"In the end the data of {rival.leader} won, and writes that only {member} had were dropped."
 
 
-def describe_lost_ending(operations: Sequence[Operation], lasting: Sequence[Operation]) -> Iterator[str]:
+def describe_lost_ending(
+    operations: Sequence[Operation], useful_operations: Sequence[Operation]
+) -> Iterator[str]:
     """Yields a sentence if every write of the run's last seconds was lost.
 
     `useful_operations` are the operations without the lost writes.
     """
-    acknowledged, survived = compute_totals(operations).acknowledged, compute_totals(lasting).acknowledged
+    acknowledged, survived = (
+        compute_totals(operations).acknowledged,
+        compute_totals(useful_operations).acknowledged,
+    )
     if survived and acknowledged[-1] - survived[-1] >= NS_PER_S:
         length, since = format_duration(acknowledged[-1] - survived[-1]), format_history_time(survived[-1])
         yield f"None of the writes acknowledged in the last {length}, after {since}, survived."

@@ -12,24 +12,24 @@ from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import format_duration, join_names, join_names_with_was
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.judge.availability import Window, invoked_within, longest_write_gap
-from faultlab_operator.judge.leadership import leadership_periods, leading
+from faultlab_operator.judge.availability import Window, find_longest_write_gap, select_invoked_within
+from faultlab_operator.judge.leadership import find_leader_at, find_leadership_periods
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.reachability import (
+    compute_reachability,
     decides_by_majority,
-    leader_title,
-    reachability_during,
-    system_hit_by,
+    find_system_hit_by,
+    get_leader_title,
 )
 from faultlab_operator.judge.story.availability import describe_outage, describe_sides
-from faultlab_operator.judge.story.faults import describe_fault, describe_restarts, fenced_members
-from faultlab_operator.judge.story.leadership import Leadership
+from faultlab_operator.judge.story.faults import describe_fault, describe_restarts, find_fenced_members
+from faultlab_operator.judge.story.leadership import LeadershipNarrator
 from faultlab_operator.judge.story.lost_writes import (
     describe_lost_ending,
     describe_stale_reads,
     explain_lost_writes,
 )
-from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import ReportSection, Sentence
 
@@ -81,7 +81,7 @@ class _Chapter(NamedTuple):
 
 
 def narrate(
-    run: RecordedRun, lasting: Sequence[Operation], losses: str, accounts: Sequence[ReportSection]
+    run: RecordedRun, useful_operations: Sequence[Operation], losses: str, sections: Sequence[ReportSection]
 ) -> Story:
     """Returns the story of a run. It is empty if no client ran, because its clock starts with the clients.
 
@@ -91,15 +91,15 @@ def narrate(
     if record.load_started_at is None or not run.operations:
         return Story()
     end_ns = compute_totals(run.operations).end_ns
-    chapters = list(_chapters(run, lasting, end_ns))
-    stale = list(describe_stale_reads(run.staleness, run.gone))
-    lost, aftermath = _losses(run, lasting, losses)
+    chapters = list(_build_chapters(run, useful_operations, end_ns))
+    stale = list(describe_stale_reads(run.staleness, run.missing_writes))
+    lost, aftermath = _describe_losses(run, useful_operations, losses)
     ending: list[str] = []
     system_headlines: list[str] = []
-    for section in accounts:
+    for section in sections:
         ending += section.story
         system_headlines += section.headline
-    ending += _final_leaders(run, end_ns)
+    ending += _describe_final_leaders(run, end_ns)
 
     # Among equals the last fault counts: earlier ones usually set the stage for it.
     worst = max(reversed(chapters), key=lambda chapter: chapter.severity, default=None)
@@ -113,11 +113,11 @@ def narrate(
     remarks += map(Remark, system_headlines)
     if not lost:  # Reads that miss a lost write are stale too, which adds nothing.
         remarks += [Remark(text, repeats="freshReads") for text in stale]
-    remarks += [*map(Remark, aftermath), *_remarks_on_faults(chapters)]
+    remarks += [*map(Remark, aftermath), *_build_fault_remarks(chapters)]
 
     sentences = (
         *describe_existing(record),
-        *_timeline(chapters, accounts),
+        *_merge_timeline(chapters, sections),
         *stale,
         *lost,
         *aftermath,
@@ -126,12 +126,12 @@ def narrate(
     return Story(headline, sentences, tuple(remarks), worst.fault if worst else "")
 
 
-def _timeline(chapters: Sequence[_Chapter], accounts: Sequence[ReportSection]) -> list[str]:
+def _merge_timeline(chapters: Sequence[_Chapter], sections: Sequence[ReportSection]) -> list[str]:
     """Returns the dated sentences of the faults and of the systems, in the order of time."""
     timed: list[Sentence] = []
     for chapter in chapters:
         timed += chapter.sentences
-    for section in accounts:
+    for section in sections:
         timed += section.timed
     # An outage that touches two faults is found twice.
     in_order = sorted(dict.fromkeys(timed), key=lambda sentence: sentence.time_ns)
@@ -141,17 +141,21 @@ def _timeline(chapters: Sequence[_Chapter], accounts: Sequence[ReportSection]) -
     return timeline
 
 
-def _losses(run: RecordedRun, lasting: Sequence[Operation], losses: str) -> tuple[list[str], list[str]]:
+def _describe_losses(
+    run: RecordedRun, useful_operations: Sequence[Operation], losses: str
+) -> tuple[list[str], list[str]]:
     """Returns the sentences on how many writes were lost and why, and those on what followed."""
     if not losses:
         return [], []
-    leaders = leadership_periods(run.events, run.record.members.get(run.record.under_load, ()))
-    explanation = list(explain_lost_writes(run.kept.gone, leaders, by_own_client=bool(run.record.workload)))
-    aftermath = [*explanation[1:], *describe_lost_ending(run.operations, lasting)]
+    leaders = find_leadership_periods(run.events, run.record.members.get(run.record.system_under_load, ()))
+    explanation = list(
+        explain_lost_writes(run.durability.lost, leaders, by_own_client=bool(run.record.workload))
+    )
+    aftermath = [*explanation[1:], *describe_lost_ending(run.operations, useful_operations)]
     return [f"{losses}.", *explanation[:1]], aftermath
 
 
-def _remarks_on_faults(chapters: Sequence[_Chapter]) -> Iterator[Remark]:
+def _build_fault_remarks(chapters: Sequence[_Chapter]) -> Iterator[Remark]:
     for chapter in chapters:
         for text in filter(None, (chapter.result, chapter.sides)):
             incidental = text == chapter.sides or not any(chapter.severity)
@@ -171,82 +175,94 @@ def describe_existing(record: RunRecord) -> list[str]:
     )
 
 
-def _chapters(run: RecordedRun, lasting: Sequence[Operation], end_ns: int) -> Iterator[_Chapter]:
+def _build_chapters(
+    run: RecordedRun, useful_operations: Sequence[Operation], end_ns: int
+) -> Iterator[_Chapter]:
     record = run.record
     faults: list[tuple[FaultRecord, Window]] = []
     for fault in record.faults:
         if fault.onset is not None:
-            start_ns = history_ns(record, fault.onset)
-            healed_ns = history_ns(record, fault.healed_at) if fault.healed_at else max(start_ns, end_ns)
+            start_ns = to_history_ns(record, fault.onset)
+            healed_ns = to_history_ns(record, fault.healed_at) if fault.healed_at else max(start_ns, end_ns)
             faults.append((fault, Window(start_ns, healed_ns)))
     faults.sort(key=lambda pair: pair[1].start_ns)
     for index, (fault, window) in enumerate(faults):
         next_ns = faults[index + 1][1].start_ns if index + 1 < len(faults) else max(end_ns, window.end_ns)
         active = [other for other, other_window in faults[:index] if other_window.contains(window.start_ns)]
-        chapter = _chapter(run, lasting, window, _leadership(run, fault, active, window, next_ns))
+        chapter = _build_chapter(
+            run, useful_operations, window, _make_narrator(run, fault, active, window, next_ns)
+        )
         if fault.cut_edges and any(other.cut_edges for other in active):
             chapter.sentences.insert(1, Sentence(window.start_ns, "An earlier partition was still in place."))
         yield chapter
 
 
-def _leadership(
+def _make_narrator(
     run: RecordedRun, fault: FaultRecord, active: Sequence[FaultRecord], window: Window, next_ns: int
-) -> Leadership:
-    system = system_hit_by(fault, run.record)
-    reachability = reachability_during(fault, run.record, active if fault.cut_edges else ())
+) -> LeadershipNarrator:
+    system = find_system_hit_by(fault, run.record)
+    reachability = compute_reachability(fault, run.record, active if fault.cut_edges else ())
     ending = "the fault ended" if fault.healed_at else "the run ended"
-    return Leadership(
+    return LeadershipNarrator(
         fault=fault,
         reachability=reachability,
         window=Window(window.start_ns, min(window.end_ns, next_ns)),
         until_ns=next_ns,
         ending="the next fault began" if next_ns < window.end_ns else ending,
-        periods=leadership_periods(run.events, reachability.members),
+        periods=find_leadership_periods(run.events, reachability.members),
         events=[event for event in run.events if event.subject in reachability.members],
-        title=leader_title(run.record, system),
-        lacks_pre_vote=run.record.settings_of(system).get("preVote") is False,
+        title=get_leader_title(run.record, system),
+        lacks_pre_vote=run.record.get_system_spec(system).get("preVote") is False,
         decides_by_majority=decides_by_majority(run.record, system),
     )
 
 
-def _chapter(run: RecordedRun, lasting: Sequence[Operation], whole: Window, leaders: Leadership) -> _Chapter:
-    record, fault, window = run.record, leaders.fault, leaders.window
-    lasting = lasting if record.has_load else ()
-    members = (*record.members.get(record.under_load, ()), *record.passing.get(record.under_load, ()))
-    sides = describe_sides(fault, members, run.operations, window, partial=window != whole)
+def _build_chapter(
+    run: RecordedRun,
+    useful_operations: Sequence[Operation],
+    fault_window: Window,
+    narrator: LeadershipNarrator,
+) -> _Chapter:
+    record, fault, window = run.record, narrator.fault, narrator.window
+    useful_operations = useful_operations if record.has_load else ()
+    members = (
+        *record.members.get(record.system_under_load, ()),
+        *record.passing.get(record.system_under_load, ()),
+    )
+    sides = describe_sides(fault, members, run.operations, window, partial=window != fault_window)
     sides = "" if record.load_profile.asks_every_member else sides
-    writes, outage_ns = _writes_during(run, lasting, window, some_failed=bool(sides))
+    writes, outage_ns = _describe_writes(run, useful_operations, window, some_failed=bool(sides))
 
-    sentences = [*describe_fault(fault, record, whole), *leaders.during()]
+    sentences = [*describe_fault(fault, record, fault_window), *narrator.describe_during_fault()]
     if writes is not None:
         sentences.append(writes)
     if sides:
         sentences.append(Sentence(window.end_ns, sides))
-    fenced = fenced_members(fault, record, leaders.events)
-    sentences += [Sentence(whole.end_ns, text) for text in describe_restarts(fault, fenced)]
-    if fault.healed_at is not None and window == whole:
-        sentences += _after_the_heal(run, lasting, leaders)
+    fenced = find_fenced_members(fault, record, narrator.events)
+    sentences += [Sentence(fault_window.end_ns, text) for text in describe_restarts(fault, fenced)]
+    if fault.healed_at is not None and window == fault_window:
+        sentences += _describe_after_heal(run, useful_operations, narrator)
 
     result = "" if writes is None else writes.text
     if sides and not outage_ns:
         result = sides
-    if takeover := leaders.takeover():
+    if takeover := narrator.describe_takeover():
         result = f"{takeover}; {result[0].lower()}{result[1:]}" if result else f"{takeover}."
     return _Chapter(fault.name, sentences, result, sides, (bool(takeover), outage_ns, bool(sides)))
 
 
-def _writes_during(
-    run: RecordedRun, lasting: Sequence[Operation], window: Window, *, some_failed: bool
+def _describe_writes(
+    run: RecordedRun, useful_operations: Sequence[Operation], window: Window, *, some_failed: bool
 ) -> tuple[Sentence | None, int]:
     """Returns a sentence on the longest gap between writes, and the gap's length if it was an outage."""
-    gap = longest_write_gap(lasting, window)
+    gap = find_longest_write_gap(useful_operations, window)
     if gap is None:
         return None, 0
     if gap.length_ns and _is_outage(run, gap):
-        return _outage(run, gap), gap.length_ns
-    if not any(op.is_write and op.outcome == "ok" for op in invoked_within(lasting, window)):
+        return _make_outage_sentence(run, gap), gap.length_ns
+    if not any(op.is_write and op.outcome == "ok" for op in select_invoked_within(useful_operations, window)):
         return None, 0
-    caveat = " that were not lost" if run.gone else ""
+    caveat = " that were not lost" if run.missing_writes else ""
     which = "Some writes" if some_failed else "Writes"
     text = (
         f"{which} kept succeeding: the longest gap between two{caveat} was {format_duration(gap.length_ns)}."
@@ -254,13 +270,15 @@ def _writes_during(
     return Sentence(window.end_ns, text), 0
 
 
-def _after_the_heal(run: RecordedRun, lasting: Sequence[Operation], leaders: Leadership) -> list[Sentence]:
+def _describe_after_heal(
+    run: RecordedRun, useful_operations: Sequence[Operation], narrator: LeadershipNarrator
+) -> list[Sentence]:
     """Describes who led after the heal, and the outage if an election then caused one."""
-    sentences = list(leaders.afterwards())
-    if leaders.elected_later:
-        gap = longest_write_gap(lasting, Window(leaders.window.end_ns, leaders.until_ns))
+    sentences = list(narrator.describe_after_fault())
+    if narrator.elected_later:
+        gap = find_longest_write_gap(useful_operations, Window(narrator.window.end_ns, narrator.until_ns))
         if gap is not None and _is_outage(run, gap):
-            sentences.append(_outage(run, gap))
+            sentences.append(_make_outage_sentence(run, gap))
     return sentences
 
 
@@ -268,12 +286,12 @@ def _is_outage(run: RecordedRun, gap: Window) -> bool:
     return gap.length_ns >= run.record.load_profile.outage_ms * NS_PER_MS
 
 
-def _outage(run: RecordedRun, gap: Window) -> Sentence:
+def _make_outage_sentence(run: RecordedRun, gap: Window) -> Sentence:
     """Returns the sentence on an outage, dated by the outage's end.
 
     The gap begins with the last successful write, so dating it by its start would put it before its cause.
     """
-    return Sentence(gap.end_ns, f"{describe_outage(gap, writes_lost=bool(run.gone))}.")
+    return Sentence(gap.end_ns, f"{describe_outage(gap, writes_lost=bool(run.missing_writes))}.")
 
 
 def _was_removed(record: RunRecord, member: str, since_ns: int) -> bool:
@@ -283,19 +301,22 @@ def _was_removed(record: RunRecord, member: str, since_ns: int) -> bool:
     """
     for fault in record.faults:
         removed = fault.replacement.removed if fault.replacement else ()
-        if any(pod.name == member and history_ns(record, pod.removed_at) > since_ns for pod in removed):
+        if any(pod.name == member and to_history_ns(record, pod.removed_at) > since_ns for pod in removed):
             return True
     return False
 
 
-def _final_leaders(run: RecordedRun, end_ns: int) -> Iterator[str]:
+def _describe_final_leaders(run: RecordedRun, end_ns: int) -> Iterator[str]:
     for system, members in run.record.members.items():
-        all_periods, title = leadership_periods(run.events, members), leader_title(run.record, system)
-        leader = leading(all_periods, end_ns)
+        all_periods, title = (
+            find_leadership_periods(run.events, members),
+            get_leader_title(run.record, system),
+        )
+        leader = find_leader_at(all_periods, end_ns)
         if leader is None or _was_removed(run.record, leader.leader, leader.start_ns):
             continue
-        if leader.leader in run.rivals:
-            yield f"{join_names(run.rivals)} each claimed to be the {title} at the end."
+        if leader.leader in run.rival_leaders:
+            yield f"{join_names(run.rival_leaders)} each claimed to be the {title} at the end."
         elif run.record.faults or any(period.start_ns > 0 for period in all_periods):
             yield f"{leader.leader} was the {title} at the end."
         else:

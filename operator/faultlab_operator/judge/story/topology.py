@@ -11,7 +11,7 @@ from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.workloads import MAX_NAMED, abbreviate_names, summarize_pods
 
 Group = tuple[str, ...]
-_NONE: Final[Mapping[str, str]] = MappingProxyType({})
+_NO_WORKLOADS: Final[Mapping[str, str]] = MappingProxyType({})
 
 
 def describe_pods(pods: Sequence[str], workloads: Mapping[str, str]) -> str:
@@ -19,10 +19,10 @@ def describe_pods(pods: Sequence[str], workloads: Mapping[str, str]) -> str:
     return summarize_pods(pods, workloads) if workloads else join_names(pods)
 
 
-def describe_links(edges: Sequence[CutEdge], workloads: Mapping[str, str] = _NONE) -> str:
+def describe_links(edges: Sequence[CutEdge], workloads: Mapping[str, str] = _NO_WORKLOADS) -> str:
     """Returns `traffic between a and b`, or `traffic from a to b` where the other direction works."""
-    both, one_way = _bundles(edges)
-    clauses = [f"between {_set(a, workloads)} and {_set(b, workloads)}" for a, b in both]
+    both, one_way = _group_cut_links(edges)
+    clauses = [f"between {_format_group(a, workloads)} and {_format_group(b, workloads)}" for a, b in both]
     clauses += [
         f"from {describe_pods(sources, workloads)} to {describe_pods(targets, workloads)}"
         for sources, targets in one_way
@@ -30,7 +30,9 @@ def describe_links(edges: Sequence[CutEdge], workloads: Mapping[str, str] = _NON
     return f"traffic {', '.join(clauses)}"
 
 
-def describe_partition(reachability: Reachability, lasted: str, workloads: Mapping[str, str] = _NONE) -> str:
+def describe_partition(
+    reachability: Reachability, lasted: str, workloads: Mapping[str, str] = _NO_WORKLOADS
+) -> str:
     """Describes a partition in a past-tense clause. `lasted` is its duration, as in `for 5.0 s`."""
     groups, format_pods = reachability.find_groups(), partial(describe_pods, workloads=workloads)
     if groups is not None and len(groups) == 2:
@@ -40,7 +42,7 @@ def describe_partition(reachability: Reachability, lasted: str, workloads: Mappi
     if groups is not None:
         listing = "; ".join(format_pods(group) if len(group) > 1 else f"{group[0]} alone" for group in groups)
         return f"the network was split into {len(groups)} groups {lasted}: {listing}"
-    both, one_way = _bundles(reachability.edges)
+    both, one_way = _group_cut_links(reachability.edges)
     if len(both) == 1 and not one_way:
         left, right = both[0]
         bridge = [member for member in reachability.members if member not in (*left, *right)]
@@ -54,22 +56,22 @@ def describe_partition(reachability: Reachability, lasted: str, workloads: Mappi
     return f"the network dropped {links} {lasted}; {rest} not affected"
 
 
-def label(reachability: Reachability) -> str:
+def format_chart_label(reachability: Reachability) -> str:
     """Returns a few words that label the partition in a chart."""
     groups = reachability.find_groups()
     if groups is None:
-        return "partial partition" if _bundles(reachability.edges)[0] else "one-way partition"
+        return "partial partition" if _group_cut_links(reachability.edges)[0] else "one-way partition"
     smallest = min(groups, key=len)
     return f"{len(groups)} groups" if len(groups) > 2 else f"cut off: {', '.join(abbreviate_names(smallest))}"
 
 
-def _set(group: Group, workloads: Mapping[str, str]) -> str:
+def _format_group(group: Group, workloads: Mapping[str, str]) -> str:
     if workloads and len(group) > MAX_NAMED:
         return summarize_pods(group, workloads)
     return group[0] if len(group) == 1 else f"({', '.join(group)})"
 
 
-def _bundles(edges: Sequence[CutEdge]) -> tuple[list[tuple[Group, Group]], list[tuple[Group, Group]]]:
+def _group_cut_links(edges: Sequence[CutEdge]) -> tuple[list[tuple[Group, Group]], list[tuple[Group, Group]]]:
     """Returns the links cut in both directions, and those cut in only one, as (sources, targets) pairs.
 
     A link that is cut in both directions is listed only once.
@@ -78,14 +80,14 @@ def _bundles(edges: Sequence[CutEdge]) -> tuple[list[tuple[Group, Group]], list[
     mutual = {(source, target) for source, target in cut if (target, source) in cut}
     both: list[tuple[Group, Group]] = []
     covered: set[str] = set()
-    for sources, targets in _by_targets(mutual):
+    for sources, targets in _group_by_targets(mutual):
         if remaining := tuple(target for target in targets if target not in covered):
             both.append((sources, remaining))
         covered.update(sources)
-    return both, _by_targets(cut - mutual)
+    return both, _group_by_targets(cut - mutual)
 
 
-def _by_targets(cut: set[tuple[str, str]]) -> list[tuple[Group, Group]]:
+def _group_by_targets(cut: set[tuple[str, str]]) -> list[tuple[Group, Group]]:
     """Groups the sources that have the same targets, and returns (sources, targets) pairs."""
     targets: dict[str, Group] = {}
     for source, target in sorted(cut):

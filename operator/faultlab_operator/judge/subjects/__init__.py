@@ -2,13 +2,13 @@
 
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.subjects.contract import Subject
-from faultlab_operator.judge.subjects.own_clients import OwnClients
-from faultlab_operator.judge.subjects.service import Service
-from faultlab_operator.judge.subjects.store import Store
+from faultlab_operator.judge.subjects.own_clients import OwnClientsSubject
+from faultlab_operator.judge.subjects.service import ServiceSubject
+from faultlab_operator.judge.subjects.store import StoreSubject
 
 
-def subject_of(measured: Measurements) -> Subject:
+def create_subject(measured: Measurements) -> Subject:
     """Returns the subject of a run, chosen by who wrote the run's history."""
     if not measured.record.has_load:
-        return OwnClients(measured)
-    return Service(measured) if measured.record.of_requests else Store(measured)
+        return OwnClientsSubject(measured)
+    return ServiceSubject(measured) if measured.record.is_request_load else StoreSubject(measured)

@@ -6,7 +6,7 @@ from typing import NamedTuple, Protocol
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import ServiceRecord, TableRecord
 from faultlab_operator.common.pod_problems import UnreadyContainer
-from faultlab_operator.judge.availability import Measure
+from faultlab_operator.judge.availability import MeasuredDuration
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import Story
@@ -34,7 +34,7 @@ class Subject(Protocol):
     """
 
     @property
-    def times(self) -> Mapping[str, Measure]:
+    def durations(self) -> Mapping[str, MeasuredDuration]:
         """The value of each of `MEASURES` by its name, or why this run has none."""
 
     @property
@@ -45,10 +45,10 @@ class Subject(Protocol):
     def unready(self) -> Sequence[UnreadyContainer]:
         """The containers that were not ready at the end, and that `find_doubts` does not cover."""
 
-    def load_shortfalls(self) -> list[Reason]:
+    def find_load_doubts(self) -> list[Reason]:
         """Returns why the load proves too little. Called only if the run started and was not aborted."""
 
-    def doubts(self) -> list[Reason]:
+    def find_doubts(self) -> list[Reason]:
         """Returns the subject's doubts other than those about the load."""
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:

@@ -4,28 +4,30 @@ from collections.abc import Sequence
 
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.measurements import Measurements
-from faultlab_operator.judge.measures import not_measurable
+from faultlab_operator.judge.measures import mark_all_unmeasurable
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.systems.contract import ReportSection
 
 
-class OwnClients:
+class OwnClientsSubject:
     """The `Subject` of a run without a load. Only the systems' checks know if their clients did enough."""
 
     def __init__(self, measured: Measurements) -> None:
         self._measured = measured
-        self.times = not_measurable("this run had no load whose writes could be measured")
+        self.durations = mark_all_unmeasurable("this run had no load whose writes could be measured")
         self.steady_state = SteadyState(measured.run, measured.faults, measured.load_changes)
         self.unready = measured.record.unready
 
-    def load_shortfalls(self) -> list[Reason]:
+    def find_load_doubts(self) -> list[Reason]:
         return []
 
-    def doubts(self) -> list[Reason]:
+    def find_doubts(self) -> list[Reason]:
         return []
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         measured = self._measured
-        return Description(narrate(measured.run, measured.lasting, measured.durability.losses(), sections))
+        return Description(
+            narrate(measured.run, measured.useful_operations, measured.durability.describe_losses(), sections)
+        )

@@ -6,26 +6,30 @@ from typing import Final
 
 from faultlab.contract.load import LoadConfig
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.judge.availability import Window, invoked_within, too_little_load
-from faultlab_operator.judge.client_coverage import CoverageWindow, uncovered_sides
+from faultlab_operator.judge.availability import Window, find_low_load_doubts, select_invoked_within
+from faultlab_operator.judge.client_coverage import CoverageWindow, find_idle_client_doubts
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.lesson.figures import of_store
-from faultlab_operator.judge.load_calibration import calibration_notes, too_slow
+from faultlab_operator.judge.lesson.figures import measure_store_figures
+from faultlab_operator.judge.load_calibration import build_calibration_notes, find_slow_machine_doubt
 from faultlab_operator.judge.measurements import Measurements
-from faultlab_operator.judge.measures import Measured, take_all
-from faultlab_operator.judge.own_client.findings import client_doubts, client_figures, client_notes
-from faultlab_operator.judge.served_ratio import share_served
+from faultlab_operator.judge.measures import MeasureInputs, measure_durations
+from faultlab_operator.judge.own_client.findings import (
+    build_client_figures,
+    build_client_notes,
+    find_client_doubts,
+)
+from faultlab_operator.judge.served_ratio import compute_served_share
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.judge.unrecovered import describe_excused_members, find_recovery_doubts
-from faultlab_operator.judge.validity import warm_up_shortfalls
+from faultlab_operator.judge.validity import find_warm_up_doubts
 from faultlab_operator.judge.windows import (
     FaultWindow,
-    first_system_change_ns,
-    history_ns,
-    load_end,
-    steady_window,
+    find_first_system_change_ns,
+    find_load_end,
+    find_steady_window,
+    to_history_ns,
 )
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
@@ -36,45 +40,49 @@ REPLACEMENT_NS: Final = 10 * NS_PER_S
 _AFTER_THE_FAULTS: Final = {"Heal": "the heal", "Settle": "the settling"}
 
 
-class Store:
+class StoreSubject:
     """The `Subject` of a run whose load reads and writes a store."""
 
     def __init__(self, measured: Measurements) -> None:
         self._measured, self._record = measured, measured.record
         self._operations = measured.run.operations
         has_leaders = bool(measured.elections.events)
-        inputs = Measured(
-            measured.record, measured.lasting, has_leaders, measured.own_failover, measured.elections.events
+        inputs = MeasureInputs(
+            measured.record,
+            measured.useful_operations,
+            has_leaders,
+            measured.own_failover,
+            measured.elections.events,
         )
-        self.times = take_all(inputs, measured.faults, measured.baseline)
+        self.durations = measure_durations(inputs, measured.faults, measured.baseline)
         self.steady_state = SteadyState(measured.run, measured.faults, measured.load_changes)
         self.unready = measured.record.unready
 
-    def load_shortfalls(self) -> list[Reason]:
+    def find_load_doubts(self) -> list[Reason]:
         """Returns the reasons if the load was too slow, too light, or absent from one side of a cut."""
         measured, record = self._measured, self._record
-        faults = self._faults_under_load()
-        baseline = steady_window(
-            faults, self._operations, measured.load_changes, first_system_change_ns(record)
+        faults = self._clip_faults_to_load()
+        baseline = find_steady_window(
+            faults, self._operations, measured.load_changes, find_first_system_change_ns(record)
         )
-        reasons = warm_up_shortfalls(measured)
+        reasons = find_warm_up_doubts(measured)
         arrival = record.scenario_spec.load.steady_arrival
-        if slow := too_slow(arrival, self._operations, baseline, record.load_profile.late_ms):
+        if slow := find_slow_machine_doubt(arrival, self._operations, baseline, record.load_profile.late_ms):
             reasons.append(slow)
         for fault in faults:
-            reasons += self._too_few_operations(fault)
+            reasons += self._find_too_few_operations(fault)
         if record.load_started_at is not None:
-            reasons += self._sides_without_clients(faults, baseline)
+            reasons += self._find_sides_without_clients(faults, baseline)
         return reasons
 
-    def doubts(self) -> list[Reason]:
-        return [*find_recovery_doubts(self._record), *client_doubts(self._measured.run)]
+    def find_doubts(self) -> list[Reason]:
+        return [*find_recovery_doubts(self._record), *find_client_doubts(self._measured.run)]
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         measured, record = self._measured, self._record
         # A system with several leaders reports their failovers itself.
-        failover_ms = self.times["failover"].ms if measured.own_failover is None else None
-        notes = calibration_notes(
+        failover_ms = self.durations["failover"].ms if measured.own_failover is None else None
+        notes = build_calibration_notes(
             record.scenario_spec.load.steady_arrival,
             self._operations,
             measured.baseline,
@@ -82,24 +90,28 @@ class Store:
             record.load_profile.late_ms,
         )
         return Description(
-            narrate(measured.run, measured.lasting, measured.durability.losses(), sections),
+            narrate(
+                measured.run, measured.useful_operations, measured.durability.describe_losses(), sections
+            ),
             figures=(
-                *of_store(measured.run, measured.lasting, measured.faults, failover_ms),
-                *client_figures(measured.run),
+                *measure_store_figures(
+                    measured.run, measured.useful_operations, measured.faults, failover_ms
+                ),
+                *build_client_figures(measured.run),
             ),
             notes=(
                 *describe_excused_members(record),
                 *notes,
-                *_extension_notes(record),
-                *_lowered_minimum_notes(record),
-                *client_notes(measured.run),
+                *_build_extension_notes(record),
+                *_build_lowered_minimum_notes(record),
+                *build_client_notes(measured.run),
             ),
-            served=share_served(self._operations, record.missed),
+            served=compute_served_share(self._operations, record.missed),
         )
 
-    def _faults_under_load(self) -> list[FaultWindow]:
+    def _clip_faults_to_load(self) -> list[FaultWindow]:
         """Returns the faults, cut off where the load ended by plan."""
-        ended = load_end(self._measured.load_changes)
+        ended = find_load_end(self._measured.load_changes)
         if ended is None:
             return list(self._measured.faults)
         return [
@@ -108,47 +120,55 @@ class Store:
             if fault.window.start_ns < ended.time_ns
         ]
 
-    def _too_few_operations(self, fault: FaultWindow) -> list[Reason]:
+    def _find_too_few_operations(self, fault: FaultWindow) -> list[Reason]:
         record, window = self._record, fault.window
         if any(recorded.replacement for recorded in record.faults if recorded.name == fault.name):
             window = Window(window.start_ns, max(window.end_ns, window.start_ns + REPLACEMENT_NS))
         needed = (
             record.scenario_spec.minimum_operations_per_fault or record.load_profile.min_operations_per_fault
         )
-        return too_little_load(self._operations, window, _sides(record, fault), fault.name, needed)
+        return find_low_load_doubts(
+            self._operations, window, _get_client_sides(record, fault), fault.name, needed
+        )
 
-    def _sides_without_clients(self, faults: Sequence[FaultWindow], baseline: Window) -> list[Reason]:
+    def _find_sides_without_clients(self, faults: Sequence[FaultWindow], baseline: Window) -> list[Reason]:
         """Checks that clients were active on each side during each fault, the heal and the settling."""
         record, changes = self._record, self._measured.load_changes
-        follow_leaders = self._clients_gather(baseline)
+        follow_leaders = self._do_clients_follow_leaders(baseline)
         watched = [
-            CoverageWindow(fault.name, fault.window, () if follow_leaders else _sides(record, fault))
+            CoverageWindow(
+                fault.name, fault.window, () if follow_leaders else _get_client_sides(record, fault)
+            )
             for fault in faults
         ]
-        if load_end(changes) is None:  # Otherwise the heal and the settling came after it.
+        if find_load_end(changes) is None:  # Otherwise the heal and the settling came after it.
             every_side = tuple(dict.fromkeys(chain.from_iterable(period.sides for period in watched)))
             for phase in record.phases:
                 if phase.name in _AFTER_THE_FAULTS and phase.ended_at is not None:
-                    window = Window(history_ns(record, phase.started_at), history_ns(record, phase.ended_at))
+                    window = Window(
+                        to_history_ns(record, phase.started_at), to_history_ns(record, phase.ended_at)
+                    )
                     watched.append(CoverageWindow(_AFTER_THE_FAULTS[phase.name], window, every_side))
         stalls = [
             Window(change.time_ns, change.time_ns + change.lasted_ns)
             for change in changes
             if change.lasted_ns
         ]
-        return uncovered_sides(self._operations, watched, baseline, _longest_operation_ns(record), stalls)
+        return find_idle_client_doubts(
+            self._operations, watched, baseline, _compute_max_operation_ns(record), stalls
+        )
 
-    def _clients_gather(self, baseline: Window) -> bool:
+    def _do_clients_follow_leaders(self, baseline: Window) -> bool:
         """Returns whether clients go to the leaders by design, so that other members rightly have none."""
         if self._measured.elections.several_leaders:
             return True
         if any(system.spec.get("onFollower") == "redirect" for system in self._record.scenario_spec.systems):
             return True
         # The clients of a Redis with replicas all use its primary.
-        return len({operation.member for operation in invoked_within(self._operations, baseline)}) == 1
+        return len({operation.member for operation in select_invoked_within(self._operations, baseline)}) == 1
 
 
-def _extension_notes(record: RunRecord) -> list[str]:
+def _build_extension_notes(record: RunRecord) -> list[str]:
     """Returns a note for each fault of the timeline that lasted longer than written."""
     notes: list[str] = []
     for index, entry in enumerate(record.scenario_spec.timeline):
@@ -160,7 +180,7 @@ def _extension_notes(record: RunRecord) -> list[str]:
     return notes
 
 
-def _lowered_minimum_notes(record: RunRecord) -> list[str]:
+def _build_lowered_minimum_notes(record: RunRecord) -> list[str]:
     """Returns a note if the scenario is content with fewer operations than the system's default."""
     minimum, default = (
         record.scenario_spec.minimum_operations_per_fault,
@@ -171,12 +191,12 @@ def _lowered_minimum_notes(record: RunRecord) -> list[str]:
     return [f"The scenario lowered the operations that a fault must meet from {default} to {minimum}."]
 
 
-def _sides(record: RunRecord, fault: FaultWindow) -> tuple[frozenset[str], ...]:
+def _get_client_sides(record: RunRecord, fault: FaultWindow) -> tuple[frozenset[str], ...]:
     """Returns the sets of members that clients were to reach during the fault."""
     return tuple(frozenset(side) for side in record.client_sides.get(fault.name, ()))
 
 
-def _longest_operation_ns(record: RunRecord) -> int:
+def _compute_max_operation_ns(record: RunRecord) -> int:
     """Returns how long one operation can take, with its retries."""
     load = record.scenario_spec.load
     timeout_ms = round(Duration(load.operation_timeout).ms)

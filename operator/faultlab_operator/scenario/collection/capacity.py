@@ -5,21 +5,21 @@ from faultlab_operator.loads.pod import HISTORY_VOLUME_GIB
 from faultlab_operator.loads.resource import Shape
 from faultlab_operator.runs.limits import BYTES_PER_OPERATION
 from faultlab_operator.runs.store import RunStore
-from faultlab_operator.scenario.phases import timeline_ms
+from faultlab_operator.scenario.phases import get_timeline_ms
 from faultlab_operator.scenario.resource import ScenarioSpec
-from faultlab_operator.scenario.retention import longest_history
+from faultlab_operator.scenario.retention import get_max_history_bytes
 
 _GIB = 1 << 30
 
 
-def most_operations(settings: Settings) -> int:
+def compute_max_operations(settings: Settings) -> int:
     """Returns how many operations the largest history can have, less 5 % for the run's end."""
-    return int(0.95 * min(longest_history(settings), HISTORY_VOLUME_GIB * _GIB) / BYTES_PER_OPERATION)
+    return int(0.95 * min(get_max_history_bytes(settings), HISTORY_VOLUME_GIB * _GIB) / BYTES_PER_OPERATION)
 
 
-def will_not_fit(spec: ScenarioSpec, settings: Settings) -> list[str]:
+def find_capacity_errors(spec: ScenarioSpec, settings: Settings) -> list[str]:
     """Returns an error if the run's history would be too long. Empty if it fits, or its rate is unknown."""
-    operations, limit = _expected_operations(spec), most_operations(settings)
+    operations, limit = _estimate_operations(spec), compute_max_operations(settings)
     if operations <= limit:
         return []
     size_gib = operations * BYTES_PER_OPERATION / _GIB
@@ -37,19 +37,19 @@ def make_room(store: RunStore, settings: Settings, size: int) -> None:
 
     Retention would remove the same runs as soon as the new one has finished.
     """
-    if not settings.keep_bytes // 2 < size <= longest_history(settings):
+    if not settings.keep_bytes // 2 < size <= get_max_history_bytes(settings):
         return
     finished = [run for run in store.list_runs() if run.summary.ended_at is not None]
-    while sum(run.size for run in finished) + size > longest_history(settings):
+    while sum(run.size for run in finished) + size > get_max_history_bytes(settings):
         store.remove(finished.pop(0))
 
 
-def _expected_operations(spec: ScenarioSpec) -> int:
+def _estimate_operations(spec: ScenarioSpec) -> int:
     load = spec.load
     if load is None or load.arrival.operations_per_second is None:
         return 0
     rate, warm_up_s = load.arrival.operations_per_second, spec.warm_up.duration.seconds
-    seconds = min(timeline_ms(spec) / 1000 + spec.settle.seconds, spec.timeout.seconds)
+    seconds = min(get_timeline_ms(spec) / 1000 + spec.settle.seconds, spec.timeout.seconds)
     if load.stop is not None and load.stop.after is not None:
         seconds = min(seconds, load.stop.after.seconds)
     operations = rate * _weighted_seconds(load.shape, seconds)

@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 INTERVAL_S: Final = 1.0
 TIMEOUT_MS: Final = 3000
 """A generous timeout, because a machine that is too busy to respond at once is the one to measure."""
-MOST_READINGS: Final = 3600
+MAX_READINGS: Final = 3600
 """The limit for each machine. Beyond it, every second reading is dropped."""
 MIN_CPU_DEMAND: Final = 0.8
 """A pod is CPU-bound if it runs or waits for a CPU for this share of the time, as most do while starting."""
@@ -45,7 +45,7 @@ class MachineMeter:
         self._readings: list[CpuReading] = []
         self._latest: CpuReading | None = None
         self._counters: dict[str, CpuCounters] = {}
-        self._least_gap_ns = 0
+        self._min_gap_ns = 0
 
     def add(self, time_ns: int, by_node: Mapping[str, CpuCounters]) -> None:
         """Adds a reading from the counters of the machine's nodes. `time_ns` is the wall time."""
@@ -55,7 +55,7 @@ class MachineMeter:
             return
         now, before = next(iter(by_node.values())), next(iter(earlier.values()))
         length_s = (time_ns - self._latest.time_ns) / NS_PER_S
-        own_s = sum(_own_s(earlier[node], by_node[node]) for node in by_node if node in earlier)
+        own_s = sum(_sum_own_cpu_s(earlier[node], by_node[node]) for node in by_node if node in earlier)
         stolen_s = now.stolen_s - before.stolen_s
         if now.waiting_s is not None and before.waiting_s is not None:
             waiting_s = now.waiting_s - before.waiting_s
@@ -85,20 +85,20 @@ class MachineMeter:
             )
         )
 
-    def record(self) -> MachineCpu:
+    def to_record(self) -> MachineCpu:
         cores = next(iter(self._counters.values())).cores
         return MachineCpu(tuple(sorted(self._counters)), cores, tuple(self._readings))
 
     def _keep(self, reading: CpuReading) -> None:
         self._latest = reading
-        if not self._readings or reading.time_ns - self._readings[-1].time_ns >= self._least_gap_ns:
+        if not self._readings or reading.time_ns - self._readings[-1].time_ns >= self._min_gap_ns:
             self._readings.append(reading)
-        if len(self._readings) > MOST_READINGS:
+        if len(self._readings) > MAX_READINGS:
             del self._readings[1::2]
-            self._least_gap_ns = (reading.time_ns - self._readings[0].time_ns) // len(self._readings)
+            self._min_gap_ns = (reading.time_ns - self._readings[0].time_ns) // len(self._readings)
 
 
-def _own_s(before: CpuCounters, now: CpuCounters) -> float:
+def _sum_own_cpu_s(before: CpuCounters, now: CpuCounters) -> float:
     """Returns the CPU seconds that the run used on one node between two readings.
 
     A pod whose container has ended counts nothing for that interval.
@@ -147,8 +147,8 @@ class CpuSampler:
         if self._task is not None:
             self._task.cancel()
 
-    def records(self) -> tuple[MachineCpu, ...]:
-        return tuple(meter.record() for meter in self._meters.values())
+    def to_records(self) -> tuple[MachineCpu, ...]:
+        return tuple(meter.to_record() for meter in self._meters.values())
 
     async def _sample_forever(self, agents: Agents) -> None:
         while True:

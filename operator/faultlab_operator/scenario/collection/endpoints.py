@@ -14,7 +14,7 @@ SERVICE_LABEL: Final = "kubernetes.io/service-name"
 INTERVAL_S: Final = 0.25
 MAX_GAP_NS: Final = 3 * NS_PER_S
 """Between readings that are further apart, a pod may have left and come back unseen."""
-MOST_CHANGES: Final = 20_000
+MAX_CHANGES: Final = 20_000
 """The recording ends after this many changes."""
 
 
@@ -30,23 +30,23 @@ class EndpointsLog:
 
     def add(self, time_ns: int, slices: Iterable[Mapping[str, Any]]) -> None:
         """Adds a reading of the Service's EndpointSlices. `time_ns` is the wall time."""
-        if len(self._changes) >= MOST_CHANGES:
+        if len(self._changes) >= MAX_CHANGES:
             return
         if self._changes and time_ns - self._read_ns > MAX_GAP_NS:
             self._changes.append(EndpointsChange(self._read_ns, None))
-        ready, draining = _endpoints_in(slices)
+        ready, draining = _read_endpoints(slices)
         last = self._changes[-1] if self._changes else None
         if last is None or (last.ready, last.draining, self._ready) != (len(ready), len(draining), ready):
             left, joined = tuple(sorted(self._ready - ready)), tuple(sorted(ready - self._ready))
             self._changes.append(EndpointsChange(time_ns, len(ready), len(draining), left, joined))
         self._ready, self._read_ns = ready, time_ns
 
-    def record(self) -> EndpointsRecord:
+    def to_record(self) -> EndpointsRecord:
         end = [EndpointsChange(self._read_ns, None)] if self._changes else []
         return EndpointsRecord(self.service, (*self._changes, *end), self.error)
 
 
-def _endpoints_in(slices: Iterable[Mapping[str, Any]]) -> tuple[set[str], set[str]]:
+def _read_endpoints(slices: Iterable[Mapping[str, Any]]) -> tuple[set[str], set[str]]:
     """Returns the ready endpoints, and the others that may still get connections.
 
     Endpoints are identified by their pods' names, because a pod is in a slice for each address family, and
@@ -85,9 +85,9 @@ class EndpointsSampler:
         if self._task is not None:
             self._task.cancel()
 
-    def record(self) -> EndpointsRecord | None:
+    def to_record(self) -> EndpointsRecord | None:
         """Returns the changes so far, or None if the sampler was never started."""
-        return None if self._log is None else self._log.record()
+        return None if self._log is None else self._log.to_record()
 
     async def _read_forever(self, log: EndpointsLog) -> None:
         while True:

@@ -9,11 +9,16 @@ from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.member import MemberEvent
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key, format_rfc3339
-from faultlab_operator.judge.figures.catalog import FIGURES, SAMPLED
+from faultlab_operator.judge.figures.catalog import FIGURES, SAMPLED_EVENT
 from faultlab_operator.members import derive_initial_events
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.scenario.manifests import external_systems, loaded_system, own_systems, systems_of
-from faultlab_operator.scenario.ownership import whose
+from faultlab_operator.scenario.manifests import (
+    get_all_systems,
+    get_external_systems,
+    get_loaded_system,
+    get_own_systems,
+)
+from faultlab_operator.scenario.ownership import classify_ownership
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -23,17 +28,17 @@ _SAMPLED_FIGURES: Final = frozenset(name for name, figure in FIGURES.items() if 
 _SAMPLE_INTERVAL: Final = timedelta(milliseconds=400)
 _MAX_SAMPLES: Final = 3000
 """The limit for each member. Long runs are sampled less often, to leave room for their other events."""
-_UNTIL_UP: Final = (None, "Pending", "Deploy", "Healthy")
-_BEFORE_FAULTS: Final = (*_UNTIL_UP, "Setup", "WarmUp")
+_STARTUP_PHASES: Final = (None, "Pending", "Deploy", "Healthy")
+_BEFORE_FAULTS: Final = (*_STARTUP_PHASES, "Setup", "WarmUp")
 
 
 class EventCollector:
     """Collects the member events of one run. Close it when the run is over."""
 
     def __init__(self, services: Services, recorder: Recorder) -> None:
-        self.found: dict[Key, Mapping[str, Any]] = {}
+        self.systems: dict[Key, Mapping[str, Any]] = {}
         """The systems as they were last seen."""
-        self.active: dict[Key, set[str]] = {}
+        self.active_members: dict[Key, set[str]] = {}
         """The members that have reported any event, and all selected pods that were members, by system."""
         self.workloads: dict[str, str] = {}
         """See `RunRecord.workloads`."""
@@ -55,23 +60,23 @@ class EventCollector:
         against this run.
         """
         cache = self._services.cache
-        own = own_systems(scenario)
-        for key in systems_of(scenario):
+        own = get_own_systems(scenario)
+        for key in get_all_systems(scenario):
             obj = cache.get(*key)
-            if obj is None or (key in own and whose(obj, scenario, cache) != "ours"):
+            if obj is None or (key in own and classify_ownership(obj, scenario, cache) != "ours"):
                 continue
-            self._note(key, obj, running=scenario.status.phase not in _UNTIL_UP)
+            self._update_system(key, obj, running=scenario.status.phase not in _STARTUP_PHASES)
             status = obj.get("status") or {}
             begun = any(value for name, value in status.items() if name not in _COMMON_STATUS_FIELDS)
             if key not in self._unsubscribe and (begun or key not in own):
                 self._subscribe(key, scenario, external=key not in own)
         if scenario.status.phase in _BEFORE_FAULTS:
-            for key in external_systems(scenario):
-                self._introduce(key)
+            for key in get_external_systems(scenario):
+                self._record_initial_state(key)
         if any(expectation.check in _SAMPLED_FIGURES for expectation in scenario.spec.expectations):
             self._sample(scenario)
 
-    def lost_events(self) -> bool:
+    def has_lost_events(self) -> bool:
         """Returns whether any member events of this run were lost."""
         hub = self._services.members
         return any(hub.count_lost_events(key) > self._lost_before[key] for key in self._unsubscribe)
@@ -80,17 +85,17 @@ class EventCollector:
         for unsubscribe in self._unsubscribe.values():
             unsubscribe()
 
-    def _note(self, key: Key, obj: Mapping[str, Any], *, running: bool) -> None:
+    def _update_system(self, key: Key, obj: Mapping[str, Any], *, running: bool) -> None:
         """Keeps the system's state, and records the pods that a selector gains and loses during the run."""
         topology = SYSTEMS[key.kind].topology
         if not running or topology.selects is None:
-            self.found[key] = obj
+            self.systems[key] = obj
             return
         pods, now = topology.members(obj), format_rfc3339(self._services.clock.now())
-        if pods or key not in self.found:  # A system that has lost all its pods is judged by its last ones.
-            self.found[key] = obj
+        if pods or key not in self.systems:  # A system that has lost all its pods is judged by its last ones.
+            self.systems[key] = obj
         before, self._pods[key] = self._pods.get(key, pods), pods
-        self.active.setdefault(key, set()).update(pods)
+        self.active_members.setdefault(key, set()).update(pods)
         self.workloads.update((name, workload.name) for name, workload in topology.workloads(obj).items())
         for name in sorted({*before} ^ {*pods}):
             type_, verb = ("PodJoined", "joined") if name in pods else ("PodLeft", "left")
@@ -100,7 +105,7 @@ class EventCollector:
 
     def _sample(self, scenario: Scenario) -> None:
         """Records the counters of the system under load."""
-        now, system = self._services.clock.now(), loaded_system(scenario)
+        now, system = self._services.clock.now(), get_loaded_system(scenario)
         if system is None or now < self._next_sample or self._recorder.load_start_ns is None:
             return
         interval = timedelta(seconds=scenario.spec.timeout.seconds / _MAX_SAMPLES)
@@ -109,7 +114,7 @@ class EventCollector:
             if view.reachable and view.status is not None and (sample := view.status.sample()):
                 self._recorder.add(
                     "scenario",
-                    SAMPLED,
+                    SAMPLED_EVENT,
                     f"counters of {name}",
                     format_rfc3339(now),
                     weight="checkpoint",
@@ -127,7 +132,7 @@ class EventCollector:
 
         def on_event(event: MemberEvent) -> None:
             if not external or parse_wall_ns(event.wall_time) >= since_ns:
-                self.active.setdefault(system, set()).add(event.member)
+                self.active_members.setdefault(system, set()).add(event.member)
                 if event.weight == "alarm":
                     self.alarms.setdefault(system, event.message)
                 self._recorder.add_member_event(event)
@@ -136,7 +141,7 @@ class EventCollector:
         self._lost_before[system] = hub.count_lost_events(system) if external else 0
         self._unsubscribe[system] = hub.subscribe(system, on_event)
 
-    def _introduce(self, external: Key) -> None:
+    def _record_initial_state(self, external: Key) -> None:
         """Records the state of each member of an external system at the run's start, once it is known."""
         for name, view in self._services.members.get_views(external).items():
             if view.status is not None and view.reachable and (external, name) not in self._introduced:

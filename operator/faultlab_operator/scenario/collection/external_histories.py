@@ -11,21 +11,25 @@ from faultlab_operator.errors import MemberUnreachable, StorageError
 from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.members import LoadsHub
 from faultlab_operator.members.loads import make_hub_name
-from faultlab_operator.scenario.collection.history_merge import as_one, merge, placed
-from faultlab_operator.scenario.collection.locust_files import keep_locust_files
-from faultlab_operator.scenario.world import LoadSeen
+from faultlab_operator.scenario.collection.history_merge import (
+    align_histories,
+    merge_histories,
+    merge_statuses,
+)
+from faultlab_operator.scenario.collection.locust_files import save_locust_files
+from faultlab_operator.scenario.world import ObservedLoad
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
 _ENDED: Final = ("Succeeded", "Failed")
 
 
-def seen_by(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
+def get_writer_statuses(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
     """Returns each writer's latest status."""
     return {pod: hub.get_status(namespace, make_hub_name(pod)) for pod in pods}
 
 
-class Writers:
+class HistoryWriters:
     """The pods of one run that write their own histories. Close it when the run is over."""
 
     def __init__(self, services: Services, namespace: str) -> None:
@@ -34,7 +38,7 @@ class Writers:
         self._fast_polling: dict[str, contextlib.ExitStack] = {}
         self._ended: set[str] = set()
 
-    def refresh(self, pods: tuple[str, ...]) -> LoadSeen:
+    def refresh(self, pods: tuple[str, ...]) -> ObservedLoad:
         """Follows the pods that are running, and returns their combined state as that of one load."""
         hub = self._services.loads
         for pod in pods:
@@ -48,17 +52,17 @@ class Writers:
                     self._fast_polling[pod].enter_context(
                         hub.fast_polling(self._namespace, make_hub_name(pod))
                     )
-        merged_status = as_one(seen_by(hub, self._namespace, pods))
+        merged_status = merge_statuses(get_writer_statuses(hub, self._namespace, pods))
         failed = f"{', '.join(sorted(self._ended))} ended, and the history with it" if self._ended else ""
-        return LoadSeen(exists=True, status=merged_status, failed=failed)
+        return ObservedLoad(exists=True, status=merged_status, failed=failed)
 
     async def finish(self) -> None:
         """Tells all writers to finish. Raises MemberUnreachable."""
         hub = self._services.loads
-        await asyncio.gather(*(hub.finish(self._namespace, make_hub_name(pod)) for pod in self._there))
+        await asyncio.gather(*(hub.finish(self._namespace, make_hub_name(pod)) for pod in self._live_pods))
 
     @property
-    def _there(self) -> list[str]:
+    def _live_pods(self) -> list[str]:
         return [pod for pod in self._fast_polling if pod not in self._ended]
 
     async def fetch(self, path: Path, *, max_bytes: int, timeout_s: float) -> tuple[int, int]:
@@ -67,21 +71,23 @@ class Writers:
         Returns the merged history's size in bytes, and the wall time of its 0 in nanoseconds. Raises what
         `LoadsHub.fetch_history` raises.
         """
-        if not self._there:
+        if not self._live_pods:
             raise MemberUnreachable("no pod with a history is left")
-        hub, bytes_per_pod = self._services.loads, max_bytes // max(1, len(self._there))
-        paths = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._there}
+        hub, bytes_per_pod = self._services.loads, max_bytes // max(1, len(self._live_pods))
+        paths = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._live_pods}
         try:
             for pod, pod_path in paths.items():
                 name = make_hub_name(pod)
                 await hub.fetch_history(
                     self._namespace, name, pod_path, max_bytes=bytes_per_pod, timeout_s=timeout_s
                 )
-            statuses = seen_by(hub, self._namespace, tuple(paths))
+            statuses = get_writer_statuses(hub, self._namespace, tuple(paths))
             await self._save_locust_files(path.parent)
-            alignment = placed({pod: status for pod, status in statuses.items() if status is not None})
+            alignment = align_histories(
+                {pod: status for pod, status in statuses.items() if status is not None}
+            )
             try:
-                return await asyncio.to_thread(merge, paths, alignment, path), alignment.first_ns
+                return await asyncio.to_thread(merge_histories, paths, alignment, path), alignment.first_ns
             except HistoryError as error:
                 raise MemberUnreachable(f"a history cannot be read: {error}") from error
             except OSError as error:
@@ -98,8 +104,8 @@ class Writers:
             histories, manifest = SYSTEMS[system.kind].clients.histories, cache.get(*system)
             if system.namespace != self._namespace or histories is None or manifest is None:
                 continue
-            if self._there[0] in histories(manifest):
-                await keep_locust_files(self._services.loads, self._namespace, dashboard.hub_name, directory)
+            if self._live_pods[0] in histories(manifest):
+                await save_locust_files(self._services.loads, self._namespace, dashboard.hub_name, directory)
                 return
 
     def close(self) -> None:

@@ -8,7 +8,7 @@ MAX_EDGES = 512
 """Larger cuts are not split into sides, because events are derived again on every reconcile."""
 
 
-def effect_of(fault: FaultRecord) -> FaultEffect | None:
+def derive_effect(fault: FaultRecord) -> FaultEffect | None:
     """Returns whom the fault killed or cut off. Returns None if it replaces pods: its end undoes nothing."""
     if fault.replacement is not None:
         return None

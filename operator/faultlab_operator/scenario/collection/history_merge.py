@@ -24,7 +24,7 @@ WALL_CLOCKS_NS: Final = 20 * NS_PER_MS
 """The tolerance between the wall clocks of a cluster's machines; NTP keeps them closer."""
 
 
-class Placed(NamedTuple):
+class Alignment(NamedTuple):
     """The origin of each history, in wall-clock nanoseconds."""
 
     starts_ns: Mapping[str, int]
@@ -36,18 +36,18 @@ class Placed(NamedTuple):
         return min(self.starts_ns.values())
 
 
-def placed(statuses: Mapping[str, LoadStatus]) -> Placed:
+def align_histories(statuses: Mapping[str, LoadStatus]) -> Alignment:
     """Aligns the histories by their writers' clock readings; needs at least one writer."""
     boots_ns = [parse_wall_ns(status.wall_time) - status.monotonic_ns for status in statuses.values()]
     if max(boots_ns) - min(boots_ns) > ONE_KERNEL_NS:
-        return Placed(
+        return Alignment(
             {name: compute_load_start_ns(status) for name, status in statuses.items()}, WALL_CLOCKS_NS
         )
     boot_ns = min(boots_ns)
-    return Placed({name: boot_ns + status.started_at_monotonic_ns for name, status in statuses.items()}, 0)
+    return Alignment({name: boot_ns + status.started_at_monotonic_ns for name, status in statuses.items()}, 0)
 
 
-def as_one(statuses: Mapping[str, LoadStatus | None]) -> LoadStatus | None:
+def merge_statuses(statuses: Mapping[str, LoadStatus | None]) -> LoadStatus | None:
     """Returns the writers' statuses as that of one load, or None until all have responded.
 
     That load runs once all writers do, and has finished when all have.
@@ -59,24 +59,24 @@ def as_one(statuses: Mapping[str, LoadStatus | None]) -> LoadStatus | None:
     first = writers[0]
     return LoadStatus(
         name=", ".join(known),
-        phase=_phase({status.phase for status in writers}),
+        phase=_merge_phases({status.phase for status in writers}),
         ok=sum(status.ok for status in writers),
         fail=sum(status.fail for status in writers),
         info=sum(status.info for status in writers),
         missed=sum(status.missed for status in writers),
         users=sum(status.users for status in writers),
-        window=_window([status.window for status in writers]),
+        window=_merge_windows([status.window for status in writers]),
         monotonic_ns=first.monotonic_ns,
         wall_time=first.wall_time,
         started_at_monotonic_ns=first.monotonic_ns
-        - (parse_wall_ns(first.wall_time) - placed(known).first_ns),
+        - (parse_wall_ns(first.wall_time) - align_histories(known).first_ns),
         running_since_monotonic_ns=_running_since_ns(writers),
         message="; ".join(status.message for status in writers if status.message),
         unread=sum(status.unread for status in writers),
     )
 
 
-def _window(windows: Sequence[LoadWindow]) -> LoadWindow:
+def _merge_windows(windows: Sequence[LoadWindow]) -> LoadWindow:
     """Adds up the rates and counts. Percentiles cannot be added, so each is that of the slowest writer."""
     return LoadWindow(
         operations_per_second=sum(window.operations_per_second for window in windows),
@@ -99,14 +99,14 @@ def _running_since_ns(statuses: Sequence[LoadStatus]) -> int | None:
     return statuses[0].monotonic_ns - min(running_ns)
 
 
-def _phase(phases: set[LoadPhase]) -> LoadPhase:
+def _merge_phases(phases: set[LoadPhase]) -> LoadPhase:
     if len(phases) == 1:
         return phases.pop()
     by_priority: tuple[LoadPhase, ...] = ("failed", "starting", "stopped")
     return next((phase for phase in by_priority if phase in phases), "finishing")
 
 
-def merge(parts: Mapping[str, Path], place: Placed, path: Path) -> int:
+def merge_histories(sources: Mapping[str, Path], alignment: Alignment, path: Path) -> int:
     """Writes the merged history to `path`, and returns its size in bytes.
 
     Processes are renumbered, so that no two writers share one. Raises HistoryError or OSError, and then
@@ -115,18 +115,18 @@ def merge(parts: Mapping[str, Path], place: Placed, path: Path) -> int:
     numbers: dict[tuple[str, int | str], int] = {}
 
     def read_shifted(name: str) -> Iterator[Event]:
-        later_ns = place.starts_ns[name] - place.first_ns
-        for event in read_events(parts[name]):
+        later_ns = alignment.starts_ns[name] - alignment.first_ns
+        for event in read_events(sources[name]):
             yield msgspec.structs.replace(
                 event,
                 process=numbers.setdefault((name, event.process), len(numbers)),
                 time=event.time + later_ns,
-                uncertainty_ns=event.uncertainty_ns + place.uncertainty_ns,
+                uncertainty_ns=event.uncertainty_ns + alignment.uncertainty_ns,
             )
 
     temporary = path.with_name(f"{path.name}.whole")
     try:
-        write_events(temporary, heapq.merge(*map(read_shifted, parts), key=lambda event: event.time))
+        write_events(temporary, heapq.merge(*map(read_shifted, sources), key=lambda event: event.time))
         return temporary.replace(path).stat().st_size
     finally:
         temporary.unlink(missing_ok=True)

@@ -17,10 +17,10 @@ from faultlab_operator.runs.record import LOCUST_FILES, replace_file
 
 log = logging.getLogger(__name__)
 
-LONGEST: Final = 4 * 1024**2
+MAX_FILE_BYTES: Final = 4 * 1024**2
 """The size limit of one file. Locust's report alone takes about a megabyte."""
 _ICONS: Final = re.compile(rb'<link rel="shortcut icon"[^>]*>')
-_NO_MEMORY: Final = b"""<head>
+_LOCAL_STORAGE_STUB: Final = b"""<head>
     <script>
       try { window.localStorage; } catch {
         const value = { getItem: () => null, setItem() {}, removeItem() {} };
@@ -29,24 +29,24 @@ _NO_MEMORY: Final = b"""<head>
     </script>"""
 
 
-def alone(page: bytes) -> bytes:
+def make_standalone(page: bytes) -> bytes:
     """Returns Locust's HTML report in a form that works as a local file.
 
     The original links to icons that only Locust serves. It also keeps the colour theme in localStorage, which
     a page without an origin may not use.
     """
-    return _ICONS.sub(b"", page).replace(b"<head>", _NO_MEMORY, 1)
+    return _ICONS.sub(b"", page).replace(b"<head>", _LOCAL_STORAGE_STUB, 1)
 
 
-async def keep_locust_files(
+async def save_locust_files(
     loads: LoadsHub, namespace: str, name: str, directory: Path, *, with_log: bool = False
 ) -> None:
     """Downloads Locust's report files into the run's directory. Only some loads serve a log."""
 
     async def save(file: str, path: str) -> None:
         try:
-            body = await loads.fetch_page(namespace, name, path, max_bytes=LONGEST)
-            content = alone(body) if file.endswith(".html") else body
+            body = await loads.fetch_page(namespace, name, path, max_bytes=MAX_FILE_BYTES)
+            content = make_standalone(body) if file.endswith(".html") else body
             if file.endswith(".csv"):
                 content = await asyncio.to_thread(neutralize_formulas, body)
             await asyncio.to_thread(replace_file, directory / file, content)

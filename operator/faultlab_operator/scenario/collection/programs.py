@@ -20,12 +20,12 @@ class ProgramCollector:
     def __init__(self, services: Services) -> None:
         self.by_system: defaultdict[Key, set[str]] = defaultdict(set)
         self.substitutions: set[str] = set()
-        self.asked = False
+        self.has_queried = False
         self._services = services
 
     async def query(self, systems: Mapping[Key, Object]) -> None:
         """Queries the versions of the servers that the members' hub does not poll."""
-        self.asked = True
+        self.has_queried = True
         for key, manifest in list(systems.items()):
             if programs := SYSTEMS[key.kind].topology.programs:
                 self.by_system[key] |= await programs(self._services, manifest)

@@ -9,7 +9,7 @@ from typing import Any, Final
 from faultlab_operator.common.containers import get_container_spec, get_container_status, list_container_names
 from faultlab_operator.runs.pod_records import Restart, RestartsRecord
 
-MOST_RESTARTS: Final = 10_000
+MAX_RESTARTS: Final = 10_000
 """Later restarts are dropped."""
 
 Object = Mapping[str, Any]
@@ -40,17 +40,17 @@ class RestartLog:
                 continue
             pod_name = pod["metadata"]["name"]
             for name in list_container_names(pod):
-                for container_id, terminated in self._ends(pod, name):
+                for container_id, terminated in self._find_ended(pod, name):
                     if self._since_ns is None:
                         self._excused.add(container_id)
-                    elif container_id not in self._ended and len(self._ended) < MOST_RESTARTS:
+                    elif container_id not in self._ended and len(self._ended) < MAX_RESTARTS:
                         code, reason = terminated.get("exitCode"), terminated.get("reason") or ""
                         is_probed = bool(get_container_spec(pod, name).get("livenessProbe"))
                         self._ended[container_id] = Restart(time_ns, pod_name, name, code, reason, is_probed)
         if self._since_ns is None:
             self._since_ns = time_ns
 
-    def record(self) -> RestartsRecord | None:
+    def to_record(self) -> RestartsRecord | None:
         """Returns the restarts that no fault caused, or None before the first reading."""
         if self._since_ns is None:
             return None
@@ -59,7 +59,7 @@ class RestartLog:
         )
         return RestartsRecord(self._since_ns, tuple(restarts))
 
-    def _ends(self, pod: Object, name: str) -> Iterator[tuple[str, Object]]:
+    def _find_ended(self, pod: Object, name: str) -> Iterator[tuple[str, Object]]:
         """Yields the ids of the container's instances that are known to have ended, each with its status."""
         status, key = get_container_status(pod, name), (pod["metadata"].get("uid", ""), name)
         for field in ("lastState", "state"):

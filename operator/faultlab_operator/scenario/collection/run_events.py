@@ -17,18 +17,22 @@ from faultlab_operator.common.formatting import format_count
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.story.topology import describe_links
-from faultlab_operator.runs.record import ABORTED
+from faultlab_operator.runs.record import ABORTED_PREFIX
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.scenario.collection.fault_effect import effect_of
-from faultlab_operator.scenario.fault_length import describe_shortfall, extensions_s, needed_operations
-from faultlab_operator.scenario.manifests import fault_name
+from faultlab_operator.scenario.collection.fault_effect import derive_effect
+from faultlab_operator.scenario.fault_length import (
+    collect_extensions_s,
+    describe_shortfall,
+    get_needed_operations,
+)
+from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.spec_patches import changes_of
-from faultlab_operator.scenario.world import FaultSeen, LoadSeen, Observation, Progress
+from faultlab_operator.scenario.spec_patches import group_changes
+from faultlab_operator.scenario.world import Observation, ObservedFault, ObservedLoad, Progress
 
 SLOW_TO_START: Final = timedelta(seconds=8)
 """After this long, the run reports why it is still waiting for a system."""
-MOST_LISTED_EDGES: Final = 512
+MAX_LISTED_EDGES: Final = 512
 """A larger cut is only in `run.json`: these events are derived again on every reconcile."""
 POD_EVENTS: Final = frozenset(
     {"EvictionRefused", "PodTerminating", "PodGone", "SuccessorCreated", "SuccessorReady"}
@@ -53,7 +57,7 @@ def record_step(
 
 
 def _record_reasons(
-    recorder: Recorder, scenario: Scenario, reasons: Sequence[str], load: LoadSeen, now: str
+    recorder: Recorder, scenario: Scenario, reasons: Sequence[str], load: ObservedLoad, now: str
 ) -> None:
     """Records the load's changes, and those of the new `reasons` that do not repeat one of them."""
     changes = load.status.changes if load.status is not None else ()
@@ -70,7 +74,7 @@ def _record_reasons(
     known_changes = {change.message for change in changes}
     for reason in reasons:
         if reason not in known_changes:
-            kind = "Aborted" if reason.startswith(ABORTED) else "NotCounting"
+            kind = "Aborted" if reason.startswith(ABORTED_PREFIX) else "NotCounting"
             recorder.add("scenario", kind, reason, now, subject=scenario.metadata.name)
 
 
@@ -79,7 +83,7 @@ def _record_waiting(recorder: Recorder, progress: Progress, observed: Observatio
     for system, state in observed.systems.items():
         if state.complaint:
             recorder.add_once("scenario", "Waiting", state.complaint, now, subject=state.cause)
-        elif state.message and not state.ready and _waits_long(progress, now):
+        elif state.message and not state.ready and _is_slow_to_start(progress, now):
             message = f"still waiting for {system.name}: {state.message}"
             recorder.add_once("scenario", "NotReadyYet", message, now, subject=str(system))
 
@@ -91,13 +95,13 @@ def record_warnings(recorder: Recorder, scenario: Scenario, observed: Observatio
     """
     spec = scenario.spec
     events: list[RunEvent | None] = []
-    for name in extensions_s(scenario.metadata.name, spec, observed):
+    for name in collect_extensions_s(scenario.metadata.name, spec, observed):
         message = (
             f"the fault is extended to {observed.faults[name].record.spec['duration']}, because it needs "
-            f"{needed_operations(spec, observed.load)} operations and the load is slow"
+            f"{get_needed_operations(spec, observed.load)} operations and the load is slow"
         )
         events.append(recorder.add_once("scenario", "FaultExtended", message, now, subject=name))
-    names = [fault_name(scenario.metadata.name, index) for index in range(len(spec.timeline))]
+    names = [format_fault_name(scenario.metadata.name, index) for index in range(len(spec.timeline))]
     pending = [index for index, name in enumerate(names) if name not in observed.faults]
     index = min(pending, key=lambda index: spec.timeline[index].at.ms, default=None)
     if index is not None and (warning := describe_shortfall(spec, index, observed)):
@@ -105,11 +109,11 @@ def record_warnings(recorder: Recorder, scenario: Scenario, observed: Observatio
     return [event.message for event in events if event is not None]
 
 
-def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: str) -> None:
+def _record_load(recorder: Recorder, scenario: Scenario, load: ObservedLoad, now: str) -> None:
     status = load.status
     if status is not None and status.phase in _LOAD_EVENTS:
         counts = f"{status.ok:,} ok, {status.fail:,} failed, {status.info:,} unknown"
-        if load.of_requests:  # Which of them failed depends on `failures`.
+        if load.is_request_load:  # Which of them failed depends on `failures`.
             counts = format_count(status.ok + status.fail + status.info, "request")
         message = f"the load is {status.phase}: {counts}"
         recorder.add_once("load", _LOAD_EVENTS[status.phase], message, now, subject=status.name)
@@ -124,9 +128,9 @@ def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: st
 
 
 def _record_changes(recorder: Recorder, scenario: Scenario, observed: Observation, now: str) -> None:
-    for system, changes in changes_of(scenario.spec).items():
+    for system, changes in group_changes(scenario.spec).items():
         states = (state for key, state in observed.systems.items() if (key.kind, key.name) == system)
-        applied = next((state.changed for state in states), 0)
+        applied = next((state.applied_changes for state in states), 0)
         for number, change in enumerate(changes[:applied], 1):
             patch = json.dumps(change.spec.wire())
             message = f"{system.name} is being changed: {patch}"
@@ -135,19 +139,19 @@ def _record_changes(recorder: Recorder, scenario: Scenario, observed: Observatio
             )
 
 
-def _waits_long(progress: Progress, now: str) -> bool:
+def _is_slow_to_start(progress: Progress, now: str) -> bool:
     since = progress.started_at("Healthy")
     return progress.phase == "Healthy" and since is not None and parse_time(now) - since > SLOW_TO_START
 
 
-def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
+def record_fault(recorder: Recorder, fault: ObservedFault, now: str) -> None:
     """Records the events of one fault: its stages, its impact, and why it was interrupted or refused."""
     record = fault.record
-    does = f"drops {describe_links(record.cut_edges)}" if _lists_edges(record) else record.does
+    does = f"drops {describe_links(record.cut_edges)}" if _should_list_edges(record) else record.does
     # A fault that waits for a failpoint has no final onset until it has hit all its targets.
     waiting = record.when and not (record.observed_at or record.healed_at)
     unready = record.replacement is not None and record.replacement.unready
-    effect = effect_of(record)
+    effect = derive_effect(record)
     for type_, wall_time, message in (
         ("Selected", fault.selected_at, f"{record.name} is about to begin: it {does}"),
         ("Injected", None if waiting else record.onset, f"{record.name} {does}"),
@@ -167,7 +171,7 @@ def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
                 message,
                 wall_time,
                 subject=record.name,
-                detail=_edges(type_, record),
+                detail=_format_edges(type_, record),
                 facts=facts,
             )
     _record_impact(recorder, record, now)
@@ -205,9 +209,11 @@ def _record_replacement(recorder: Recorder, fault: str, replacement: Replacement
     """Records the steps of each pod: as ordinary events if there are few pods, otherwise as details."""
     weight: Weight = "news" if len(replacement.removed) <= MAX_NAMED else "detail"
 
-    def add(type_: str, pod: str, what: str, moment: str | None) -> None:
-        if moment is not None:
-            recorder.add("fault", type_, f"{pod} {what}", moment, weight=weight, subject=fault, detail=pod)
+    def add(type_: str, pod: str, predicate: str, wall_time: str | None) -> None:
+        if wall_time is not None:
+            recorder.add(
+                "fault", type_, f"{pod} {predicate}", wall_time, weight=weight, subject=fault, detail=pod
+            )
 
     for refusal in replacement.refused:
         add(
@@ -224,11 +230,11 @@ def _record_replacement(recorder: Recorder, fault: str, replacement: Replacement
         add("SuccessorReady", new.name, "is Ready", new.ready_at)
 
 
-def _edges(type_: str, record: FaultRecord) -> str | None:
-    if type_ != "Injected" or not _lists_edges(record):
+def _format_edges(type_: str, record: FaultRecord) -> str | None:
+    if type_ != "Injected" or not _should_list_edges(record):
         return None
     return ", ".join(f"{edge.source}→{edge.target}" for edge in record.cut_edges)
 
 
-def _lists_edges(record: FaultRecord) -> bool:
-    return 0 < len(record.cut_edges) <= MOST_LISTED_EDGES
+def _should_list_edges(record: FaultRecord) -> bool:
+    return 0 < len(record.cut_edges) <= MAX_LISTED_EDGES

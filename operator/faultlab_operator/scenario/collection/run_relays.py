@@ -22,7 +22,7 @@ from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.state import parse_fault
 from faultlab_operator.faults.target_selection import explain_missing_capability
-from faultlab_operator.scenario.manifests import fault_manifest, fault_name
+from faultlab_operator.scenario.manifests import build_fault_manifest, format_fault_name
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 
@@ -31,7 +31,7 @@ log = logging.getLogger(__name__)
 INTERVAL_S: Final = 0.5
 LEASE_MS: Final = 10_000
 """Longer than a fault's, so that a restart of the operator does not disturb the connections."""
-LONGEST_WAIT_S: Final = 30.0
+MAX_WAIT_S: Final = 30.0
 """How long the load waits for the relays. Then it starts anyway, and the fault says what is wrong."""
 MAX_READINGS: Final = 4000
 """The limit for each timeline entry. Beyond it, every second reading is dropped."""
@@ -52,7 +52,7 @@ class _Entry:
         """The latest series, by the pod's name and uid."""
         self._gaps = 0
 
-    def note(self, plan: RelayPlan, states: list[InjectionState]) -> None:
+    def add_reading(self, plan: RelayPlan, states: list[InjectionState]) -> None:
         """Adds a reading, for which all nodes have responded."""
         self.calls = self.calls or plan.calls
         bypassed_before = sum(report.bypassed_bytes for report in self._reports.values())
@@ -87,8 +87,8 @@ class RunRelays:
         self._services = services
         self._agents = agents
         self._owner = make_run_owner(scenario.metadata.uid)
-        self._entries = [] if agents is None else list(_entries(scenario))
-        self._able: dict[tuple[str, str], bool] = {}
+        self._entries = [] if agents is None else list(_iter_entries(scenario))
+        self._capabilities: dict[tuple[str, str], bool] = {}
         """Whether a node has a capability, by (node, capability)."""
         self._nodes: set[str] = set()
         """The nodes that may have a lease."""
@@ -103,13 +103,13 @@ class RunRelays:
             self._task = asyncio.create_task(self._renew_forever())
 
     @property
-    def holds_load(self) -> bool:
+    def blocks_load(self) -> bool:
         """Whether the load should wait, because a relay is starting or older connections are still open."""
         if self._task is None or all(entry.is_in_place for entry in self._entries):
             return False
-        return self._services.clock.monotonic() < self._started_s + LONGEST_WAIT_S
+        return self._services.clock.monotonic() < self._started_s + MAX_WAIT_S
 
-    def records(self) -> tuple[CallsRecord, ...]:
+    def to_records(self) -> tuple[CallsRecord, ...]:
         return tuple(
             CallsRecord(entry.index, entry.calls, tuple(entry.readings), tuple(sorted(entry.lost)))
             for entry in self._entries
@@ -147,7 +147,7 @@ class RunRelays:
         for entry, plan in plans.items():
             # The relays report totals, so nothing is lost with a reading that is left out.
             if silent.isdisjoint(plan.injections):
-                entry.note(plan, [state for state in states if state.id == entry.fault.id])
+                entry.add_reading(plan, [state for state in states if state.id == entry.fault.id])
 
     async def _renew_forever(self) -> None:
         while True:
@@ -170,21 +170,25 @@ class RunRelays:
             plan = plan_relays(fault, find_scope(fault, self._services.cache), LEASE_MS)
         except (NotYet, Refusal):
             return RelayPlan({}, "", ends_connections=False)
-        possible = {node: relay for node, relay in plan.injections.items() if await self._can(node, fault)}
+        possible = {
+            node: relay for node, relay in plan.injections.items() if await self._can_inject(node, fault)
+        }
         return plan._replace(injections=possible)
 
-    async def _can(self, node: str, fault: FaultResource) -> bool:
+    async def _can_inject(self, node: str, fault: FaultResource) -> bool:
         assert self._agents is not None
         kind = FAULTS[fault.kind_name]
         for needs in kind.capabilities_for(fault):
-            if (node, needs) not in self._able:
-                self._able[node, needs] = not await explain_missing_capability(self._agents, node, needs)
-            if not self._able[node, needs]:
+            if (node, needs) not in self._capabilities:
+                self._capabilities[node, needs] = not await explain_missing_capability(
+                    self._agents, node, needs
+                )
+            if not self._capabilities[node, needs]:
                 return False
         return True
 
 
-def _entries(scenario: Scenario) -> Iterator[_Entry]:
+def _iter_entries(scenario: Scenario) -> Iterator[_Entry]:
     """Yields the timeline's faults that need relays.
 
     A fault in another namespace is left out, because only its own resource can be checked for that right.
@@ -193,8 +197,8 @@ def _entries(scenario: Scenario) -> Iterator[_Entry]:
     for index, entry in enumerate(scenario.spec.timeline):
         if FAULTS[entry.fault.kind].relays is None:
             continue
-        name = fault_name(metadata.name, index)
-        fault = parse_fault(fault_manifest(scenario, index, name, scenario.status.seed or 0))
+        name = format_fault_name(metadata.name, index)
+        fault = parse_fault(build_fault_manifest(scenario, index, name, scenario.status.seed or 0))
         if fault is None or fault.spec.dry_run or fault.spec.selector is None:
             continue
         if set(fault.spec.selector.namespaces or ()) <= {metadata.namespace}:

@@ -13,10 +13,10 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
 from faultlab_operator.loads.dashboards import find_dashboards
 from faultlab_operator.loads.pod import get_load_pod_name
-from faultlab_operator.metering.survey import Survey
+from faultlab_operator.metering.survey import TrafficAnalysis
 from faultlab_operator.metering.traces import Pod
-from faultlab_operator.scenario.manifests import fault_name, load_name
-from faultlab_operator.scenario.nemesis.plan import Scripted, planned_faults
+from faultlab_operator.scenario.manifests import format_fault_name, get_load_name
+from faultlab_operator.scenario.nemesis.plan import ScriptedFault, plan_faults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -27,7 +27,7 @@ HEAD_START_S: Final = 2.0
 Together with the second that the load's pod needs to start, that reveals background traffic with a short
 period.
 """
-LONGEST_WAIT_S: Final = 35.0
+MAX_WAIT_S: Final = 35.0
 """How long the measurement may go on after the load: enough to see a period of 15 s twice."""
 
 
@@ -44,9 +44,9 @@ class RunTraffic:
         self._services = services
         self._scenario = scenario
         self._systems = systems
-        self._groups = {get_load_pod_name(load_name(scenario)): ""}
+        self._groups = {get_load_pod_name(get_load_name(scenario)): ""}
         """The group of each pod that was ever part of the run, by name. A terminating pod may still serve."""
-        self._of_stores: set[str] = set()
+        self._store_members: set[str] = set()
         self._sampler = TrafficSampler(agents, self._grouped_pods, self._dashboard_pods)
         self._ranked: list[Key] = []
         self._started_s: float | None = None
@@ -58,15 +58,15 @@ class RunTraffic:
         """Starts measuring, and registers traffic rankings for new systems. It may be called repeatedly."""
         if self._started_s is None and self._sampler.start():
             self._started_s = self._now_s()
-            self._note_members()
+            self._update_groups()
         for key in self._systems.keys() - set(self._ranked):
-            self._services.traffic_rankings[key] = lambda: self._survey().rank_by_traffic()
+            self._services.traffic_rankings[key] = lambda: self._analyze().rank_by_traffic()
             self._ranked.append(key)
 
     @property
     def needs_head_start(self) -> bool:
         """Whether the load should wait. It need not for a store, whose members have no background traffic."""
-        has_services = any(group and name not in self._of_stores for name, group in self._groups.items())
+        has_services = any(group and name not in self._store_members for name, group in self._groups.items())
         if self._started_s is None or not self._scenario.spec.timeline:
             return False
         return has_services and self._now_s() < self._started_s + HEAD_START_S
@@ -84,10 +84,10 @@ class RunTraffic:
         now_s = self._now_s()
         self._waits_since_s = self._waits_since_s or now_s
         self.waited_s = now_s - self._waits_since_s
-        if self.waited_s >= LONGEST_WAIT_S:
+        if self.waited_s >= MAX_WAIT_S:
             return False
-        analysis = self._survey(faults)
-        entries = self._entries()
+        analysis = self._analyze(faults)
+        entries = self._map_faults_to_entries()
         timeline = self._scenario.spec.timeline
         return any(
             analysis.is_pending(fault)
@@ -95,35 +95,37 @@ class RunTraffic:
             if fault.name in entries and not timeline[entries[fault.name]].idle_target
         )
 
-    def records(self, faults: Sequence[FaultRecord]) -> tuple[FaultTraffic, ...]:
+    def to_records(self, faults: Sequence[FaultRecord]) -> tuple[FaultTraffic, ...]:
         """Returns the traffic that each injected fault affected. Empty if nothing was measured."""
         traces = self._sampler.traces
         if not (traces.by_uid or traces.problems):
             return ()
-        analysis, entries = self._survey(faults), self._entries()
-        return tuple(analysis.of_fault(fault, entries.get(fault.name)) for fault in faults if fault.onset)
+        analysis, entries = self._analyze(faults), self._map_faults_to_entries()
+        return tuple(
+            analysis.analyze_fault(fault, entries.get(fault.name)) for fault in faults if fault.onset
+        )
 
-    def _survey(self, faults: Sequence[FaultRecord] = ()) -> Survey:
+    def _analyze(self, faults: Sequence[FaultRecord] = ()) -> TrafficAnalysis:
         load = self._scenario.spec.load
         probes = load is not None and load.connection_probe is not False
-        return Survey(self._sampler.traces, faults, PROBES_PER_S if probes else 0)
+        return TrafficAnalysis(self._sampler.traces, faults, PROBES_PER_S if probes else 0)
 
-    def _entries(self) -> dict[str, int]:
+    def _map_faults_to_entries(self) -> dict[str, int]:
         """Returns the index of the timeline entry of each planned fault, by the fault's name."""
         spec = self._scenario.spec
         entries: dict[str, int] = {}
-        for index, planned in enumerate(planned_faults(spec, seed=0)):
-            if isinstance(planned, Scripted):
+        for index, planned in enumerate(plan_faults(spec, seed=0)):
+            if isinstance(planned, ScriptedFault):
                 entry = next(
                     number for number, candidate in enumerate(spec.timeline) if candidate is planned.entry
                 )
-                entries[fault_name(self._scenario.metadata.name, index)] = entry
+                entries[format_fault_name(self._scenario.metadata.name, index)] = entry
         return entries
 
     def _now_s(self) -> float:
         return self._services.clock.now().timestamp()
 
-    def _note_members(self) -> None:
+    def _update_groups(self) -> None:
         """Groups the pods that are replicas of each other: a store's members, or a service's workload."""
         for key, manifest in self._systems.items():
             topology = SYSTEMS[key.kind].topology
@@ -134,13 +136,13 @@ class RunTraffic:
                     self._groups[name] = workloads[name].name if name in workloads else name
                 else:
                     self._groups[name] = key.name
-                    self._of_stores.add(name)
+                    self._store_members.add(name)
 
     def _dashboard_pods(self) -> list[Object]:
         return [dashboard.pod for dashboard in find_dashboards(self._services.cache, self._systems)]
 
     def _grouped_pods(self) -> Iterator[tuple[Object, Pod]]:
-        self._note_members()
+        self._update_groups()
         for name, group in self._groups.items():
             if (pod := self._services.cache.get("Pod", self._scenario.metadata.namespace, name)) is not None:
-                yield make_sampled_pod(pod, group, is_polled=name in self._of_stores)
+                yield make_sampled_pod(pod, group, is_polled=name in self._store_members)

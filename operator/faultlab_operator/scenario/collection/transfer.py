@@ -8,7 +8,7 @@ from typing import Any
 WAIT_S = 5.0
 
 
-class Transfer:
+class HistoryTransfer:
     """Runs one attempt at a time to fetch a history. Close it when the run is over."""
 
     def __init__(self) -> None:

@@ -28,7 +28,7 @@ from faultlab_operator.runs.resource_usage import (
     read_usage_record,
 )
 from faultlab_operator.runs.scenario_spec import RecordedSpec
-from faultlab_operator.scenario.world import FaultSeen, Progress
+from faultlab_operator.scenario.world import ObservedFault, Progress
 
 CHECK_INTERVAL_S: Final = 1.0
 CHART_INTERVAL_S: Final = 2.0
@@ -67,7 +67,7 @@ class UsageSampler:
         with suppress(RecordError):
             self.record = read_usage_record(directory)
 
-    def observe(self, progress: Progress, faults: Collection[FaultSeen]) -> None:
+    def observe(self, progress: Progress, faults: Collection[ObservedFault]) -> None:
         """Notes the run's phases and faults, and starts or stops sampling. Call it on every reconcile."""
         if progress.phase not in ("WarmUp", "Fault", "Heal", "Settle"):
             self.close()

@@ -26,13 +26,13 @@ from faultlab_operator.runs.diagnostics import ContainerLog, WithheldReason
 from faultlab_operator.scenario.diagnostics.log_masking import build_mask, fetch_load_secrets, mask_lines
 from faultlab_operator.scenario.diagnostics.log_reader import LogReader, ReaderContext
 from faultlab_operator.scenario.diagnostics.responses import fetch_samples, save_responses
-from faultlab_operator.scenario.diagnostics.scope import Scope
+from faultlab_operator.scenario.diagnostics.scope import DiagnosticsScope
 from faultlab_operator.scenario.diagnostics.storage import save_containers, save_logs
 from faultlab_operator.scenario.diagnostics.terminations import TerminationLog, find_ended_instances
 from faultlab_operator.scenario.diagnostics.tracked_pod import TrackedPod
-from faultlab_operator.scenario.manifests import load_name
+from faultlab_operator.scenario.manifests import get_load_name
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.world import FaultSeen
+from faultlab_operator.scenario.world import ObservedFault
 from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
@@ -58,7 +58,7 @@ class DiagnosticsCollector:
         self._scenario = scenario
         self._namespace = scenario.metadata.namespace
         self._directory = directory
-        self._scope = Scope(services, scenario)
+        self._scope = DiagnosticsScope(services, scenario)
         self._context = ReaderContext(services.kube, since_ns, self._is_permitted)
         self._terminations = TerminationLog(since_ns)
         self._pods: dict[str, TrackedPod] = {}
@@ -77,7 +77,7 @@ class DiagnosticsCollector:
         self._is_started = False
         self._is_closed = False
 
-    def observe(self, systems: Mapping[Key, Object], faults: Collection[FaultSeen]) -> None:
+    def observe(self, systems: Mapping[Key, Object], faults: Collection[ObservedFault]) -> None:
         """Takes in the run's current systems and faults. The first call starts the collection."""
         if self._is_closed:
             return
@@ -111,7 +111,7 @@ class DiagnosticsCollector:
 
     async def collect_responses(self) -> None:
         """Fetches the error responses of a finished load, if that is permitted. `finish` stores them."""
-        withheld, name = await self.check_responses(), load_name(self._scenario)
+        withheld, name = await self.check_responses(), get_load_name(self._scenario)
         self._responses = withheld or await fetch_samples(self._services, self._namespace, name)
 
     async def finish(self, secrets: ManifestSecrets, *, read_rest: bool = True) -> None:
@@ -165,7 +165,7 @@ class DiagnosticsCollector:
         metadata = manifest["metadata"]
         if metadata.get("namespace") != self._namespace:
             return
-        if metadata["name"] == get_load_pod_name(load_name(self._scenario)):
+        if metadata["name"] == get_load_pod_name(get_load_name(self._scenario)):
             self._on_load_pod(manifest)
         if metadata["uid"] not in self._pods:
             if is_gone or is_terminating(manifest) or not self._scope.includes(manifest):
@@ -178,7 +178,7 @@ class DiagnosticsCollector:
         pod.is_gone |= is_gone
         if is_terminating(pod.manifest) and self._load_pod is None:
             self._responders.discard(pod.uid)
-        elif not is_terminating(pod.manifest) and self._scope.may_answer_load(manifest):
+        elif not is_terminating(pod.manifest) and self._scope.may_serve_load(manifest):
             self._responders.add(pod.uid)
         self._terminations.add_pod(time.time_ns(), pod.manifest, is_gone=is_gone)
         self._start_readers(pod)

@@ -13,7 +13,7 @@ from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import NotFound, Refused
-from faultlab_operator.scenario.manifests import loaded_system, own_systems, systems_of
+from faultlab_operator.scenario.manifests import get_all_systems, get_loaded_system, get_own_systems
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -22,7 +22,7 @@ MAX_OWNER_DEPTH: Final = 5
 _OWNER_KINDS: Final = frozenset({"ReplicaSet", "Deployment", "StatefulSet", *SYSTEMS})
 
 
-class Scope:
+class DiagnosticsScope:
     """Decides which pods belong to one Scenario.
 
     All pods passed to it must be in the Scenario's namespace.
@@ -34,8 +34,8 @@ class Scope:
         self._services = services
         self._scenario = scenario
         self._namespace = scenario.metadata.namespace
-        self._own_systems = own_systems(scenario)
-        self._system_keys = systems_of(scenario)
+        self._own_systems = get_own_systems(scenario)
+        self._system_keys = get_all_systems(scenario)
         self._service_selectors = {
             key.name: selector
             for key, manifest in self._own_systems.items()
@@ -57,7 +57,7 @@ class Scope:
         return (
             self.has_own_labels(pod)
             or self._get_system(pod) in self._system_keys
-            or self.may_answer_load(pod)
+            or self.may_serve_load(pod)
             or any(self._selects(key, pod) for key in self.systems)
         )
 
@@ -66,16 +66,16 @@ class Scope:
         is_raw = _get_labels(pod).get(SCENARIO) == self._scenario.metadata.name
         return is_raw or self._get_system(pod) in self._own_systems
 
-    def may_answer_load(self, pod: Object) -> bool:
+    def may_serve_load(self, pod: Object) -> bool:
         """Returns whether the system under load or one of the Scenario's Services selects the pod."""
-        labels, target = _get_labels(pod), loaded_system(self._scenario)
+        labels, target = _get_labels(pod), get_loaded_system(self._scenario)
         if any(selector.items() <= labels.items() for selector in self._service_selectors.values()):
             return True
         return target is not None and (self._get_system(pod) == target or self._selects(target, pod))
 
     def owns_load_route(self) -> bool:
         """Returns false if the load goes through a foreign system or Service, which may lead anywhere."""
-        target = loaded_system(self._scenario)
+        target = get_loaded_system(self._scenario)
         if target is None or target not in self._own_systems or target not in self.systems:
             return False
         port = SYSTEMS[target.kind].topology.client_port(self.systems[target])

@@ -7,15 +7,15 @@ from itertools import product
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.target_selection import explain_missing_capability
-from faultlab_operator.scenario.nemesis.spec import Nemesis, catalog
+from faultlab_operator.scenario.nemesis.spec import Nemesis, list_nemesis_faults
 
 
-async def impossible_faults(agents: Agents, nemesis: Nemesis, nodes: Collection[str]) -> dict[str, str]:
+async def find_impossible_faults(agents: Agents, nemesis: Nemesis, nodes: Collection[str]) -> dict[str, str]:
     """Returns why the nodes cannot do each impossible fault, by the fault's name.
 
     One incapable node is enough, since any member may be drawn.
     """
-    needs = {name: FAULTS[catalog()[name][0]].needs for name in nemesis.faults}
+    needs = {name: FAULTS[list_nemesis_faults()[name][0]].needs for name in nemesis.faults}
     questions = list(product(sorted(nodes), filter(None, set(needs.values()))))
     problems = await asyncio.gather(
         *(explain_missing_capability(agents, node, need) for node, need in questions)
@@ -35,7 +35,7 @@ def describe_left_out(left_out: Mapping[str, str]) -> list[str]:
     return [f"the nemesis left out {', '.join(faults)}, because {reason}" for reason, faults in names.items()]
 
 
-def nothing_left(nemesis: Nemesis, left_out: Mapping[str, str]) -> list[str]:
+def check_faults_remain(nemesis: Nemesis, left_out: Mapping[str, str]) -> list[str]:
     """Returns an error if all of the nemesis's faults were left out, and otherwise an empty list."""
     if set(nemesis.faults) - left_out.keys():
         return []

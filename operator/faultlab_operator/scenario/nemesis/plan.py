@@ -9,12 +9,12 @@ import random
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from faultlab_operator.scenario.nemesis.spec import Nemesis, catalog
+from faultlab_operator.scenario.nemesis.spec import Nemesis, list_nemesis_faults
 from faultlab_operator.scenario.resource import MAX_FAULTS, ScenarioSpec, TimelineEntry
 
 
 @dataclass(frozen=True)
-class Scripted:
+class ScriptedFault:
     """One round of a timeline entry."""
 
     kind: str
@@ -26,7 +26,7 @@ class Scripted:
 
 
 @dataclass(frozen=True)
-class Drawn:
+class DrawnFault:
     """A fault of the nemesis."""
 
     kind: str
@@ -37,24 +37,28 @@ class Drawn:
     """The seed from which the fault's targets and parameters are drawn."""
 
 
-def planned_faults(spec: ScenarioSpec, seed: int, left_out: Collection[str] = ()) -> list[Scripted | Drawn]:
+def plan_faults(
+    spec: ScenarioSpec, seed: int, left_out: Collection[str] = ()
+) -> list[ScriptedFault | DrawnFault]:
     """Returns all faults of a run in order, at most MAX_FAULTS + 1 so that an excess can be refused.
 
     The nemesis's faults named in `left_out` are replaced by its others. Their number and times stay the same.
     """
-    planned: list[Scripted | Drawn] = [Scripted(entry.fault.kind, entry) for entry in spec.timeline]
+    planned: list[ScriptedFault | DrawnFault] = [
+        ScriptedFault(entry.fault.kind, entry) for entry in spec.timeline
+    ]
     for index, entry in enumerate(spec.timeline):
         if (repeat := entry.fault.spec.repeat) is not None:
             for round_ in range(1, repeat.times):
                 after = index if round_ == 1 else len(planned) - 1
-                planned.append(Scripted(entry.fault.kind, entry, after, repeat.gap.ms))
+                planned.append(ScriptedFault(entry.fault.kind, entry, after, repeat.gap.ms))
     drawn = () if spec.nemesis is None else _draw(spec.nemesis, seed, left_out)
     return list(itertools.islice(itertools.chain(planned, drawn), MAX_FAULTS + 1))
 
 
-def _draw(nemesis: Nemesis, seed: int, left_out: Collection[str]) -> Iterator[Drawn]:
+def _draw(nemesis: Nemesis, seed: int, left_out: Collection[str]) -> Iterator[DrawnFault]:
     """Yields the nemesis's faults from a shuffled deck, so that each occurs once before any occurs twice."""
-    rng, drawable = random.Random(seed if nemesis.seed is None else nemesis.seed), catalog()
+    rng, drawable = random.Random(seed if nemesis.seed is None else nemesis.seed), list_nemesis_faults()
     bounds, total_ms, deck = sorted(nemesis.interval_ms), 0, list[str]()
     others = itertools.cycle([name for name in nemesis.faults if name not in left_out])
     while total_ms < nemesis.duration.ms:
@@ -62,11 +66,11 @@ def _draw(nemesis: Nemesis, seed: int, left_out: Collection[str]) -> Iterator[Dr
         name, rest_ms, duration_ms = deck.pop(), rng.randint(*bounds), rng.randint(*bounds)
         if name in left_out:
             name = next(others, name)
-        yield Drawn(drawable[name][0], name, rest_ms, duration_ms, rng.randrange(2**32))
+        yield DrawnFault(drawable[name][0], name, rest_ms, duration_ms, rng.randrange(2**32))
         total_ms += rest_ms + duration_ms
 
 
-def scripted_ms(spec: ScenarioSpec) -> float:
+def get_scripted_ms(spec: ScenarioSpec) -> float:
     """Returns the time from the start of the Fault phase to the last change or planned end of a fault."""
     ends = [change.at.ms for change in spec.changes]
     for entry in spec.timeline:
@@ -77,7 +81,7 @@ def scripted_ms(spec: ScenarioSpec) -> float:
     return max(ends, default=0)
 
 
-def plan_errors(spec: ScenarioSpec, seed: int) -> list[str]:
+def find_plan_errors(spec: ScenarioSpec, seed: int) -> list[str]:
     """Returns the reasons why the faults cannot run as written."""
     errors: list[str] = []
     for index, entry in enumerate(spec.timeline):
@@ -97,9 +101,9 @@ def plan_errors(spec: ScenarioSpec, seed: int) -> list[str]:
             errors.append("nemesis.duration must be more than 0s: write for example duration: 1m")
         if spec.load is None:
             errors.append("a nemesis acts on the system under load: write load, or use a timeline")
-    planned = planned_faults(spec, seed)
-    total_ms = scripted_ms(spec) + sum(
-        fault.rest_ms + fault.duration_ms for fault in planned if isinstance(fault, Drawn)
+    planned = plan_faults(spec, seed)
+    total_ms = get_scripted_ms(spec) + sum(
+        fault.rest_ms + fault.duration_ms for fault in planned if isinstance(fault, DrawnFault)
     )
     if len(planned) > MAX_FAULTS:
         errors.append(

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from faultlab.contract.run import MemberView
 
 
-class Recovery:
+class CatchUpCheck:
     """Checks that all members have caught up before one fault.
 
     Under load the members are never level. They have caught up when each is ready and has applied what any

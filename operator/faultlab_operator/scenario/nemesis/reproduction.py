@@ -7,10 +7,10 @@ import yaml
 
 from faultlab.contract.run import CheckRecord, FaultRecord, VerdictDocument
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.judge.availability import Window, write_gaps
+from faultlab_operator.judge.availability import Window, iter_write_gaps
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.measures import MEASURES
-from faultlab_operator.judge.windows import FaultWindow, fault_windows
+from faultlab_operator.judge.windows import FaultWindow, find_fault_windows
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.duration import Duration
 
@@ -19,7 +19,7 @@ MAX_FAULTS: Final = 8
 """Each may become two of a timeline's 16 entries."""
 
 
-def reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None:
+def build_reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None:
     """Returns the reproducing Scenario as YAML, or None unless the run had a nemesis and failed."""
     record = run.record
     failed = [check for check in verdict.checks if check.result == "fail"]
@@ -27,8 +27,8 @@ def reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None:
         return None
     check = next((candidate for candidate in failed if candidate.evidence), failed[0])
     faults = {fault.name: fault for fault in record.faults if fault.spec}
-    windows = [fault for fault in fault_windows(record) if fault.name in faults]
-    suspects = _suspects(windows, check, run)[-MAX_FAULTS:]
+    windows = [fault for fault in find_fault_windows(record) if fault.name in faults]
+    suspects = _find_suspects(windows, check, run)[-MAX_FAULTS:]
     start_ms = LEAD_IN_MS + max(
         (Duration(change["at"]).ms for change in record.spec.get("changes") or ()), default=0
     )
@@ -38,7 +38,7 @@ def reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None:
         at_ms = start_ms + (suspect.window.start_ns - suspects[0].window.start_ns) / NS_PER_MS
         timeline += [
             {"at": f"{at_ms / 1000:.1f}s", "fault": {"kind": fault.kind, "spec": spec}}
-            for spec in (_by_role(fault) if verdict.leader_title == "leader" else [fault.spec])
+            for spec in (_target_by_role(fault) if verdict.leader_title == "leader" else [fault.spec])
         ]
     spec = {name: value for name, value in record.spec.items() if name != "nemesis"}
     systems = spec.get("systems") or []
@@ -59,16 +59,16 @@ class _WithoutAnchors(yaml.SafeDumper):
         return True
 
 
-def _suspects(windows: list[FaultWindow], check: CheckRecord, run: RecordedRun) -> list[FaultWindow]:
+def _find_suspects(windows: list[FaultWindow], check: CheckRecord, run: RecordedRun) -> list[FaultWindow]:
     """Returns the faults that overlap the violation, or else its neighbours. All if it has no time."""
     evidence = check.evidence or {}
     # These list many violations, and the first will do. Other evidence is one violation as a whole.
     first = (evidence.get("stale") or evidence.get("gone") or ())[:1]
-    times_ns = list(_moments(first or evidence))
+    times_ns = list(_iter_times(first or evidence))
     if times_ns:
         violation = Window(min(times_ns), max(times_ns))
     elif check.check in MEASURES and (
-        longest := max(write_gaps(run.operations), key=lambda gap: gap.length_ns, default=None)
+        longest := max(iter_write_gaps(run.operations), key=lambda gap: gap.length_ns, default=None)
     ):
         violation = longest
     else:
@@ -79,7 +79,7 @@ def _suspects(windows: list[FaultWindow], check: CheckRecord, run: RecordedRun) 
     return active or begun[-1:] + (windows[len(begun) :][:1] if "gone" in evidence else [])
 
 
-def _moments(evidence: Any) -> Iterator[int]:
+def _iter_times(evidence: Any) -> Iterator[int]:
     """Yields the times of the operations and events in a check's evidence."""
     if isinstance(evidence, dict):
         yield from (
@@ -88,12 +88,12 @@ def _moments(evidence: Any) -> Iterator[int]:
         evidence = list(evidence.values())
     if isinstance(evidence, list | tuple):
         for child in evidence:
-            yield from _moments(child)
+            yield from _iter_times(child)
 
 
-def _by_role(fault: FaultRecord) -> list[dict[str, Any]]:
+def _target_by_role(fault: FaultRecord) -> list[dict[str, Any]]:
     """Replaces the targets' names by their roles, because another member will lead next time."""
-    sides = list(_named_sides(fault.spec))
+    sides = list(_find_named_sides(fault.spec))
     if fault.leader is None or len(sides) != 1 or "mode" in sides[0] or "mode" in fault.spec:
         return [fault.spec]
     names: Sequence[str] = sides[0]["members"]
@@ -102,21 +102,21 @@ def _by_role(fault: FaultRecord) -> list[dict[str, Any]]:
     if fault.leader in names:
         # A system has one partition at a time; its size brings the followers along.
         roles = [*([] if fault.cut_edges else roles), {"role": "leader"}]
-    return [_replaced(fault.spec, sides[0], role) for role in roles]
+    return [_replace_node(fault.spec, sides[0], role) for role in roles]
 
 
-def _named_sides(node: Any) -> Iterator[dict[str, Any]]:
+def _find_named_sides(node: Any) -> Iterator[dict[str, Any]]:
     """Yields each object in a fault's spec that lists `members` by name."""
     if isinstance(node, dict) and "members" in node:
         yield node
     elif isinstance(node, dict | list):
         for child in node.values() if isinstance(node, dict) else node:
-            yield from _named_sides(child)
+            yield from _find_named_sides(child)
 
 
-def _replaced(node: Any, old: Any, new: Any) -> Any:
+def _replace_node(node: Any, old: Any, new: Any) -> Any:
     if node is old:
         return new
     if isinstance(node, dict):
-        return {key: _replaced(value, old, new) for key, value in node.items()}
-    return [_replaced(child, old, new) for child in node] if isinstance(node, list) else node
+        return {key: _replace_node(value, old, new) for key, value in node.items()}
+    return [_replace_node(child, old, new) for child in node] if isinstance(node, list) else node

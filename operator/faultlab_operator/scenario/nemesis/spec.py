@@ -12,7 +12,7 @@ from faultlab_operator.resources.duration import PATTERN, Duration
 _RANGE: Final = f"^{PATTERN[1:-1]}(-{PATTERN[1:-1]})?$"
 
 
-def catalog() -> dict[str, tuple[str, NemesisFault]]:
+def list_nemesis_faults() -> dict[str, tuple[str, NemesisFault]]:
     """Returns the faults that a nemesis can draw, as (kind, fault) by the fault's name."""
     faults: dict[str, tuple[str, NemesisFault]] = {}
     for kind_name, kind in FAULTS.items():
@@ -25,7 +25,7 @@ class Nemesis(Model):
     """Random faults on the system under load, after the timeline: one at a time, each on a minority, and only
     once all members have caught up after the one before."""
 
-    faults: list[Annotated[str, OneOf(catalog)]] = Field(
+    faults: list[Annotated[str, OneOf(list_nemesis_faults)]] = Field(
         min_length=1,
         max_length=32,
         description="The faults to draw from; list one twice to double its share. All of them come once, in "

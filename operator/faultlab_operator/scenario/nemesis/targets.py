@@ -4,12 +4,12 @@ import random
 from typing import Any
 
 from faultlab_operator.core.cache import Object
-from faultlab_operator.scenario.nemesis.plan import Drawn
-from faultlab_operator.scenario.nemesis.spec import Nemesis, catalog
+from faultlab_operator.scenario.nemesis.plan import DrawnFault
+from faultlab_operator.scenario.nemesis.spec import Nemesis, list_nemesis_faults
 from faultlab_operator.systems import SYSTEMS
 
 
-def minority_of(system: Object) -> int:
+def count_minority(system: Object) -> int:
     """Returns how many of the system's members may fail at once."""
     kind, spec = SYSTEMS[system["kind"]], system.get("spec") or {}
     members = kind.topology.members(system)
@@ -17,23 +17,23 @@ def minority_of(system: Object) -> int:
     return max(0, (group_size - 1) // 2)
 
 
-def target_errors(nemesis: Nemesis, system: Object) -> list[str]:
+def find_target_errors(nemesis: Nemesis, system: Object) -> list[str]:
     """Returns the reasons why the nemesis cannot act on the system, whose members may not be known yet."""
     kind, name = SYSTEMS[system["kind"]], f"{system['kind']} {system['metadata']['name']}"
     errors = [
         f"nemesis: {fault} corrupts stored data, and {name} is not known to checksum all of it: leave it out"
         for fault in dict.fromkeys(nemesis.faults)
-        if catalog()[fault][1].needs_checksums and not kind.topology.checksums
+        if list_nemesis_faults()[fault][1].needs_checksums and not kind.topology.checksums
     ]
-    if kind.topology.members(system) and not minority_of(system):
+    if kind.topology.members(system) and not count_minority(system):
         errors.append(f"nemesis: {name} has no minority that may fail: give it at least three replicas")
     return errors
 
 
-def drawn_spec(drawn: Drawn, system: Object) -> dict[str, Any]:
+def draw_spec(drawn: DrawnFault, system: Object) -> dict[str, Any]:
     """Draws the fault's targets and parameters, and returns its spec without a selector."""
-    fault, rng = catalog()[drawn.name][1], random.Random(drawn.seed)
-    members, minority = SYSTEMS[system["kind"]].topology.members(system), minority_of(system)
+    fault, rng = list_nemesis_faults()[drawn.name][1], random.Random(drawn.seed)
+    members, minority = SYSTEMS[system["kind"]].topology.members(system), count_minority(system)
     # Corruption outlasts its fault unnoticed, so it must not add up to a majority over the run.
     candidates = members[:minority] if fault.needs_checksums else members
     targets = rng.sample(candidates, rng.randint(1, min(minority, 8)))

@@ -8,40 +8,40 @@ is allowed, and a field that Kubernetes adds later is refused until somebody has
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
-MOST_REPLICAS: Final = 9
+MAX_REPLICAS: Final = 9
 """The most members that a fault can name."""
 
 Shape = dict[str, Any]
 """The allowed content of each field: ANY, a nested shape, a list of one, or a check of the value."""
 
 ANY: Final = None
-Check = Callable[[Any], str]
+ValueCheck = Callable[[Any], str]
 """Returns advice on what to write instead of the value; empty if it is allowed."""
 
 
-def one_of(*values: Any) -> Check:
+def one_of(*values: Any) -> ValueCheck:
     """Returns a check that allows only these values, and recommends the first."""
-    return lambda value: "" if value in values else f"write {_written(values[0])}, or leave it out"
+    return lambda value: "" if value in values else f"write {_format_value(values[0])}, or leave it out"
 
 
-def _written(value: Any) -> str:
+def _format_value(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _user(value: Any) -> str:
+def _check_user(value: Any) -> str:
     return "" if value != 0 else "write the number of a user who is not root, such as 65532"
 
 
-def _replicas(value: Any) -> str:
-    fits = isinstance(value, int) and 0 <= value <= MOST_REPLICAS
-    return "" if fits else f"write at most {MOST_REPLICAS}"
+def _check_replicas(value: Any) -> str:
+    fits = isinstance(value, int) and 0 <= value <= MAX_REPLICAS
+    return "" if fits else f"write at most {MAX_REPLICAS}"
 
 
-def _dropped(value: Any) -> str:
+def _check_dropped_capabilities(value: Any) -> str:
     return "" if "ALL" in (value or ()) else "write [ALL]"
 
 
-def _added(value: Any) -> str:
+def _check_added_capabilities(value: Any) -> str:
     return "" if set(value or ()) <= {"NET_BIND_SERVICE"} else "leave out all but NET_BIND_SERVICE"
 
 
@@ -95,9 +95,9 @@ _CONTAINER: Final[Shape] = {
         "privileged": one_of(False),
         "readOnlyRootFilesystem": ANY,
         "runAsNonRoot": one_of(True),
-        "runAsUser": _user,
+        "runAsUser": _check_user,
         "runAsGroup": ANY,
-        "capabilities": {"drop": _dropped, "add": _added},
+        "capabilities": {"drop": _check_dropped_capabilities, "add": _check_added_capabilities},
         "seccompProfile": _SECCOMP,
     },
 }
@@ -114,7 +114,7 @@ _POD: Final[Shape] = {
     ],
     "securityContext": {
         "runAsNonRoot": one_of(True),
-        "runAsUser": _user,
+        "runAsUser": _check_user,
         "runAsGroup": ANY,
         "fsGroup": ANY,
         "fsGroupChangePolicy": ANY,
@@ -131,7 +131,7 @@ _POD: Final[Shape] = {
 }
 _TEMPLATE: Final[Shape] = {"metadata": {"labels": ANY}, "spec": _POD}
 _WORKLOAD: Final[Shape] = {
-    "replicas": _replicas,
+    "replicas": _check_replicas,
     "selector": _LABELS,
     "template": _TEMPLATE,
     "minReadySeconds": ANY,
@@ -172,7 +172,7 @@ ADVICE: Final[dict[str, str]] = {
 """The explanation or alternative for a refused field, by the last part of its path."""
 
 
-def refused_fields(spec: Mapping[str, Any], shape: Shape, path: str = "spec") -> Iterator[str]:
+def find_refused_fields(spec: Mapping[str, Any], shape: Shape, path: str = "spec") -> Iterator[str]:
     """Yields a sentence for every field that is not allowed, with what to write instead.
 
     A value of the wrong type is skipped, because the API server reports that.
@@ -182,15 +182,15 @@ def refused_fields(spec: Mapping[str, Any], shape: Shape, path: str = "spec") ->
         if name not in shape:
             yield f"{field_path} is not for scenarios: {ADVICE.get(name, 'leave it out')}"
         elif value is not None:
-            yield from _below(value, shape[name], field_path)
+            yield from _check_value(value, shape[name], field_path)
 
 
-def _below(value: Any, allowed: Any, where: str) -> Iterator[str]:
+def _check_value(value: Any, allowed: Any, path: str) -> Iterator[str]:
     if callable(allowed):
         if instead := allowed(value):
-            yield f"{where} is {_written(value)}: {instead}"
+            yield f"{path} is {_format_value(value)}: {instead}"
     elif isinstance(allowed, dict) and isinstance(value, Mapping):
-        yield from refused_fields(value, allowed, where)
+        yield from find_refused_fields(value, allowed, path)
     elif isinstance(allowed, list) and isinstance(value, list):
         for index, element in enumerate(value):
-            yield from _below(element, allowed[0], f"{where}[{index}]")
+            yield from _check_value(element, allowed[0], f"{path}[{index}]")

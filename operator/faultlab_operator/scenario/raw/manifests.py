@@ -5,14 +5,14 @@ from copy import deepcopy
 from typing import Any, Final
 
 from faultlab.contract.labels import SCENARIO
-from faultlab_operator.scenario.raw.allowlist import SPECS, refused_fields
+from faultlab_operator.scenario.raw.allowlist import SPECS, find_refused_fields
 from faultlab_operator.scenario.resource import PLAIN_KINDS, Scenario, SystemManifest
 from faultlab_operator.systems import SYSTEMS
 
-OURS: Final = "faultlab.dev/"
+RESERVED_LABEL_PREFIX: Final = "faultlab.dev/"
 """Labels with this prefix say which system a pod belongs to, so only the operator may set them."""
 
-WITH_PODS: Final = ("StatefulSet", "Deployment")
+WORKLOAD_KINDS: Final = ("StatefulSet", "Deployment")
 
 
 def is_plain(kind: str) -> bool:
@@ -20,7 +20,7 @@ def is_plain(kind: str) -> bool:
     return kind in PLAIN_KINDS
 
 
-def plain_spec(scenario: Scenario, system: SystemManifest) -> dict[str, Any]:
+def build_plain_spec(scenario: Scenario, system: SystemManifest) -> dict[str, Any]:
     """Returns the spec with which a raw manifest is created.
 
     Its pods get the scenario's label, and what the Pod Security level `restricted` requires. Its selector
@@ -28,26 +28,26 @@ def plain_spec(scenario: Scenario, system: SystemManifest) -> dict[str, Any]:
     """
     spec = deepcopy(system.spec.wire())
     scenario_label = {SCENARIO: scenario.metadata.name}
-    if system.kind in (*WITH_PODS, "PodDisruptionBudget"):
-        _within(spec, "selector", "matchLabels").update(scenario_label)
-    if system.kind in WITH_PODS:
-        _within(spec, "template", "metadata", "labels").update(scenario_label)
-        _secure(_within(spec, "template", "spec"))
+    if system.kind in (*WORKLOAD_KINDS, "PodDisruptionBudget"):
+        _ensure_path(spec, "selector", "matchLabels").update(scenario_label)
+    if system.kind in WORKLOAD_KINDS:
+        _ensure_path(spec, "template", "metadata", "labels").update(scenario_label)
+        _secure(_ensure_path(spec, "template", "spec"))
     return spec
 
 
 def _secure(pod: dict[str, Any]) -> None:
     pod.setdefault("automountServiceAccountToken", False)
-    security = _within(pod, "securityContext")
+    security = _ensure_path(pod, "securityContext")
     security.setdefault("runAsNonRoot", True)
     security.setdefault("seccompProfile", {"type": "RuntimeDefault"})
     for container in _iter_containers(pod):
-        security = _within(container, "securityContext")
+        security = _ensure_path(container, "securityContext")
         security.setdefault("allowPrivilegeEscalation", False)
-        _within(security, "capabilities").setdefault("drop", ["ALL"])
+        _ensure_path(security, "capabilities").setdefault("drop", ["ALL"])
 
 
-def _within(obj: dict[str, Any], *path: str) -> dict[str, Any]:
+def _ensure_path(obj: dict[str, Any], *path: str) -> dict[str, Any]:
     """Returns the nested object at this path, and creates it if it is missing.
 
     A value that is not an object is left as it is, for the API server to refuse.
@@ -68,7 +68,7 @@ def _iter_containers(pod: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
                 yield container
 
 
-def spec_errors(scenario: Scenario) -> list[str]:
+def find_spec_errors(scenario: Scenario) -> list[str]:
     """Returns a sentence for each reason why the scenario's raw manifests cannot be created."""
     systems = scenario.spec.systems
     configs = {system.metadata.name for system in systems if system.kind == "ConfigMap"}
@@ -76,8 +76,8 @@ def spec_errors(scenario: Scenario) -> list[str]:
     errors: list[str] = []
     for system in systems:
         if is_plain(system.kind):
-            problems = [*_of_labels(system), *refused_fields(system.spec.wire(), SPECS[system.kind])]
-            problems += _of_configs(system, configs)
+            problems = [*_check_labels(system), *find_refused_fields(system.spec.wire(), SPECS[system.kind])]
+            problems += _check_config_maps(system, configs)
             if maker := makers.get(system.metadata.name):
                 problems.append(
                     f"the scenario's {maker} of this name has children of this name: write another"
@@ -91,45 +91,45 @@ def _has_children(kind: str) -> bool:
     return kind in SYSTEMS and SYSTEMS[kind].topology.selects is None
 
 
-def _of_labels(system: SystemManifest) -> Iterator[str]:
-    template = (system.spec.wire().get("template") or {}) if system.kind in WITH_PODS else {}
+def _check_labels(system: SystemManifest) -> Iterator[str]:
+    template = (system.spec.wire().get("template") or {}) if system.kind in WORKLOAD_KINDS else {}
     pods = (template.get("metadata") or {}).get("labels") or {}
     for where, labels in (("metadata", system.metadata.labels or {}), ("spec.template.metadata", pods)):
         for label in labels:
-            if label.startswith(OURS):
+            if label.startswith(RESERVED_LABEL_PREFIX):
                 yield f"{where}.labels has {label}, which is the operator's to write: leave it out"
     if system.metadata.annotations:
         yield "metadata.annotations can trigger other controllers: leave them out"
 
 
-def _of_configs(system: SystemManifest, configs: set[str]) -> Iterator[str]:
+def _check_config_maps(system: SystemManifest, configs: set[str]) -> Iterator[str]:
     """Refuses ConfigMaps from outside the scenario: its author may not be allowed to read them."""
-    if system.kind not in WITH_PODS:
+    if system.kind not in WORKLOAD_KINDS:
         return
     named = {
         str(reference.get("name"))
-        for key, reference in _mappings(system.spec.wire())
+        for key, reference in _iter_mappings(system.spec.wire())
         if key in ("configMap", "configMapRef", "configMapKeyRef")
     }
     for name in sorted(named - configs):
         yield f"reads the ConfigMap {name}, which is not the scenario's: write its manifest in systems"
 
 
-def _mappings(value: Any, key: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
+def _iter_mappings(value: Any, key: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yields every object in a document, with the name of the field that contains it."""
     if isinstance(value, Mapping):
         yield key, value
         for name, inner in value.items():
-            yield from _mappings(inner, name)
+            yield from _iter_mappings(inner, name)
     elif isinstance(value, Sequence) and not isinstance(value, str):
         for inner in value:
-            yield from _mappings(inner, key)
+            yield from _iter_mappings(inner, key)
 
 
-def not_rolled_out(obj: Mapping[str, Any]) -> str:
+def describe_pending_rollout(obj: Mapping[str, Any]) -> str:
     """Describes what the rollout still lacks, like `kubectl rollout status`; empty once it is done."""
     kind = obj["kind"]
-    if kind not in WITH_PODS:
+    if kind not in WORKLOAD_KINDS:
         return ""
     status, replicas = obj.get("status") or {}, obj["spec"].get("replicas", 1)
     if status.get("observedGeneration", 0) < obj["metadata"].get("generation", 1):

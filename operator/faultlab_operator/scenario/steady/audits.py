@@ -7,11 +7,11 @@ from faultlab.contract.load import LoadStatus
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.world import Observation
 
-TOLERATED_ERRORS: Final = 0.05
+MAX_ERROR_SHARE: Final = 0.05
 """The share of recent requests that may fail. The judge tolerates more, so that it agrees with this."""
 
 
-def timeout_s(spec: ScenarioSpec) -> float:
+def get_audit_timeout_s(spec: ScenarioSpec) -> float:
     return DEFAULT_TIMEOUT_S if spec.audit_timeout is None else spec.audit_timeout.seconds
 
 
@@ -27,16 +27,16 @@ def awaits_recovery(spec: ScenarioSpec, observed: Observation, waited_s: float) 
     return not (are_ready and _is_serving(status))
 
 
-def audits_limit_s(spec: ScenarioSpec) -> float:
+def get_audits_limit_s(spec: ScenarioSpec) -> float:
     """Returns the longest time that audits add to the end of a load."""
     if spec.load is None or spec.load.locustfile is None:
         return 0.0
     rounds = 1 if spec.load.workers == 1 else 2  # The master's listeners run after those of the workers.
-    return _recovery_limit_s(spec) + rounds * (timeout_s(spec) + GRACE_S)
+    return _recovery_limit_s(spec) + rounds * (get_audit_timeout_s(spec) + GRACE_S)
 
 
 def _recovery_limit_s(spec: ScenarioSpec) -> float:
-    return max(DEFAULT_TIMEOUT_S, timeout_s(spec))
+    return max(DEFAULT_TIMEOUT_S, get_audit_timeout_s(spec))
 
 
 def _is_serving(status: LoadStatus) -> bool:
@@ -45,4 +45,4 @@ def _is_serving(status: LoadStatus) -> bool:
         return True  # No more requests are sent, so there is nothing to learn by waiting.
     if not pace.operations_per_second:
         return not status.longest_wait_ms
-    return pace.errors_per_second <= TOLERATED_ERRORS * pace.operations_per_second
+    return pace.errors_per_second <= MAX_ERROR_SHARE * pace.operations_per_second

@@ -5,45 +5,45 @@ from typing import Final
 from faultlab.contract.load import LoadStatus
 from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.judge.declared import NUMBERS
+from faultlab_operator.judge.declared import SYSTEM_MEASURES
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
-    FEWEST,
-    HOLD_S,
-    OF_PODS,
-    STEADY,
-    check_of,
-    claims_recovery,
-    needed_requests,
-    recovery_allowance_s,
+    MIN_REQUESTS,
+    OBSERVATION_S,
+    POD_CHECKS,
+    STEADY_CHECKS,
+    count_needed_requests,
+    expects_recovery,
+    get_recovery_allowance_s,
+    resolve_check_name,
 )
-from faultlab_operator.runs.record import ABORTED
+from faultlab_operator.runs.record import ABORTED_PREFIX
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.steady.spec import AbortWhen
-from faultlab_operator.scenario.steady.timeouts import awaits_first_answers, timeouts_of
+from faultlab_operator.scenario.steady.timeouts import awaits_first_responses, get_timeouts
 from faultlab_operator.scenario.world import Observation
 
 MIN_MEASURED_S: Final = 2.5
 """A load that has just changed says too little."""
-FEWEST_ERRORS: Final = 3
+MIN_ERRORS: Final = 3
 """At a few requests a second, one or two errors are a large share."""
 START_UP_SHARE: Final = 1.3
 """The load's first second is not judged, and an older load does not say how many requests it had."""
 SILENT_START_S: Final = 30.0
 
 
-def abort_reason(spec: ScenarioSpec, observed: Observation) -> str:
+def find_abort_reason(spec: ScenarioSpec, observed: Observation) -> str:
     """Returns the reason to abort the run if one of its `abortWhen` conditions is met, or else ""."""
-    condition = _condition_met(spec.abort_when, observed.load.status, timeouts_of(spec).request_ms)
+    condition = _describe_met_condition(spec.abort_when, observed.load.status, get_timeouts(spec).request_ms)
     if not condition:
         return ""
     if any(fault.record.injected_at for fault in observed.faults.values()):
-        return f"{ABORTED} and all faults were healed at once, because {condition}"
-    return f"{ABORTED} before any fault, because the service was already unhealthy: {condition}"
+        return f"{ABORTED_PREFIX} and all faults were healed at once, because {condition}"
+    return f"{ABORTED_PREFIX} before any fault, because the service was already unhealthy: {condition}"
 
 
-def _condition_met(limits: AbortWhen | None, status: LoadStatus | None, timeout_ms: float) -> str:
+def _describe_met_condition(limits: AbortWhen | None, status: LoadStatus | None, timeout_ms: float) -> str:
     pace = None if status is None or status.phase != "running" else status.pace
     if limits is None or status is None or pace is None or pace.seconds < MIN_MEASURED_S:
         return ""
@@ -55,7 +55,7 @@ def _condition_met(limits: AbortWhen | None, status: LoadStatus | None, timeout_
         return f"requests hung and none was answered {last}" if hangs else ""
     share = pace.errors_per_second / pace.operations_per_second
     errors = round(pace.errors_per_second * pace.seconds)
-    if limits.error_rate is not None and share >= limits.error_rate and errors >= FEWEST_ERRORS:
+    if limits.error_rate is not None and share >= limits.error_rate and errors >= MIN_ERRORS:
         return f"{share:.0%} of the requests failed {last} (abortWhen.errorRate is {limits.error_rate:g})"
     # Among fewer than a hundred requests, the slowest is the p99, even while it is still open.
     waited_ms = status.longest_wait_ms if pace.operations_per_second * pace.seconds < 100 else 0.0
@@ -67,25 +67,27 @@ def _condition_met(limits: AbortWhen | None, status: LoadStatus | None, timeout_
 def lacks_requests(spec: ScenarioSpec, status: LoadStatus) -> bool:
     """Returns whether a longer warm-up would give the baseline that the expectations need."""
     early = (
-        expectation.entry() for expectation in spec.expectations if expectation.during in ("before", "warmUp")
+        expectation.to_entry()
+        for expectation in spec.expectations
+        if expectation.during in ("before", "warmUp")
     )
-    needed = max(map(needed_requests, early), default=FEWEST)
+    needed = max(map(count_needed_requests, early), default=MIN_REQUESTS)
     # Users who think for long all send their first request in the start-up, and then nothing for a while.
     if status.past_start_up is not None and status.past_start_up < needed:
         return True
     return status.ok + status.fail + status.info < START_UP_SHARE * needed or not status.ok
 
 
-def dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> str:
+def describe_dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> str:
     """Returns the reason to end a run whose service fails even without a fault. Empty while it may yet work.
 
     `may_extend` says that the warm-up has time left. That time counts from the first response, which may
     never come, so silence has a timeout of its own, which begins when the load's setup has ended.
     """
     waited_s = status.since_setup_ns / NS_PER_S
-    limit_s = max(SILENT_START_S, timeouts_of(spec).longest_ms / 1000)
+    limit_s = max(SILENT_START_S, get_timeouts(spec).longest_ms / 1000)
     silent = status.running_since_monotonic_ns is None and waited_s > limit_s
-    if status.ok or (may_extend and not silent) or awaits_first_answers(spec, status):
+    if status.ok or (may_extend and not silent) or awaits_first_responses(spec, status):
         return ""
     problem = "no request succeeded"
     if silent:
@@ -95,18 +97,20 @@ def dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> s
 
 def depends_on_cpu(spec: ScenarioSpec) -> bool:
     """Returns whether the verdict may rest on a time or a throughput, which a busy machine spoils."""
-    if any(is_leak_check(expectation.entry()) for expectation in spec.expectations):
+    if any(is_leak_check(expectation.to_entry()) for expectation in spec.expectations):
         return True
-    checks = {check_of(expectation.entry()) for expectation in spec.expectations}
-    return not checks.isdisjoint((*STEADY, *MEASURES, *OF_PODS, *NUMBERS, "followerLag", "leaderUnchanged"))
+    checks = {resolve_check_name(expectation.to_entry()) for expectation in spec.expectations}
+    return not checks.isdisjoint(
+        (*STEADY_CHECKS, *MEASURES, *POD_CHECKS, *SYSTEM_MEASURES, "followerLag", "leaderUnchanged")
+    )
 
 
 def awaits_readiness(spec: ScenarioSpec, observed: Observation) -> bool:
     """Returns whether more settling would show if a slow container ever becomes ready."""
-    return observed.starting and claims_recovery(expectation.entry() for expectation in spec.expectations)
+    return observed.starting and expects_recovery(expectation.to_entry() for expectation in spec.expectations)
 
 
-def settle_s(spec: ScenarioSpec) -> float:
+def get_settle_s(spec: ScenarioSpec) -> float:
     """Returns the length of the settling: `settle`, or longer if `recovered` needs more time."""
-    allowed_s = recovery_allowance_s(expectation.entry() for expectation in spec.expectations)
-    return spec.settle.seconds if allowed_s is None else max(spec.settle.seconds, allowed_s + HOLD_S)
+    allowed_s = get_recovery_allowance_s(expectation.to_entry() for expectation in spec.expectations)
+    return spec.settle.seconds if allowed_s is None else max(spec.settle.seconds, allowed_s + OBSERVATION_S)

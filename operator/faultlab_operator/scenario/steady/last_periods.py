@@ -4,7 +4,12 @@ from datetime import datetime
 from typing import Final
 
 from faultlab.contract.load import LoadStatus
-from faultlab_operator.judge.steady.catalog import STEADY, check_of, needed_requests, recovery_allowance_s
+from faultlab_operator.judge.steady.catalog import (
+    STEADY_CHECKS,
+    count_needed_requests,
+    get_recovery_allowance_s,
+    resolve_check_name,
+)
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.world import Observation, Progress
 
@@ -30,7 +35,7 @@ class LastPeriods:
         since = progress.started_at("Settle")
         if since is None or status is None:
             return {}
-        allowance_s = recovery_allowance_s(expectation.entry() for expectation in spec.expectations)
+        allowance_s = get_recovery_allowance_s(expectation.to_entry() for expectation in spec.expectations)
         completed = status.ok + status.fail + status.info
         counts: dict[str, int] = {}
         for period, start_s in (("settle", 0.0), ("after", allowance_s or 0.0)):
@@ -46,11 +51,11 @@ def lacks_last_requests(spec: ScenarioSpec, observed: Observation, overtime_s: f
     if status is None or status.phase != "running" or overtime_s >= MAX_OVERTIME_S:
         return False
     for expectation in spec.expectations:
-        entry = expectation.entry()
-        if check_of(entry) not in STEADY:
+        entry = expectation.to_entry()
+        if resolve_check_name(entry) not in STEADY_CHECKS:
             continue
         # Each user may have had a request open when the period began, which does not count for it.
-        needed = needed_requests(entry) + status.users
+        needed = count_needed_requests(entry) + status.users
         if any(observed.last_requests.get(period, needed) < needed for period in entry.periods):
             return True
     return False

@@ -10,7 +10,7 @@ from typing import Final
 
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
-from faultlab_operator.judge.steady.catalog import claims_recovery
+from faultlab_operator.judge.steady.catalog import expects_recovery
 from faultlab_operator.runs.record import MachineCpu
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.world import Observation
@@ -41,4 +41,4 @@ def measure_starved_start_s(machines: Iterable[MachineCpu], faults: Iterable[Fau
 def awaits_starved_start(spec: ScenarioSpec, observed: Observation, overtime_s: float) -> bool:
     """Returns whether the settle phase, which is `overtime_s` past its end, has more lost time to make up."""
     is_due = overtime_s < min(observed.starved_start_s - SPARE_S, MAX_EXTENSION_S)
-    return is_due and claims_recovery(expectation.entry() for expectation in spec.expectations)
+    return is_due and expects_recovery(expectation.to_entry() for expectation in spec.expectations)

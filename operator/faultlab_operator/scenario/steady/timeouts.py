@@ -13,12 +13,12 @@ SLACK_S: Final = 1.0
 """The load's status is some hundred milliseconds old."""
 
 
-def timeouts_of(spec: ScenarioSpec) -> Timeouts:
+def get_timeouts(spec: ScenarioSpec) -> Timeouts:
     request_ms = DEFAULT_TIMEOUT_MS if spec.request_timeout is None else spec.request_timeout.ms
     return Timeouts(request_ms, {entry.endpoint: entry.timeout.ms for entry in spec.endpoint_timeouts or ()})
 
 
-def timeout_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
+def find_timeout_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
     """Yields a message for each mistake in `endpointTimeouts`."""
     entries = spec.endpoint_timeouts or []
     if entries and not of_requests:
@@ -35,7 +35,7 @@ def timeout_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
             )
 
 
-def awaits_first_answers(spec: ScenarioSpec, status: LoadStatus) -> bool:
+def awaits_first_responses(spec: ScenarioSpec, status: LoadStatus) -> bool:
     """Returns whether the warm-up should go on, because the load's first long requests are still open.
 
     Otherwise an endpoint that never responds would time out during the fault, which would get the blame.
@@ -43,10 +43,10 @@ def awaits_first_answers(spec: ScenarioSpec, status: LoadStatus) -> bool:
     since_ns = status.running_since_monotonic_ns
     if since_ns is None:
         return False
-    return _awaits_answers(spec, status, (status.monotonic_ns - since_ns) / NS_PER_S - SLACK_S)
+    return _awaits_responses(spec, status, (status.monotonic_ns - since_ns) / NS_PER_S - SLACK_S)
 
 
-def awaits_last_answers(spec: ScenarioSpec, status: LoadStatus | None, overtime_s: float) -> bool:
+def awaits_last_responses(spec: ScenarioSpec, status: LoadStatus | None, overtime_s: float) -> bool:
     """Returns whether the load should go on for open requests, although it was to end `overtime_s` ago.
 
     A request that is open at the end counts only if its time is up. With a long timeout, a hang would be left
@@ -54,12 +54,12 @@ def awaits_last_answers(spec: ScenarioSpec, status: LoadStatus | None, overtime_
     """
     if status is None or status.phase != "running":
         return False
-    return _awaits_answers(spec, status, overtime_s + DEFAULT_TIMEOUT_MS / 1000)
+    return _awaits_responses(spec, status, overtime_s + DEFAULT_TIMEOUT_MS / 1000)
 
 
-def _awaits_answers(spec: ScenarioSpec, status: LoadStatus, ago_s: float) -> bool:
+def _awaits_responses(spec: ScenarioSpec, status: LoadStatus, ago_s: float) -> bool:
     """Returns whether a request is open that began more than `ago_s` ago, and may have time left."""
-    longest_ms = timeouts_of(spec).longest_ms
+    longest_ms = get_timeouts(spec).longest_ms
     if longest_ms <= DEFAULT_TIMEOUT_MS:
         return False
     return ago_s < min(status.oldest_request_ms / 1000, longest_ms / 1000 + SLACK_S)

@@ -4,64 +4,64 @@ from collections.abc import Iterator
 
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.judge.checks.general import CHECKS
-from faultlab_operator.judge.declared import ANOMALIES, NUMBERS
+from faultlab_operator.judge.declared import ANOMALIES, SYSTEM_MEASURES
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.steady.catalog import (
     AMPLIFICATION,
     AUDIT,
-    OF_SERVICES,
     PERIODS,
     READY_ENDPOINTS,
     RECOVERED,
-    STEADY,
-    check_of,
+    SERVICE_CHECK_NAMES,
+    STEADY_CHECKS,
+    resolve_check_name,
 )
 from faultlab_operator.loads.locustfile import MAX_VARIABLES
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.resource import ScenarioSpec
-from faultlab_operator.scenario.steady.timeouts import timeout_errors
+from faultlab_operator.scenario.steady.timeouts import find_timeout_errors
 
 
-def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
+def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
     """Yields a message for each mistake. `of_requests` is true for a service's load, as in `RunRecord`."""
     expect, has_faults = (
-        [expectation.entry() for expectation in spec.expectations],
+        [expectation.to_entry() for expectation in spec.expectations],
         bool(spec.timeline or spec.nemesis),
     )
     if spec.abort_when is not None and spec.load is None:
         yield "abortWhen watches a load, and this scenario has none: leave it out"
     if spec.load is not None and spec.load.reconnect_every is not None and not of_requests:
         yield "load.reconnectEvery is for the users of a service, and this load is a store's: leave it out"
-    if error := _audit_timeout_error(spec):
+    if error := _find_audit_timeout_error(spec):
         yield error
     if of_requests and spec.minimum_operations_per_fault is not None:
         yield "minimumOperationsPerFault is for a store, and a service's bounds set their own: leave it out"
     for index, timeline_entry in enumerate(spec.timeline):
         if timeline_entry.extend_up_to is not None and (of_requests or spec.load is None):
             yield f"timeline[{index}].extendUpTo needs the load of a store: leave it out"
-    yield from timeout_errors(spec, of_requests=of_requests)
+    yield from find_timeout_errors(spec, of_requests=of_requests)
     if spec.expect is None and not of_requests and not (spec.load and spec.load.workload):
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"
     counting = [name for name, kind in FAULTS.items() if kind.relays is not None]
     counts_calls = any(entry.fault.kind in counting for entry in spec.timeline)
     for index, entry in enumerate(expect):
-        if error := _entry_error(entry, of_requests=of_requests, has_faults=has_faults):
+        if error := _find_entry_error(entry, of_requests=of_requests, has_faults=has_faults):
             yield f"expect[{index}]: {error}"
-        elif _check_name(entry) == AUDIT.name and (spec.load is None or spec.load.locustfile is None):
+        elif _get_check_name(entry) == AUDIT.name and (spec.load is None or spec.load.locustfile is None):
             yield f"expect[{index}]: an audit is a listener in a Locust file: give one with --locustfile"
         elif is_leak_check(entry) and not spec.keeps_resource_usage:
             yield f"expect[{index}]: noLeaks needs resource samples: remove diagnostics.resourceUsage: false"
-        elif check_of(entry) == AMPLIFICATION.name and not counts_calls:
+        elif resolve_check_name(entry) == AMPLIFICATION.name and not counts_calls:
             yield f"expect[{index}]: amplification needs an {' or '.join(counting)} in the timeline"
-    if of_requests and not any(_check_name(entry) in OF_SERVICES for entry in expect):
-        yield f"expect: nothing is expected of the service: write at least one of {', '.join(STEADY)}"
+    if of_requests and not any(_get_check_name(entry) in SERVICE_CHECK_NAMES for entry in expect):
+        yield f"expect: nothing is expected of the service: write at least one of {', '.join(STEADY_CHECKS)}"
 
 
-def _check_name(entry: ExpectEntry) -> str:
-    return ANOMALIES.get(str(entry.anomaly)) or check_of(entry)
+def _get_check_name(entry: ExpectEntry) -> str:
+    return ANOMALIES.get(str(entry.anomaly)) or resolve_check_name(entry)
 
 
-def _audit_timeout_error(spec: ScenarioSpec) -> str:
+def _find_audit_timeout_error(spec: ScenarioSpec) -> str:
     locustfile = None if spec.load is None else spec.load.locustfile
     if spec.audit_timeout is None:
         return ""
@@ -72,17 +72,17 @@ def _audit_timeout_error(spec: ScenarioSpec) -> str:
     return ""
 
 
-def _entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool) -> str:
+def _find_entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool) -> str:
     """Returns the first mistake in one expectation; empty if it has none."""
-    name = _check_name(entry)
+    name = _get_check_name(entry)
     periods = set(entry.periods)
     if name == READY_ENDPOINTS and not of_requests:
         return f"{name} is about the Service of a system that speaks http or tcp, and this is a store"
-    if name not in OF_SERVICES:
-        if of_requests and (name in CHECKS or name in NUMBERS):
+    if name not in SERVICE_CHECK_NAMES:
+        if of_requests and (name in CHECKS or name in SYSTEM_MEASURES):
             return (
                 f"{name} is about a store, and this load sends requests to a service: "
-                f"write one of {', '.join(STEADY)}"
+                f"write one of {', '.join(STEADY_CHECKS)}"
             )
         if periods.intersection(PERIODS):
             return f"{name} is measured during warmUp, settle or one fault: timeline.0"

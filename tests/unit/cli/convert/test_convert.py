@@ -18,7 +18,7 @@ from faultlab_cli.main import app
 from faultlab_cli.manifest_files import read_manifests
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.roles import Members, members_of
-from faultlab_operator.scenario.manifests import with_defaults
+from faultlab_operator.scenario.manifests import fill_defaults
 
 from tests.support import ROOT
 
@@ -319,7 +319,7 @@ def test_chaos_meshs_examples_convert_or_have_a_reason(converter: Converter) -> 
                 faults += converter.convert(document).manifests
     assert len(faults) >= 24
     for fault in faults:
-        with_defaults(fault["kind"], fault["spec"])
+        fill_defaults(fault["kind"], fault["spec"])
 
 
 def test_two_experiments_that_become_the_same_object_are_reported() -> None:

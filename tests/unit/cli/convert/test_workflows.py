@@ -13,7 +13,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.witness.claims import LinkClaim
 from faultlab_cli.witness.run import Request
-from faultlab_operator.scenario.dry_run import unsupported_expectations
+from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.resource import Scenario
 
 Step = dict[str, Any]
@@ -203,7 +203,7 @@ def test_a_store_of_the_lab_gets_a_check_that_it_supports() -> None:
         Converter({"kind": "RaftCluster", "name": "demo"}).convert(workflow(slow("a", "5s"))).manifests
     )
     assert scenario["spec"]["expect"]
-    assert unsupported_expectations(Scenario.parse(scenario)) == []
+    assert find_unsupported_expectations(Scenario.parse(scenario)) == []
 
 
 def test_witness_measures_one_step(tmp_path: Path) -> None:

@@ -107,8 +107,8 @@ def _worker_is_killed_after(port: int, mishap: str) -> None:
     ("message", "outcome"),
     [
         (Renewed(float("inf")), JobResult(3)),
-        (Renewed(0.0), JobResult(aborted="its lease could not be renewed in time")),
-        (Abort("gone"), JobResult(aborted="gone")),
+        (Renewed(0.0), JobResult(abort_reason="its lease could not be renewed in time")),
+        (Abort("gone"), JobResult(abort_reason="gone")),
         (Signalled(signal.SIGINT, from_terminal=True), JobResult(130)),
     ],
 )

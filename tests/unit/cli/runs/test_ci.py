@@ -11,7 +11,7 @@ from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, Ver
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs import job_summary, junit
 from faultlab_cli.runs.ci import JOB_SUMMARY, Papers
-from faultlab_operator.judge.lesson.stored import lesson_of
+from faultlab_operator.judge.lesson.stored import get_summary
 
 HELD = CheckRecord("leaderChanged", "pass", 2, 1500.0, "demo-1 took over")
 BROKEN = CheckRecord("linearizable", "fail", 9, 20.0, "no order | <for> x", evidence={"key": "\x00x"})
@@ -96,11 +96,11 @@ def test_long_evidence_is_cut_and_says_where_the_rest_is() -> None:
 
 
 def test_two_sentences_say_what_was_done_and_what_came_of_it() -> None:
-    assert lesson_of(verdict(headline=("Done.", "Result."))).remarks == ("Done.", "Result.")
+    assert get_summary(verdict(headline=("Done.", "Result."))).remarks == ("Done.", "Result.")
 
 
 def test_a_verdict_without_a_headline_is_summed_up_by_the_start_of_its_story() -> None:
-    assert lesson_of(verdict()).remarks == ("demo was there before.", "At 5 s demo-0 was cut off.")
+    assert get_summary(verdict()).remarks == ("demo was there before.", "At 5 s demo-0 was cut off.")
 
 
 def test_the_summary_has_verdict_checks_and_what_kept_the_run_from_counting() -> None:

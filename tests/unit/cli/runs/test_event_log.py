@@ -15,7 +15,7 @@ from faultlab_cli.runs.event_log import HOLD_S, EventLog
 from faultlab_operator.runs.record import read_run_events
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_fault
-from faultlab_operator.scenario.world import FaultSeen
+from faultlab_operator.scenario.world import ObservedFault
 
 MESSAGE_COLUMN = 14
 
@@ -99,7 +99,7 @@ def test_a_fault_is_announced_once_by_its_effect(
 ) -> None:
     fault = FaultRecord("demo-fault-1", "AnyFault", at(2), at(3), at(4), at(5), **fields)
     recorder = Recorder(tmp_path)
-    record_fault(recorder, FaultSeen(fault, selected_at=at(1)), at(6))
+    record_fault(recorder, ObservedFault(fault, selected_at=at(1)), at(6))
     recorder.close()
     assert messages(read_run_events(tmp_path)) == [onset, f"Healed: {heal}"]
 

@@ -17,7 +17,7 @@ from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.terminal.console import PipedConsole
 from faultlab_operator.judge.doubts import DOUBTS, LOAD_STOOD_STILL, SLOW_WARM_UP
-from faultlab_operator.judge.lesson.happened import happened, tone
+from faultlab_operator.judge.lesson.happened import choose_tone, describe_outcome
 
 from tests.unit.cli.runs.test_run import VERDICT
 
@@ -36,7 +36,9 @@ def verdict_of(
         msgspec.convert(VERDICT, VerdictDocument),
         verdict=word,
         checks=tuple(checks),
-        lesson=Summary("A title", tone(word, checks), happened(word, checks), **(lesson or {})),
+        lesson=Summary(
+            "A title", choose_tone(word, checks), describe_outcome(word, checks), **(lesson or {})
+        ),
         **fields,
     )
 
@@ -123,7 +125,7 @@ def test_a_remark_that_a_check_states_too_is_left_out() -> None:
 
 
 def test_an_inconclusive_run_ends_with_its_reason_and_its_remedy() -> None:
-    reason = SLOW_WARM_UP.about(rate=118, minimum=200).text
+    reason = SLOW_WARM_UP.make_reason(rate=118, minimum=200).text
     lines = screen(verdict_of("Inconclusive", [check("failover")], reasons=(reason,), doubts=("slowWarmUp",)))
     ending = " ".join(" ".join(lines[:-1]).split()).partition("report.html ")[2]
     assert ending.startswith(f"Reason {reason}")
@@ -131,7 +133,7 @@ def test_an_inconclusive_run_ends_with_its_reason_and_its_remedy() -> None:
 
 
 def test_a_remedy_that_its_reason_states_is_not_repeated() -> None:
-    reason = LOAD_STOOD_STILL.about(length="2 s", time="5 s").text
+    reason = LOAD_STOOD_STILL.make_reason(length="2 s", time="5 s").text
     lines = screen(verdict_of("Inconclusive", [], reasons=(reason,), doubts=("loadStoodStill",)))
     assert " ".join(" ".join(lines).split()).count(LOAD_STOOD_STILL.remedy) == 1
 
@@ -159,7 +161,7 @@ def test_a_refused_fault_has_one_remedy() -> None:
 
 def test_a_run_that_never_started_has_one_reason_one_remedy_and_no_checks() -> None:
     more_time = " (`--set timeout=10m` allows more time)"
-    retry = DOUBTS["notStarted"].about(more_time=more_time, scenario="a", namespace="b").text
+    retry = DOUBTS["notStarted"].make_reason(more_time=more_time, scenario="a", namespace="b").text
     verdict = verdict_of(
         "Inconclusive",
         [check("failover", "unknown")],

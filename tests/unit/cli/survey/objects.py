@@ -14,8 +14,8 @@ from faultlab_embedded.schema.structural import prune, set_defaults
 from faultlab_embedded.schema.validation import validate
 from faultlab_operator.api import KINDS
 from faultlab_operator.api.generate import build_crd
-from faultlab_operator.scenario.dry_run import unsupported_expectations
-from faultlab_operator.scenario.manifests import fault_manifest
+from faultlab_operator.scenario.dry_run import find_unsupported_expectations
+from faultlab_operator.scenario.manifests import build_fault_manifest
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems.existing.resource import ExistingSystem
 from faultlab_operator.systems.existing.selection import check_selector, matches_selector
@@ -102,8 +102,8 @@ def validated(plan: Plan, *, with_rules: bool = False) -> dict[str, Object]:
     """The rules in CEL are slow, and about which fields go together, so one test of each kind is enough."""
     for each in plan.scenarios:
         scenario, (system,) = Scenario.parse(each), each["spec"]["systems"]
-        assert not unsupported_expectations(scenario)
-        for manifest in (each, system, fault_manifest(scenario, 0, "", 0)):
+        assert not find_unsupported_expectations(scenario)
+        for manifest in (each, system, build_fault_manifest(scenario, 0, "", 0)):
             _admit(manifest["kind"], json.dumps(manifest["spec"]), manifest["metadata"]["name"], with_rules)
         spec = ExistingSystem.parse(system).spec
         check_selector(spec)

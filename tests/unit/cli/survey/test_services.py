@@ -10,7 +10,7 @@ from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
 from faultlab_cli.survey.inventory import read_inventory
 from faultlab_cli.survey.proposals import plan_for
-from faultlab_operator.judge.steady.catalog import OF_PODS
+from faultlab_operator.judge.steady.catalog import POD_CHECKS
 
 from tests.unit.cli.survey.objects import (
     Object,
@@ -179,7 +179,7 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
         *("restart-site", "kill-site", "kill-stock", "kill-sessions", "kill-stock-db"),
     ]
     bounds = {
-        name: [each.get("atMost") for each in spec["expect"] if each["check"] not in OF_PODS]
+        name: [each.get("atMost") for each in spec["expect"] if each["check"] not in POD_CHECKS]
         for name, spec in found.items()
     }
     assert bounds["cut-reviews"] == ["0.05", "1s", "10s"]

@@ -16,7 +16,7 @@ from faultlab_embedded.support.events import RESOURCES_WITH_UNSUPPORTED_FIELDS
 from faultlab_embedded.support.findings import find_unsupported_fields, get_type_name
 from faultlab_embedded.support.kinds import STORAGE_ONLY_KINDS, TYPES
 from faultlab_operator.api import Scenario
-from faultlab_operator.scenario.manifests import system_manifest
+from faultlab_operator.scenario.manifests import build_system_manifest
 
 from tests.support import ROOT
 
@@ -148,7 +148,7 @@ def own_objects() -> Iterator[Any]:
             spec = yaml.load(file.read_text(), yaml.CSafeLoader)["spec"]
             meta = {"name": file.stem, "namespace": "lab", "uid": "u"}
             scenario = Scenario.parse({"metadata": meta, "spec": spec})
-            yield from (system_manifest(scenario, system) for system in scenario.spec.systems)
+            yield from (build_system_manifest(scenario, system) for system in scenario.spec.systems)
 
 
 def test_the_labs_own_objects_ask_for_nothing_in_vain() -> None:

@@ -10,7 +10,7 @@ import pytest
 from faultlab_operator.api import API_VERSION, KINDS, Scenario
 from faultlab_operator.faults.partition.resource import TopologyType
 from faultlab_operator.resources.quantity import parse_quantity
-from faultlab_operator.scenario.manifests import everything
+from faultlab_operator.scenario.manifests import build_all_manifests
 
 from tests.support import ROOT
 from tests.support.yaml_files import read_all_yaml, read_yaml
@@ -43,7 +43,7 @@ def test_good_spec_is_taken_and_understood_by_the_models(api: Any, case: dict[st
     assert answer.accepted, answer.message
     api.delete(case["resource"]["kind"], case["resource"]["metadata"]["name"])
     understood = KINDS[case["resource"]["kind"]].parse(answer.obj)
-    parts = everything(understood, seed=1) if isinstance(understood, Scenario) else []
+    parts = build_all_manifests(understood, seed=1) if isinstance(understood, Scenario) else []
     assert [tried.message for part in parts if not (tried := api.validate(part)).accepted] == []
 
 
@@ -63,7 +63,9 @@ def test_every_manifest_that_the_project_offers_is_taken(api: Any, file: Path) -
     for manifest in read_all_yaml(file):
         answer = api.create(whole(manifest))
         assert answer.accepted, answer.message
-        parts = everything(Scenario.parse(answer.obj), seed=1) if manifest["kind"] == "Scenario" else []
+        parts = (
+            build_all_manifests(Scenario.parse(answer.obj), seed=1) if manifest["kind"] == "Scenario" else []
+        )
         assert [tried.message for part in parts if not (tried := api.validate(part)).accepted] == []
         api.delete(manifest["kind"], manifest["metadata"]["name"])
 
@@ -92,7 +94,7 @@ def test_what_is_wrong_inside_a_scenario_is_reported_when_its_parts_are_tried(
 ) -> None:
     stored = api.create(whole(case["resource"]))
     assert stored.accepted, stored.message
-    answers = [api.validate(part) for part in everything(Scenario.parse(stored.obj), seed=1)]
+    answers = [api.validate(part) for part in build_all_manifests(Scenario.parse(stored.obj), seed=1)]
     api.delete("Scenario", case["resource"]["metadata"]["name"])
     refused = [json.loads(answer.message)["message"] for answer in answers if not answer.accepted]
     assert len(refused) == 1

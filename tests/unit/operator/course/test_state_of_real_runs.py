@@ -23,7 +23,7 @@ from faultlab.load.workloads.list_transactions import ListTransactions
 from faultlab_operator.course.schedule import FollowedTransactions
 from faultlab_operator.course.statements import iter_statements
 from faultlab_operator.course.stored import read_lesson_run
-from faultlab_operator.judge.checks.isolation import ISOLATION, run_isolation_check
+from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.course import FinishedRun, InjectedFault, load_teaching
@@ -72,7 +72,7 @@ def txn(start_ms: int, end_ms: int, *steps: list[Any], at: str = "db-0", aborted
 
 def followed(check: str, isolation: Any, *history: Operation) -> FollowedTransactions:
     """With the real judge's verdict on the history."""
-    pattern = ISOLATION[check].by.pattern
+    pattern = ISOLATION_CHECKS[check].by.pattern
     record = SimpleNamespace(scenario_spec=read_spec({"load": {"transactions": {"pattern": pattern}}}))
     found = run_isolation_check(cast("Any", SimpleNamespace(record=record, operations=history)), None, check)
     run = FinishedRun(

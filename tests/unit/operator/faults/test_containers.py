@@ -15,7 +15,7 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import PodLocation, locate_container
 from faultlab_operator.faults.scope import find_scope, locate_pods
 from faultlab_operator.faults.target_selection import choose
-from faultlab_operator.scenario.observation import see_fault
+from faultlab_operator.scenario.observation import observe_fault
 
 from tests.support.polling import until
 from tests.unit.operator.faults.driving import driven
@@ -191,7 +191,7 @@ async def test_each_kind_hits_and_names_the_container_that_a_service_leads_to(
     fault = await chosen(lab, kind, **spec)
     assert [ref.container_id for ref in getattr(injected(lab, fault), field)] == ["containerd://redis"]
     assert "cache-0 (container redis)" in fault.status.does
-    assert see_fault(fault).record.containers == {"cache-0": "redis"}
+    assert observe_fault(fault).record.containers == {"cache-0": "redis"}
 
 
 async def test_a_pod_with_one_container_is_named_alone() -> None:
@@ -278,7 +278,7 @@ async def test_a_kill_is_not_proven_once_the_pod_has_gone_on_answering(silences:
     async with driven(lab, key):
         await until(lambda: lab.conditions(key).get("EffectObserved") == "False")
     fault = FAULTS[key.kind].resource.parse(lab.cache.get(*key))
-    seen = see_fault(fault)
+    seen = observe_fault(fault)
     assert seen.interrupted if silences else seen.record.observed_at is None
     assert seen.record.message == (
         "cache-0 went on answering on port 6379 while its container logs was killed (it also has redis and "

@@ -14,7 +14,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import locate_container
-from faultlab_operator.scenario.observation import see_fault
+from faultlab_operator.scenario.observation import observe_fault
 
 
 def scope(**limits: str) -> Scope:
@@ -152,7 +152,7 @@ async def test_a_power_failure_reports_its_bytes_and_names_each_unfollowed_file_
     assert (status.dropped_bytes, [each.path for each in status.unfollowed]) == (140, named)
     assert status.measured.endswith("but the lab cannot follow the writes to /data/0 and other files")
     left_alone = tuple(FileLeftAlone(path, "mapped") for path in named)
-    assert see_fault(case.fault).record.power_failures == (
+    assert observe_fault(case.fault).record.power_failures == (
         PowerFailure("demo-0", 2, 4, 140, False, left_alone),
     )
 

@@ -12,7 +12,7 @@ from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.network import FAULT
 from faultlab_operator.faults.network.resource import MAX_HOST_ADDRESSES, NetworkFault
 from faultlab_operator.faults.pods import PodLocation
-from faultlab_operator.scenario.observation import see_fault
+from faultlab_operator.scenario.observation import observe_fault
 
 from tests.support.fake_cluster_addresses import cluster
 
@@ -60,7 +60,7 @@ async def test_a_range_spares_nodes_the_api_server_services_and_pods_also_new_on
     assert await looked_up(fault) == ExternalHosts(("0.0.0.0/0",), own, ("out",))
     later = await looked_up(fault, cluster(["10.0.7.9"], **OBJECTS))
     assert set(later.exempt) ^ set(own) == {"10.0.7.7", "10.0.7.9"}
-    assert see_fault(fault).record.exempt_networks == later.exempt
+    assert observe_fault(fault).record.exempt_networks == later.exempt
 
 
 async def test_a_name_keeps_its_earlier_addresses_and_never_gets_one_of_the_cluster() -> None:

@@ -9,7 +9,7 @@ import pytest
 from faultlab_operator.core import Key, format_rfc3339
 from faultlab_operator.faults.reconciler import FaultReconciler
 from faultlab_operator.faults.state import parse_fault
-from faultlab_operator.scenario.observation import see_fault
+from faultlab_operator.scenario.observation import observe_fault
 
 from tests.unit.operator.faults.driving import MINORITY
 from tests.unit.operator.faults.fakes import NAMESPACE
@@ -47,7 +47,7 @@ async def test_a_pause_before_a_write_begins_when_each_member_reaches_its_mark(l
     status = await lab.step(key)
     assert status["onsets"] == [{"name": "demo-2", "beganAt": "2030-01-01T00:00:00.250000Z"}]
     assert status["beganAt"] == "2030-01-01T00:00:00.250000Z"
-    record = see_fault(parse_fault(lab.cache.get(*key))).record
+    record = observe_fault(parse_fault(lab.cache.get(*key))).record
     assert (record.began_at, record.onsets) == (status["beganAt"], {"demo-2": status["beganAt"]})
     assert (record.action, record.when) == ("pause", "beforeWrite")
 
@@ -81,7 +81,7 @@ async def test_restarts_under_a_pause_are_reported_even_if_the_operator_was_away
     status = await lab.step(key)
     assert (status["restarts"], status["reason"]) == ([{"name": "demo-1", "count": 2}], "ContainerRestarted")
     assert "demo-1 (2 times)" in lab.message(key, "Restarted")
-    assert see_fault(parse_fault(lab.cache.get(*key))).record.restarts == {"demo-1": 2}
+    assert observe_fault(parse_fault(lab.cache.get(*key))).record.restarts == {"demo-1": 2}
 
 
 async def test_the_restart_that_a_kill_intends_is_not_reported_but_the_next_one_is(lab: SteppedLab) -> None:

@@ -13,7 +13,7 @@ from faultlab_operator.faults.network import FAULT
 from faultlab_operator.faults.network.figures import compute_figures, make_effect_count
 from faultlab_operator.faults.network.resource import NetworkFault
 from faultlab_operator.faults.pods import PodLocation
-from faultlab_operator.scenario.observation import see_fault
+from faultlab_operator.scenario.observation import observe_fault
 
 PODS = {name: PodLocation(PodRef("lab", name, name), f"node-{name}", (f"fd00::{name}",)) for name in "abcd"}
 SCOPE = Scope(Key("RaftCluster", "lab", "demo"), tuple("abc"), ("d",), PODS, leader="a")
@@ -118,4 +118,4 @@ def test_the_record_says_whether_any_traffic_matched(seen: tuple[int, ...], matc
     fault.status.counts = [
         make_effect_count(f"n{n}", "epoch", "loss", Counter(each)) for n, each in enumerate(seen)
     ]
-    assert see_fault(fault).record.matched_traffic is matched
+    assert observe_fault(fault).record.matched_traffic is matched

@@ -12,7 +12,7 @@ from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.partition.selection import Selection, select
 from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import Members, members_of
-from faultlab_operator.scenario.run_record import client_sides
+from faultlab_operator.scenario.run_record import compute_client_sides
 from faultlab_operator.systems import SYSTEMS
 
 NAMES = tuple(f"demo-{index}" for index in range(5))
@@ -111,11 +111,11 @@ def test_clients_have_to_reach_each_side_that_is_left_to_them(spec: dict[str, An
     edges = tuple(CutEdge(edge.source, edge.target) for edge in selection.edges)
     record = FaultRecord("cut", "", None, None, None, None, cut_off=selection.cut_off, cut_edges=edges)
     rest = tuple(name for name in NAMES if name not in selection.cut_off)
-    assert client_sides(record, NAMES) == sides(selection.cut_off, rest)
+    assert compute_client_sides(record, NAMES) == sides(selection.cut_off, rest)
 
 
 def test_clients_have_to_reach_anybody_where_no_network_is_cut() -> None:
-    assert client_sides(FaultRecord("pause", "", None, None, None, None), NAMES) == (NAMES,)
+    assert compute_client_sides(FaultRecord("pause", "", None, None, None, None), NAMES) == (NAMES,)
 
 
 def side(**target: str) -> list[str]:

@@ -119,9 +119,9 @@ class Lab:
             "verdict": "Pass",
             "ended_at": format_time(began + timedelta(seconds=30)),
         }
-        stored = self.store.by_uid(uid)
+        stored = self.store.find_by_uid(uid)
         assert stored is not None
-        self.store.settle(stored, msgspec.structs.replace(summary, **{**defaults, **reported}))
+        self.store.write_final_summary(stored, msgspec.structs.replace(summary, **{**defaults, **reported}))
         return path
 
 

@@ -20,7 +20,7 @@ from faultlab_operator.http.server import HttpServers, start
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
-from faultlab_operator.report.comparison import Judged, render_comparison
+from faultlab_operator.report.comparison import JudgedRun, render_comparison
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.pages_lab import Lab
@@ -108,7 +108,7 @@ async def test_two_runs_are_played_by_one_hand_from_a_file(tmp_path: Path, chrom
         folder.mkdir()
         sample().write(folder)
         verdict = await asyncio.to_thread(judge_directory, folder)
-        both.append(Judged(load_run(folder), verdict, build_replay(folder).changes))
+        both.append(JudgedRun(load_run(folder), verdict, build_replay(folder).changes))
     page = tmp_path / "comparison.html"
     page.write_text(render_comparison(*both))
     await chromium.open(page.as_uri())

@@ -17,7 +17,7 @@ from faultlab_operator.errors import StorageError
 from faultlab_operator.runs.record import replace_file
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario import retention
-from faultlab_operator.scenario.retention import Bounds, RunRetention, beyond
+from faultlab_operator.scenario.retention import RetentionLimits, RunRetention, select_expired
 
 from tests.support.polling import until
 from tests.unit.operator.http.pages_lab import NOW, Lab, make_lab
@@ -41,27 +41,27 @@ async def keeper(lab: Lab) -> AsyncIterator[RunRetention]:
 @pytest.mark.parametrize(
     ("bounds", "left"),
     [
-        (Bounds(2, 10**9, 1e9), ["c", "d"]),
-        (Bounds(100, 350, 1e9), ["b", "c", "d"]),
-        (Bounds(100, 299, 1e9), ["c", "d"]),
-        (Bounds(100, 10, 1e9), ["d"]),
-        (Bounds(100, 10**9, 3500), ["c", "d"]),
-        (Bounds(100, 10**9, 60), []),
+        (RetentionLimits(2, 10**9, 1e9), ["c", "d"]),
+        (RetentionLimits(100, 350, 1e9), ["b", "c", "d"]),
+        (RetentionLimits(100, 299, 1e9), ["c", "d"]),
+        (RetentionLimits(100, 10, 1e9), ["d"]),
+        (RetentionLimits(100, 10**9, 3500), ["c", "d"]),
+        (RetentionLimits(100, 10**9, 60), []),
     ],
 )
-def test_each_bound_takes_the_oldest(lab: Lab, bounds: Bounds, left: list[str]) -> None:
+def test_each_bound_takes_the_oldest(lab: Lab, bounds: RetentionLimits, left: list[str]) -> None:
     for minutes, uid in enumerate("abcd"):
         lab.keep("run", uid, minutes=minutes, size=100)
     # The summary's own bytes are not what is counted here.
     runs = [replace(run, size=100) for run in lab.store.list_runs()]
-    gone = [run.summary.uid for run in beyond(runs, bounds, NOW + timedelta(hours=1))]
+    gone = [run.summary.uid for run in select_expired(runs, bounds, NOW + timedelta(hours=1))]
     assert gone == [uid for uid in "abcd" if uid not in left]
 
 
 def test_a_run_that_ended_late_is_younger_than_one_that_began_after_it(lab: Lab) -> None:
     lab.keep("run", "long", minutes=0, ended_at=format_time(NOW + timedelta(hours=2)))
     lab.keep("run", "short", minutes=1)
-    gone = beyond(lab.store.list_runs(), Bounds(1, 10**9, 1e9), NOW + timedelta(hours=3))
+    gone = select_expired(lab.store.list_runs(), RetentionLimits(1, 10**9, 1e9), NOW + timedelta(hours=3))
     assert [run.summary.uid for run in gone] == ["short"]
 
 
@@ -71,7 +71,7 @@ async def test_a_run_under_way_is_never_removed_and_takes_no_place(tmp_path: Pat
     lab.scenario("run", "way", "Fault")
     for minutes, uid in enumerate(("old", "new")):
         lab.keep("other", uid, minutes=minutes)
-    await RunRetention(lab.services, lab.store).tidy()
+    await RunRetention(lab.services, lab.store).prune()
     assert kept(lab) == ["way", "new"]
 
 
@@ -85,7 +85,7 @@ async def test_old_runs_go_at_the_start_and_their_folders_with_them(tmp_path: Pa
 
 @pytest.mark.slow
 async def test_age_passes_without_new_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(retention, "TIDY_S", 0.05)
+    monkeypatch.setattr(retention, "PRUNE_INTERVAL_S", 0.05)
     lab = make_lab(tmp_path, **{**ROOMY, "keep_age_s": 60.0})
     now = lab.services.clock.now()
     lab.keep("run", "one", ended_at=format_time(now - timedelta(seconds=59)))
@@ -101,7 +101,7 @@ async def test_the_end_of_a_run_makes_room_at_once(tmp_path: Path) -> None:
     lab.keep("run", "two", minutes=2, ended_at=None, verdict=None, phase="Pending")
     lab.scenario("run", "two", "Check")
     async with keeper(lab) as made:
-        await made.tidy()
+        await made.prune()
         assert kept(lab) == ["one", "two"]
         lab.cache.drop(lab.cache.get("Scenario", "lab", "run") or {})
         lab.scenario(
@@ -119,7 +119,7 @@ async def test_the_end_of_a_run_makes_room_at_once(tmp_path: Path) -> None:
 
 async def test_a_run_whose_scenario_was_deleted_before_its_end_is_kept_as_abandoned(lab: Lab) -> None:
     lab.keep("run", "one", ended_at=None, verdict=None, phase="Pending")
-    await RunRetention(lab.services, lab.store).tidy()
+    await RunRetention(lab.services, lab.store).prune()
     summary = lab.store.list_runs()[0].summary
     assert (summary.phase, summary.verdict) == ("Abandoned", None)
     assert summary.ended_at is not None
@@ -134,7 +134,7 @@ async def test_a_run_that_ended_while_the_operator_was_down_has_its_verdict(lab:
     )  # fmt: skip
     replace_file(path / "verdict.json", msgspec.json.encode(document))
     restarted = make_lab(lab.services.settings.data_dir, **ROOMY)
-    await RunRetention(restarted.services, restarted.store).tidy()
+    await RunRetention(restarted.services, restarted.store).prune()
     summary = restarted.store.list_runs()[0].summary
     assert (summary.phase, summary.verdict) == ("Done", "Pass")
     assert summary.ended_at == document.ended_at
@@ -151,7 +151,7 @@ async def test_a_folder_without_a_readable_summary_is_still_bounded(tmp_path: Pa
     for minutes, uid in enumerate(("b", "c")):
         lab.keep("run", uid, minutes=minutes)
     keeper_ = RunRetention(lab.services, lab.store)
-    await keeper_.tidy()  # it counts as ended only now, so it is the newest
+    await keeper_.prune()  # it counts as ended only now, so it is the newest
     assert "broken" in kept(lab)
     assert (path / "history.ndjson").exists()
     assert len(kept(lab)) == 1

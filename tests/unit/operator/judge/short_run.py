@@ -9,12 +9,12 @@ import msgspec
 
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab.history.events import Event
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_fault
-from faultlab_operator.scenario.world import FaultSeen
+from faultlab_operator.scenario.world import ObservedFault
 
 from tests.e2e.recount import discrepancies
 from tests.unit.operator.judge.sample import MEMBERS, MS, START, S, Sample, at, sample
@@ -42,9 +42,9 @@ def judged(made: Sample, directory: Path) -> VerdictDocument:
     recorder = Recorder(made.write(directory))
     recorder.load_start_ns = START
     for fault in made.record.faults:
-        record_fault(recorder, FaultSeen(fault), at(3 * S))
+        record_fault(recorder, ObservedFault(fault), at(3 * S))
     recorder.close()
-    return judge(load_run(directory), faultlab_checker, time.monotonic() + 60)
+    return judge(load_run(directory), run_faultlab_checker, time.monotonic() + 60)
 
 
 def recounted(made: Sample, directory: Path) -> VerdictDocument:

@@ -3,7 +3,12 @@
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.lesson.blame import Suspect, blame, describe_nemesis, withstood
+from faultlab_operator.judge.lesson.blame import (
+    Suspect,
+    assign_blame,
+    describe_nemesis,
+    describe_withstood_fault,
+)
 
 S = 10**9
 PAUSE = Suspect("pause", Window(5 * S, 8 * S), "A was paused.")
@@ -17,7 +22,7 @@ def damage(*seconds: float, may_precede_fault: bool = False) -> Damage:
 
 
 def test_the_earlier_fault_is_named_if_most_of_the_damage_began_in_its_time():
-    found = blame([damage(*[6] * 13, 16)], [PAUSE, KILL])
+    found = assign_blame([damage(*[6] * 13, 16)], [PAUSE, KILL])
     assert found.faults == ("pause",)
     assert found.text == (
         "A was paused. Of the run's 2 faults, this is the one in whose time most of the damage began."
@@ -25,60 +30,68 @@ def test_the_earlier_fault_is_named_if_most_of_the_damage_began_in_its_time():
 
 
 def test_writes_acknowledged_during_a_cut_are_not_blamed_on_the_kill_that_followed():
-    found = blame([damage(13.5, 14, 14.9, may_precede_fault=True)], [CUT, KILL])
+    found = assign_blame([damage(13.5, 14, 14.9, may_precede_fault=True)], [CUT, KILL])
     assert found.faults == ("cut",)
     assert "in whose time the damage began" in found.text
 
 
 def test_damage_under_two_faults_at_once_is_blamed_on_neither_alone():
-    found = blame([damage(16, 17)], [PAUSE, CUT, KILL])
+    found = assign_blame([damage(16, 17)], [PAUSE, CUT, KILL])
     assert found.faults == ("cut", "kill")
     assert found.text == "It cannot be told which of 2 faults did the damage. B was cut off. B was killed."
 
 
 def test_damage_long_after_two_faults_may_be_of_either_and_just_after_one_is_of_that():
-    assert blame([damage(30)], [PAUSE, KILL]).faults == ("pause", "kill")
-    assert blame([damage(21)], [PAUSE, KILL]).faults == ("kill",)
+    assert assign_blame([damage(30)], [PAUSE, KILL]).faults == ("pause", "kill")
+    assert assign_blame([damage(21)], [PAUSE, KILL]).faults == ("kill",)
 
 
 def test_a_kill_that_has_just_ended_stays_a_suspect_beside_a_fault_that_goes_on():
     brief = Suspect("brief", Window(14 * S, 14 * S + S // 5), "C was killed.")
-    assert blame([damage(14.5)], [CUT, brief]).faults == ("cut", "brief")
-    assert blame([damage(17)], [CUT, brief]).faults == ("cut",)
-    assert blame([damage(17)], [CUT, brief, KILL]).faults == ("cut", "brief", "kill")
+    assert assign_blame([damage(14.5)], [CUT, brief]).faults == ("cut", "brief")
+    assert assign_blame([damage(17)], [CUT, brief]).faults == ("cut",)
+    assert assign_blame([damage(17)], [CUT, brief, KILL]).faults == ("cut", "brief", "kill")
 
 
 def test_damage_before_any_fault_needs_none():
-    found = blame([damage(1, 2, 6)], [PAUSE])
+    found = assign_blame([damage(1, 2, 6)], [PAUSE])
     assert found == ("No fault was needed: most of the damage began before the first one.", ())
-    assert blame([damage(1, 6, 7)], [PAUSE]).text == "A was paused. Some damage began even before any fault."
+    assert (
+        assign_blame([damage(1, 6, 7)], [PAUSE]).text
+        == "A was paused. Some damage began even before any fault."
+    )
 
 
 def test_a_write_can_be_lost_by_a_fault_that_comes_after_it():
-    assert blame([damage(1, 2, may_precede_fault=True)], [KILL]) == ("B was killed.", ("kill",))
+    assert assign_blame([damage(1, 2, may_precede_fault=True)], [KILL]) == ("B was killed.", ("kill",))
 
 
 def test_many_instances_of_one_kind_of_damage_do_not_outweigh_two_other_kinds():
-    found = blame([damage(*[6] * 500), damage(16), damage(17)], [PAUSE, KILL])
+    found = assign_blame([damage(*[6] * 500), damage(16), damage(17)], [PAUSE, KILL])
     assert found.faults == ("kill",)
 
 
 def test_equal_parts_of_the_damage_single_no_fault_out():
-    found = blame([damage(*[6] * 9), damage(*[16] * 3)], [PAUSE, KILL])
+    found = assign_blame([damage(*[6] * 9), damage(*[16] * 3)], [PAUSE, KILL])
     assert found.faults == ("pause", "kill")
     assert found.text.startswith("It cannot be told which of 2 faults did the largest part of the damage.")
-    assert blame([damage(1, 6)], [PAUSE]).text == "A was paused. Some damage began even before any fault."
+    assert (
+        assign_blame([damage(1, 6)], [PAUSE]).text == "A was paused. Some damage began even before any fault."
+    )
 
 
 def test_damage_without_times_is_blamed_only_on_a_single_fault():
-    assert blame([damage()], [KILL]) == ("B was killed.", ("kill",))
-    several = blame([damage()], [PAUSE, KILL])
+    assert assign_blame([damage()], [KILL]) == ("B was killed.", ("kill",))
+    several = assign_blame([damage()], [PAUSE, KILL])
     assert several.text.startswith("It cannot be told which of 2 faults")
     assert several.faults == ()
 
 
 def test_without_damage_nothing_is_blamed():
-    assert withstood([PAUSE, KILL], "pause") == ("A was paused. It was one of the run's 2 faults.", ())
+    assert describe_withstood_fault([PAUSE, KILL], "pause") == (
+        "A was paused. It was one of the run's 2 faults.",
+        (),
+    )
 
 
 def test_a_nemesis_says_how_many_faults_of_which_kinds_it_drew():

@@ -5,7 +5,7 @@ import pytest
 from faultlab.contract.clocks import Stamp
 from faultlab.contract.run import RunEvent
 from faultlab_operator.judge.causality.check import EventOrders
-from faultlab_operator.judge.causality.order import Order
+from faultlab_operator.judge.causality.order import CausalOrder
 from faultlab_operator.systems.contract import SystemRun
 
 from tests.support.executions import execute
@@ -25,15 +25,15 @@ def _orders(events: list[RunEvent]) -> EventOrders:
 @pytest.mark.parametrize("seed", range(10))
 def test_it_finds_the_events_that_are_stamped_before_a_cause_and_counts_concurrent_pairs(seed: int) -> None:
     stamps, pasts = execute(seed, ahead_ms=60)
-    order = Order(_events(stamps))
+    order = CausalOrder(_events(stamps))
     early = [
         n for n, past in enumerate(pasts) if any(stamps[c].wall_time > stamps[n].wall_time for c in past)
     ]
     assert early
-    assert [each.effect.event.id for each in order.by_wall_clock] == early
-    assert all(cause.event.id in pasts[effect.event.id] for cause, effect in order.by_wall_clock)
+    assert [each.effect.event.id for each in order.wall_clock_inversions] == early
+    assert all(cause.event.id in pasts[effect.event.id] for cause, effect in order.wall_clock_inversions)
     assert order.concurrent_pairs == order.pairs - sum(map(len, pasts))
-    assert not order.by_lamport_time
+    assert not order.lamport_inversions
 
 
 @pytest.mark.parametrize(("ahead_ms", "result"), [(0, "pass"), (60, "fail")])
@@ -52,7 +52,7 @@ def test_the_tables_show_the_same_events_in_three_orders() -> None:
     cause, effect = Stamp("a", 1, {"a": 1}, at(5)), Stamp("b", 4, {"a": 2, "b": 1}, at(1))
     orders = _orders(_events([cause, effect, Stamp("c", 2, {"c": 2}, at(2))]))
     orders.check()
-    events, by_clock = orders.accounts[0].tables
+    events, by_clock = orders.sections[0].tables
     assert events.rows[0] == ("A", "event 1", "00:00:01.000", "4", "[2, 1, 0]")
     assert [row[1] for row in by_clock.rows] == ["A B C", "C B A", "C → A; B"]
     assert [row[2] for row in by_clock.rows] == [

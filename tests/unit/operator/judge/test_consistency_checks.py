@@ -6,7 +6,7 @@ from faultlab.history import Event
 from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.replay.proofs import extract_proofs
-from faultlab_operator.scenario.manifests import load_manifest
+from faultlab_operator.scenario.manifests import build_load_manifest
 from faultlab_operator.scenario.resource import Scenario
 
 from tests.unit.operator.judge.sample import MS, SPEC, S
@@ -46,5 +46,5 @@ def test_expecting_eventual_makes_the_final_read_wait_and_ask_every_member() -> 
     for check, expected in (("eventual", (True, 2000)), ("causal", (False, 0))):
         metadata = {"name": "run", "namespace": "lab", "uid": "1"}
         scenario = Scenario.parse({"metadata": metadata, "spec": {**SPEC, "expect": [{"check": check}]}})
-        config = build_load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1)
+        config = build_load_config(LoadTest.parse(build_load_manifest(scenario, 1)), (), 1)
         assert (config.read_every_member, config.quiet_ms) == expected

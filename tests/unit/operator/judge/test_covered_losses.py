@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.history.events import Event
-from faultlab_operator.judge.lesson.happened import happened
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.lesson.happened import describe_outcome
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 
@@ -49,7 +49,7 @@ def judged(
     }
     fault = replace(made.record.faults[0], action=action)
     made.change(spec=spec, faults=(fault,), members={"demo": MEMBERS[:members]}, client_sides={})
-    return judge(load_run(made.write(folder)), faultlab_checker, time.monotonic() + 20)
+    return judge(load_run(made.write(folder)), run_faultlab_checker, time.monotonic() + 20)
 
 
 @pytest.mark.parametrize(
@@ -106,4 +106,7 @@ def test_a_copy_that_may_lag_proves_no_loss_and_the_words_claim_none_was_ruled_o
     verdict = judged(tmp_path, f"{BEFORE}; 11 read a 0; {AFTER}", **system)
     assert verdict.checks[0].result == result
     if result == "pass":
-        assert happened("Pass", verdict.checks[:1]) == "As expected: every key ended with its latest write."
+        assert (
+            describe_outcome("Pass", verdict.checks[:1])
+            == "As expected: every key ended with its latest write."
+        )

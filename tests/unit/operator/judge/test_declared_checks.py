@@ -9,10 +9,10 @@ from msgspec.structs import replace
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_operator.judge.checks import general
-from faultlab_operator.judge.declared import NUMBERS, declaration
-from faultlab_operator.judge.expectations import names_of_anomalies, names_of_checks
+from faultlab_operator.judge.declared import SYSTEM_MEASURES, get_declaration
+from faultlab_operator.judge.expectations import list_anomaly_names, list_check_names
 from faultlab_operator.judge.invariants import INVARIANTS, InvariantResult, Scope
-from faultlab_operator.judge.released import upgraded
+from faultlab_operator.judge.released import upgrade_verdict
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import (
@@ -37,9 +37,9 @@ def records_with(system: System, expect: list[dict], folder: Path, monkeypatch) 
     monkeypatch.setitem(SYSTEMS, "RaftCluster", system)
     for check in system.checks.declared:
         if isinstance(check.by, OfHistory):
-            monkeypatch.setitem(general.CHECKS, check.name, general.own_checks()[check.name])
+            monkeypatch.setitem(general.CHECKS, check.name, general.collect_system_checks()[check.name])
         else:
-            monkeypatch.setitem(INVARIANTS if check.invariant else NUMBERS, check.name, check)
+            monkeypatch.setitem(INVARIANTS if check.invariant else SYSTEM_MEASURES, check.name, check)
     made = short_run()
     made.change(spec={**SPEC, "expect": expect})
     return {record.check: record for record in judged(made, folder).checks}
@@ -53,10 +53,13 @@ def test_a_check_without_words_cannot_exist(word: str) -> None:
 
 def test_no_two_checks_share_a_name_or_an_anomaly() -> None:
     declared = [check.name for system in SYSTEMS.values() for check in system.checks.declared]
-    for names in (declared, names_of_checks(), names_of_anomalies()):
+    for names in (declared, list_check_names(), list_anomaly_names()):
         assert len(set(names)) == len(names)
-    assert declaration("freshReads").anomaly == "staleRead"
-    assert (declaration("logMatching").invariant, declaration("countedOnce").invariant) == (True, False)
+    assert get_declaration("freshReads").anomaly == "staleRead"
+    assert (get_declaration("logMatching").invariant, get_declaration("countedOnce").invariant) == (
+        True,
+        False,
+    )
 
 
 @pytest.mark.parametrize(
@@ -91,7 +94,7 @@ def test_the_damage_of_several_systems_adds_up_and_names_each() -> None:
         return CheckRecord("mutualExclusion", "fail", 9, 0.0, damage=damage, figures=(UNPAID,))
 
     found = {Scope("redis", None): broken(3), Scope("etcd", None): broken(2)}
-    total = InvariantResult("mutualExclusion", found).of_all()
+    total = InvariantResult("mutualExclusion", found).merge_all()
     clause = "3 holds overlapped (redis) and 2 holds overlapped (etcd)"
     assert (total.damage, total.figures[0].value) == (Damage(5, "count", clause, (2 * S, 3 * S)), 6)
 
@@ -166,10 +169,10 @@ def test_a_record_of_an_earlier_release_gets_the_fields_from_its_name(
 ) -> None:
     old = CheckRecord(name, result, 1, 0.0, message)
     verdict = replace(verdict, checks=(old,))
-    (record,) = upgraded(verdict).checks
+    (record,) = upgrade_verdict(verdict).checks
     assert record == replace(record, **fields)
     assert (record.damage is not None) == violated
-    assert upgraded(upgraded(verdict)) == upgraded(verdict)
+    assert upgrade_verdict(upgrade_verdict(verdict)) == upgrade_verdict(verdict)
 
 
 @pytest.mark.parametrize("skews", [(1.0, 2.0), (2.0, 1.0)])
@@ -177,7 +180,7 @@ def test_a_number_is_bounded_in_every_system_that_has_it(skews, tmp_path, monkey
     measure = MembersMeasure("Was it even?", lambda run: (run.settings["skew"], "its skew"))
     system = RAFT._replace(measures={"skew": measure})
     monkeypatch.setitem(SYSTEMS, "RaftCluster", system)
-    monkeypatch.setitem(NUMBERS, "skew", system.checks.declared[-1])
+    monkeypatch.setitem(SYSTEM_MEASURES, "skew", system.checks.declared[-1])
     systems = [
         {"kind": "RaftCluster", "metadata": {"name": name}, "spec": {"skew": skew}}
         for name, skew in zip(("demo", "other"), skews, strict=True)

@@ -13,7 +13,7 @@ from faultlab.history.events import Event
 from faultlab_cli.runs.summary import print_verdict
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.report.comparison import Judged, render_comparison
+from faultlab_operator.report.comparison import JudgedRun, render_comparison
 from faultlab_operator.systems import SYSTEMS
 
 from tests.unit.operator.judge.sample import MEMBERS, SPEC, S, Sample, at
@@ -60,7 +60,7 @@ def assert_inconclusive(made: Sample, directory: Path) -> None:
     assert verdict.verdict == "Inconclusive"
     assert not any("kept succeeding" in sentence or " -" in sentence for sentence in verdict.story)
     print_verdict(Console(file=io.StringIO()), verdict, directory)
-    judged = Judged(load_run(directory), verdict)
+    judged = JudgedRun(load_run(directory), verdict)
     assert "Inconclusive" in render_comparison(judged, judged)
 
 

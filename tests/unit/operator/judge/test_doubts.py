@@ -24,7 +24,7 @@ def test_every_doubt_is_found_somewhere_and_always_with_the_facts_of_its_words()
             match call:
                 case ast.Call(ast.Attribute(ast.Attribute(ast.Name("doubts"), constant), "about")):
                     doubt = getattr(doubts, constant)
-                    places = {place for _, place, _, _ in string.Formatter().parse(doubt.words) if place}
+                    places = {place for _, place, _, _ in string.Formatter().parse(doubt.template) if place}
                     assert {fact.arg for fact in call.keywords} == places - {"remedy"}, (file, call.lineno)
                     found.add(doubt.name)
     # The operator's reasons are sorted into these two.
@@ -32,7 +32,9 @@ def test_every_doubt_is_found_somewhere_and_always_with_the_facts_of_its_words()
 
 
 def test_braces_in_a_users_text_stay_text():
-    assert doubts.LOAD_BROKEN.about(exception="KeyError: {remedy}").text.endswith(": KeyError: {remedy}")
+    assert doubts.LOAD_BROKEN.make_reason(exception="KeyError: {remedy}").text.endswith(
+        ": KeyError: {remedy}"
+    )
 
 
 def _unproven(record):

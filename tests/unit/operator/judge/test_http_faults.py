@@ -9,7 +9,7 @@ from faultlab.contract.http_calls import CallReading, CallsRecord, HttpCounts
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.times import parse_wall_ns
-from faultlab_operator.judge.http_faults import affected_nothing
+from faultlab_operator.judge.http_faults import find_no_request_doubt
 from faultlab_operator.judge_run import judge_directory
 
 from tests.unit.operator.judge.sample import MS, S, at
@@ -94,7 +94,9 @@ def test_a_fault_that_affected_no_request_says_why(tmp_path, changes, why):
 )
 def test_a_path_template_that_matched_nothing_is_explained(path: str, literal: str | None) -> None:
     fault = FaultRecord("orders", "HttpFault", at(BEGINS), None, None, None)
-    reason = affected_nothing(replace(fault, spec={"match": {"path": path}}, http=replace(NOTHING, seen=1)))
+    reason = find_no_request_doubt(
+        replace(fault, spec={"match": {"path": path}}, http=replace(NOTHING, seen=1))
+    )
     assert (f"takes {literal} literally" in str(reason)) if literal else ("literally" not in str(reason))
 
 

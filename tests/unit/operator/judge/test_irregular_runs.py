@@ -78,7 +78,7 @@ def test_an_undecided_invariant_is_not_taken_for_one_that_was_never_tested():
             )
             for number, each in enumerate(exercised)
         }
-        return InvariantResult(record.check, found).of_all()
+        return InvariantResult(record.check, found).merge_all()
 
     assert was_never_tested(unknown(False))
     assert was_never_tested(unknown(False, False))

@@ -9,7 +9,7 @@ import pytest
 from faultlab.contract.load import LIST_APPEND, NOT_SERIALIZABLE
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.checks.isolation import ISOLATION, run_isolation_check
+from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.judge.checks.levels import run_level_check
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import check_durability
@@ -40,7 +40,7 @@ TRANSFER = txn(1, ["append", "debits", "d"], ["append", "credits", "c"])
 
 
 def judged(name: str, *operations: Operation, pattern: str = "", gap_ns: int | None = None) -> CheckRecord:
-    spec = {"load": {"transactions": {"pattern": pattern or ISOLATION[name].by.pattern}}}
+    spec = {"load": {"transactions": {"pattern": pattern or ISOLATION_CHECKS[name].by.pattern}}}
     run = SimpleNamespace(record=SimpleNamespace(scenario_spec=read_spec(spec)), operations=operations)
     return run_isolation_check(cast("RecordedRun", run), gap_ns, name)
 
@@ -106,7 +106,7 @@ def test_a_transaction_is_lost_if_the_final_read_lacks_any_of_its_appends(
     debits: list[str], paid: list[str], gone: list[int]
 ) -> None:
     kept = check_durability([TRANSFER, audit(20, debits, paid)])
-    assert (kept.judged, [each.index for each in kept.gone]) == (1, gone)
+    assert (kept.judged, [each.index for each in kept.lost]) == (1, gone)
 
 
 def test_snapshots_of_which_neither_contains_the_other_are_a_long_fork() -> None:

@@ -7,9 +7,9 @@ import pytest
 
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord, FaultRecord
-from faultlab_operator.judge.lesson.figures import ranked
-from faultlab_operator.judge.lesson.happened import happened, tone
-from faultlab_operator.judge.lesson.stored import lesson_of
+from faultlab_operator.judge.lesson.figures import rank_figures
+from faultlab_operator.judge.lesson.happened import choose_tone, describe_outcome
+from faultlab_operator.judge.lesson.stored import get_summary
 
 from tests.unit.operator.judge.sample import SPEC, S, at, sample
 from tests.unit.operator.judge.short_run import recounted, short_run
@@ -29,45 +29,52 @@ def anomaly(result: str = "pass", **fields: object) -> CheckRecord:
 
 def test_an_intended_anomaly_comes_first_and_what_went_well_is_left_out():
     checks = [check("leaderChanged"), anomaly(damage=LOST)]
-    assert happened("Pass", checks) == "Shown, as intended: 68 acknowledged writes were lost."
-    assert tone("Pass", checks) == "shown"
+    assert describe_outcome("Pass", checks) == "Shown, as intended: 68 acknowledged writes were lost."
+    assert choose_tone("Pass", checks) == "shown"
 
 
 def test_an_anomaly_that_a_setting_prevented_is_green():
     checks = [anomaly(prevented_by="replication=quorum")]
-    assert happened("Pass", checks) == "Prevented by replication=quorum: nothing was lost."
-    assert tone("Pass", checks) == "prevented"
+    assert describe_outcome("Pass", checks) == "Prevented by replication=quorum: nothing was lost."
+    assert choose_tone("Pass", checks) == "prevented"
 
 
 def test_a_fail_begins_with_what_failed_and_still_states_the_anomaly():
     checks = [anomaly(damage=LOST), check("leaderChanged", "fail")]
-    assert happened("Fail", checks) == (
+    assert describe_outcome("Fail", checks) == (
         "Not as expected: no other member took over. Shown, as intended: 68 acknowledged writes were lost."
     )
 
 
 def test_an_anomaly_that_did_not_occur_is_not_reported_as_damage():
-    assert happened("Fail", [anomaly("fail")]) == (
+    assert describe_outcome("Fail", [anomaly("fail")]) == (
         "Not as expected: nothing was lost, although the scenario is meant to show the opposite."
     )
 
 
 def test_an_inconclusive_run_holds_no_unmet_expectation_against_the_system():
-    assert happened("Inconclusive", [check("leaderChanged", "fail")]) == "This run proves nothing either way."
+    assert (
+        describe_outcome("Inconclusive", [check("leaderChanged", "fail")])
+        == "This run proves nothing either way."
+    )
 
 
 def test_figures_of_real_damage_come_before_zeros_and_each_name_once():
     lost, stale = Figure("lost", "Lost", 0, harm=True), Figure("stale", "Stale", 5, harm=True)
     checks = [anomaly(figures=(lost,)), check("freshReads", figures=(stale,))]
     served = Figure("served", "Served", 9)
-    assert ranked(checks, [served], [Figure("served", "Served", 1)]) == (stale, lost, served)
+    assert rank_figures(checks, [served], [Figure("served", "Served", 1)]) == (stale, lost, served)
 
 
 def test_a_run_in_which_all_held_shows_the_figures_of_its_expectations_before_general_ones():
     lost, terms, served = (Figure(name, name, 0) for name in ("lost", "terms", "served"))
     checks = [check("electionSafety", figures=(terms,)), check("acknowledgedWritesKept", figures=(lost,))]
-    assert ranked(checks, [], [served]) == (lost, served, terms)
-    assert ranked([check("causal", "fail", damage=LOST), *checks], [], [served]) == (served, terms, lost)
+    assert rank_figures(checks, [], [served]) == (lost, served, terms)
+    assert rank_figures([check("causal", "fail", damage=LOST), *checks], [], [served]) == (
+        served,
+        terms,
+        lost,
+    )
 
 
 def test_a_split_brain_opens_with_its_lost_writes_their_fault_and_a_command(tmp_path: Path):
@@ -143,5 +150,5 @@ def test_a_verdict_of_an_earlier_release_is_amber_too(tmp_path: Path):
     bare = [
         CheckRecord(each.name, each.result, each.operations, 0.0, each.message) for each in verdict.checks
     ]
-    lesson = lesson_of(msgspec.structs.replace(verdict, lesson=None, checks=tuple(bare)))
+    lesson = get_summary(msgspec.structs.replace(verdict, lesson=None, checks=tuple(bare)))
     assert (lesson.tone, lesson.happened) == ("shown", "Shown, as intended: acknowledged writes were lost.")

@@ -14,12 +14,12 @@ from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.linearizability import faultlab_checker
-from faultlab_operator.judge.load_calibration import LATE_MS, calibration_notes
+from faultlab_operator.judge.linearizability import run_faultlab_checker
+from faultlab_operator.judge.load_calibration import LATE_MS, build_calibration_notes
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.judge.windows import steady_window
-from faultlab_operator.scenario.load_calibration import reduced_rate
+from faultlab_operator.judge.windows import find_steady_window
+from faultlab_operator.scenario.load_calibration import choose_reduced_rate
 
 from tests.unit.operator.judge.sample import CUT_AT, HEALED_AT, LOAD_ENDS, MS, SPEC, S, Sample, sample
 
@@ -27,7 +27,7 @@ CUT_OFF = ("demo-0", "demo-1")
 
 
 def judged(made: Sample, directory: Path) -> VerdictDocument:
-    return judge(load_run(made.write(directory)), faultlab_checker, time.monotonic() + 20)
+    return judge(load_run(made.write(directory)), run_faultlab_checker, time.monotonic() + 20)
 
 
 def without(made: Sample, gone: Callable[[Event], bool]) -> Sample:
@@ -145,7 +145,7 @@ def test_without_a_fault_the_load_is_inspected_up_to_its_last_write() -> None:
     final_read = [
         Operation(at, 0, "read", "a", None, None, "ok", at * S, at * S + MS) for at in range(21, 41)
     ]
-    assert steady_window([], load + final_read).end_ns == 20 * S
+    assert find_steady_window([], load + final_read).end_ns == 20 * S
 
 
 def test_a_machine_that_managed_less_than_was_wanted_is_reported(tmp_path: Path) -> None:
@@ -233,25 +233,25 @@ def test_a_warm_up_goes_down_to_what_the_machine_manages(
     capacity: float, wanted: float, rates: list[float]
 ) -> None:
     offered = [wanted]
-    while (lower := reduced_rate(scenario(), machine_that_does(capacity, offered[-1]))) is not None:
+    while (lower := choose_reduced_rate(scenario(), machine_that_does(capacity, offered[-1]))) is not None:
         offered.append(lower)
     assert offered == rates
 
 
 def test_a_rate_that_a_scenario_asks_for_is_tried_and_held_as_long_as_it_is_reached() -> None:
-    assert reduced_rate(scenario(minimum=280), machine_that_does(300, 350)) == 294
-    assert reduced_rate(scenario(minimum=340), machine_that_does(300, 360)) == 357
-    assert reduced_rate(scenario(minimum=340), machine_that_does(300, 340)) == 240
-    assert reduced_rate(scenario(minimum=340), machine_that_does(330, 340)) is None
+    assert choose_reduced_rate(scenario(minimum=280), machine_that_does(300, 350)) == 294
+    assert choose_reduced_rate(scenario(minimum=340), machine_that_does(300, 360)) == 357
+    assert choose_reduced_rate(scenario(minimum=340), machine_that_does(300, 340)) == 240
+    assert choose_reduced_rate(scenario(minimum=340), machine_that_does(330, 340)) is None
 
 
 def test_a_machine_that_works_off_a_queue_of_its_start_is_let_finish() -> None:
     status = machine_that_does(450, 600)
     catching_up = msgspec.structs.replace(status, offered_per_second=400)
     caught_up = msgspec.structs.replace(status, window=machine_that_does(5000, 600).window)
-    assert reduced_rate(scenario(), status) is not None
-    assert reduced_rate(scenario(), catching_up) is None
-    assert reduced_rate(scenario(), caught_up) is None
+    assert choose_reduced_rate(scenario(), status) is not None
+    assert choose_reduced_rate(scenario(), catching_up) is None
+    assert choose_reduced_rate(scenario(), caught_up) is None
 
 
 def test_a_system_at_its_own_capacity_is_no_slow_machine() -> None:
@@ -261,16 +261,16 @@ def test_a_system_at_its_own_capacity_is_no_slow_machine() -> None:
         pace=LoadPace(3.0, 330, 260.0),
         window=LoadWindow(330, 165, 200, 130, 0, 260.0, 300.0),
     )
-    assert reduced_rate(scenario(), status) is not None
-    assert reduced_rate(scenario(), msgspec.structs.replace(status, busy=130)) is None
+    assert choose_reduced_rate(scenario(), status) is not None
+    assert choose_reduced_rate(scenario(), msgspec.structs.replace(status, busy=130)) is None
     late = [Operation(at, 0, "write", "a", None, None, "ok", at * S, at * S + 300 * MS) for at in range(9)]
     busy = Operation(9, 0, "write", "a", None, None, "fail", 8 * S, 8 * S, error="BUSY demo-1 serves 100")
-    assert len(calibration_notes(Arrival(), late, Window(0, 9 * S), [])) == 1
-    assert calibration_notes(Arrival(), [*late, busy], Window(0, 9 * S), []) == ()
+    assert len(build_calibration_notes(Arrival(), late, Window(0, 9 * S), [])) == 1
+    assert build_calibration_notes(Arrival(), [*late, busy], Window(0, 9 * S), []) == ()
 
 
 def test_nothing_is_reported_of_a_machine_before_it_was_measured_or_of_a_closed_loop() -> None:
     status = machine_that_does(100, 600)
     for changes in ({"pace": LoadPace(1.0, 100, 1000.0)}, {"pace": None}, {"offered_per_second": None}):
-        assert reduced_rate(scenario(), msgspec.structs.replace(status, **changes)) is None
+        assert choose_reduced_rate(scenario(), msgspec.structs.replace(status, **changes)) is None
     assert Arrival("closedLoop").rate is None

@@ -8,7 +8,7 @@ import pytest
 
 from faultlab.checker import check
 from faultlab.history import Event, Operation, pair_events
-from faultlab_operator.judge.lost_writes import check_durability, stale_reads
+from faultlab_operator.judge.lost_writes import check_durability, find_stale_reads
 
 CHANGES = {"k": ("write", "cas"), "l": ("append",), "c": ("incr",)}
 
@@ -68,7 +68,7 @@ def histories(count: int, forgets: float) -> Iterator[list[Event]]:
 def found(events: list[Event]) -> tuple[int, int]:
     operations = pair_events(events)
     kept = check_durability(operations)
-    return len(kept.gone) + kept.uncounted, len(stale_reads(operations)[1])
+    return len(kept.lost) + kept.lost_increments, len(find_stale_reads(operations)[1])
 
 
 def test_nothing_is_reported_of_a_history_that_some_order_explains() -> None:
@@ -116,7 +116,7 @@ def two_sided(chance: random.Random) -> tuple[list[Operation], set[str]]:
 def test_all_that_one_side_of_a_split_store_took_is_named() -> None:
     operations, lost = two_sided(random.Random(1))
     kept = check_durability(operations)
-    assert {write.value for write in kept.gone} == lost
+    assert {write.value for write in kept.lost} == lost
     assert (kept.judged, kept.unread) == (sum(1 for each in operations if each.f == "append"), 0)
 
 
@@ -127,7 +127,7 @@ def test_a_register_that_went_back_is_found_and_one_that_was_covered_is_not() ->
             events += [Event(0, "invoke", "write", "k", written, 10 * time_)]
             events += [Event(0, "ok", "write", "k", written, 10 * time_ + 5)]
         events += [Event(1, "invoke", "read", "k", None, 90), Event(1, "ok", "read", "k", value, 95)]
-        return len(check_durability(pair_events(events)).gone)
+        return len(check_durability(pair_events(events)).lost)
 
     assert [ended_with(value) for value in "dcba"] == [0, 1, 2, 3]
 
@@ -141,7 +141,7 @@ def test_what_was_still_there_for_a_while_is_gone_all_the_same() -> None:
         events.append(Event(process, "invoke", f, key, value if f == "append" else None, at))
         events.append(Event(process, "ok", f, key, value, at + 5))
     kept = check_durability(pair_events(events))
-    assert [write.value for write in kept.gone] == ["a,"]
+    assert [write.value for write in kept.lost] == ["a,"]
     assert kept.unread == 1
 
 
@@ -157,8 +157,8 @@ def test_a_read_that_may_be_late_does_not_take_a_new_write_for_lost() -> None:
         events.append(Event(0, "ok", "append", "l", value, at + 5))
     events += [Event(1, "invoke", "read", "l", None, 110), Event(1, "ok", "read", "l", None, 115)]
     operations = pair_events(events)
-    assert [write.value for write in check_durability(operations).gone] == ["0,", "1,"]
-    assert [write.value for write in check_durability(operations, lag_ns=20).gone] == ["0,"]
+    assert [write.value for write in check_durability(operations).lost] == ["0,", "1,"]
+    assert [write.value for write in check_durability(operations, lag_ns=20).lost] == ["0,"]
 
 
 @pytest.mark.slow
@@ -175,8 +175,8 @@ def test_a_long_sound_history_has_no_loss_and_no_stale_read() -> None:
             Event(process, "ok", f, key, answer, at + 15_000),
         ]
     operations = pair_events(events)
-    assert not check_durability(operations).gone
-    assert stale_reads(operations)[1] == []
+    assert not check_durability(operations).lost
+    assert find_stale_reads(operations)[1] == []
 
 
 def test_an_added_workloads_update_or_txn_is_not_mistaken_for_the_built_in_one() -> None:
@@ -186,11 +186,13 @@ def test_an_added_workloads_update_or_txn_is_not_mistaken_for_the_built_in_one()
             Operation(3, 0, "read", "k", None, 5, "ok", 2, 3, model="bank"),
         ]
         assert check_durability(operations).judged == 0
-        assert stale_reads(operations) == (0, [])
+        assert find_stale_reads(operations) == (0, [])
 
 
 def test_a_write_is_covered_only_in_a_history_without_an_order() -> None:
-    covered = [events for events in histories(3000, 0.3) if check_durability(pair_events(events)).covered]
+    covered = [
+        events for events in histories(3000, 0.3) if check_durability(pair_events(events)).overwritten_misses
+    ]
     assert covered
     assert all(check(events, "mixed").result == "invalid" for events in covered)
 
@@ -207,4 +209,4 @@ def test_an_increment_of_unknown_outcome_does_not_make_up_for_one_that_a_read_mi
             Operation(7, 1, "read", "c", None, total, "ok", 6, 7),
         ]
     )
-    assert (kept.uncounted, len(kept.covered)) == (uncounted, covered)
+    assert (kept.lost_increments, len(kept.overwritten_misses)) == (uncounted, covered)

@@ -11,7 +11,7 @@ from faultlab.contract.own_client import FINAL_READS, FinalReads
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab.intervals import Intervals
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.runs import limits
@@ -66,7 +66,7 @@ def _run(workload: str, reads: Sequence[Read]) -> Sample:
 
 
 def _judged(made: Sample, folder) -> VerdictDocument:
-    return judge(load_run(made.write(folder)), faultlab_checker, time.monotonic() + 600)
+    return judge(load_run(made.write(folder)), run_faultlab_checker, time.monotonic() + 600)
 
 
 HOLE = [1, 2, 3, 9, 10]

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent
 from faultlab.history.operations import Operation, Outcome
-from faultlab_operator.judge.figures.bounds import FigureChecks, period_errors
-from faultlab_operator.judge.figures.catalog import SAMPLED
+from faultlab_operator.judge.figures.bounds import FigureChecks, find_period_errors
+from faultlab_operator.judge.figures.catalog import SAMPLED_EVENT
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.runs.record import RunRecord
@@ -36,7 +36,7 @@ def sample(second: int, member: str, term: int = 2, life: str = "a", **counters:
             1,
             at(second),
             "scenario",
-            SAMPLED,
+            SAMPLED_EVENT,
             "",
             second * 1000 * MS,
             member,
@@ -119,7 +119,7 @@ def test_a_part_of_the_history_has_no_figures() -> None:
 
 
 def test_a_period_beyond_the_timeline_is_refused() -> None:
-    (error,) = period_errors([ExpectEntry(during="timeline.0", relative_to="timeline.1")], faults=1)
+    (error,) = find_period_errors([ExpectEntry(during="timeline.0", relative_to="timeline.1")], fault_count=1)
     assert "no period timeline.1" in error
 
 

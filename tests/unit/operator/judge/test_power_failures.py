@@ -9,7 +9,7 @@ from faultlab.contract.lesson import Damage
 from faultlab.contract.power_failure import FileLeftAlone, PowerFailure
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.judge.loaded_run import load_run
-from faultlab_operator.judge.power_failures import unfollowed_writes
+from faultlab_operator.judge.power_failures import find_unfollowed_write_doubts
 from faultlab_operator.report.page import render_report
 
 from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, REFUSED, between, service_run
@@ -60,7 +60,7 @@ def test_a_loss_that_an_audit_found_is_not_doubted(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("check", "stands"), [("acknowledgedWritesKept", True), ("errorRate", False)])
 def test_an_expected_loss_stands_and_expected_errors_show_no_loss(check: str, stands: bool) -> None:
     shown = CheckRecord(check, "pass", 1, 0.0, check=check, anomaly="it", damage=Damage(1, "count", "it"))
-    assert bool(unfollowed_writes(run_with((MAPPED,)).record, [shown])) != stands
+    assert bool(find_unfollowed_write_doubts(run_with((MAPPED,)).record, [shown])) != stands
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ from faultlab.contract.lesson import Damage
 from faultlab.contract.run import FaultRecord
 from faultlab.history.events import Event
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.lesson.blame import Suspect, blame
+from faultlab_operator.judge.lesson.blame import Suspect, assign_blame
 
 from tests.e2e.recount import discrepancies
 from tests.e2e.recount.blame import blame_problems, suspects
@@ -126,6 +126,6 @@ def test_the_lab_and_the_recount_have_the_same_suspects_at_any_moment(seed: int)
         windows = [Window(start, start + chance.randrange(12) * S // 4) for start in starts]
         time, is_lost = chance.randrange(-8, 70) * S // 4, chance.random() < 0.5
         damage = Damage(1, "count", "", (time,), may_precede_fault=is_lost)
-        blamed = blame([damage], [Suspect(str(n), each, "") for n, each in enumerate(windows)]).faults
+        blamed = assign_blame([damage], [Suspect(str(n), each, "") for n, each in enumerate(windows)]).faults
         faults = [Fault(each.start_ns, each.end_ns, {"subject": n}) for n, each in enumerate(windows)]
         assert suspects(faults, time, is_lost_write=is_lost) == set(blamed), (windows, time)

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from faultlab.contract.observatory import Mark, Run
 from faultlab.contract.run import RunEvent
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
@@ -52,7 +52,7 @@ def essential(value: Any) -> Any:
 
 def verdict_of(directory: Path) -> Any:
     return essential(
-        msgspec.to_builtins(judge(load_run(directory), faultlab_checker, time.monotonic() + 600))
+        msgspec.to_builtins(judge(load_run(directory), run_faultlab_checker, time.monotonic() + 600))
     )
 
 

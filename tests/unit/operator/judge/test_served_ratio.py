@@ -4,7 +4,7 @@ import pytest
 
 from faultlab.history.events import Event
 from faultlab.history.operations import CAS_MISMATCH, pair_events
-from faultlab_operator.judge.served_ratio import share_served
+from faultlab_operator.judge.served_ratio import compute_served_share
 
 
 def share(*ends: tuple[str, str, str | None], missed: int = 0) -> float | None:
@@ -14,7 +14,7 @@ def share(*ends: tuple[str, str, str | None], missed: int = 0) -> float | None:
         for number, (f, end, error) in enumerate(ends)
         for later, type_ in enumerate(("invoke", end))
     ]
-    return share_served(pair_events(events), missed)
+    return compute_served_share(pair_events(events), missed)
 
 
 OK, BUSY = ("write", "ok", None), ("write", "fail", "BUSY m-0 serves 300 operations/s")

@@ -17,10 +17,10 @@ from faultlab.history.totals import Totals
 from faultlab_operator.judge import client_coverage
 from faultlab_operator.judge.activity import LATENCY_STEP_NS, Activity
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.client_coverage import CoverageWindow, uncovered_sides
-from faultlab_operator.judge.load_calibration import calibration_notes
+from faultlab_operator.judge.client_coverage import CoverageWindow, find_idle_client_doubts
+from faultlab_operator.judge.load_calibration import build_calibration_notes
 from faultlab_operator.judge.steady.periods import Period
-from faultlab_operator.judge.steady.requests import Requests
+from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.runs.scenario_spec import RecordedSpec
 
 from tests.unit.operator.judge.sample import MS, S
@@ -49,8 +49,8 @@ def random_window(rng: Random) -> Window:
     return Window(start_ns, start_ns + rng.randrange(1, 160) * 50 * MS)
 
 
-class ReadsAll(Requests):
-    def _open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
+class ReadsAll(RequestClassifier):
+    def _select_open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
         del start_ns
         return (each for each in self._operations if each.start < end_ns)
 
@@ -59,11 +59,14 @@ def test_a_period_has_the_requests_that_a_read_from_the_start_finds() -> None:
     for seed in SEEDS:
         rng = Random(seed)
         operations = random_operations(rng)
-        requests, expected = Requests(operations, RecordedSpec()), ReadsAll(operations, RecordedSpec())
+        requests, expected = (
+            RequestClassifier(operations, RecordedSpec()),
+            ReadsAll(operations, RecordedSpec()),
+        )
         for window in (random_window(rng) for _ in range(5)):
             period = Period((window,), window.end_ns + rng.choice([0, 5 * S]), is_fault=rng.random() < 0.5)
-            assert list(requests.of(period)) == list(expected.of(period)), seed
-            assert list(requests.left_open(period)) == list(expected.left_open(period)), seed
+            assert list(requests.select(period)) == list(expected.select(period)), seed
+            assert list(requests.select_left_open(period)) == list(expected.select_left_open(period)), seed
 
 
 def test_a_late_period_reads_only_the_seconds_that_reach_into_it() -> None:
@@ -71,7 +74,7 @@ def test_a_late_period_reads_only_the_seconds_that_reach_into_it() -> None:
         Operation(n, n, "request", "GET /", None, 200, "ok", n * S, 99 * S if n == 7 else n * S + MS)
         for n in range(100)
     ]
-    read = Requests(operations, RecordedSpec())._open_between(90 * S, 92 * S)
+    read = RequestClassifier(operations, RecordedSpec())._select_open_between(90 * S, 92 * S)
     assert [each.index for each in read] == [7, 90, 91]
 
 
@@ -80,11 +83,11 @@ def test_the_bound_on_idle_time_hides_no_silence(monkeypatch: pytest.MonkeyPatch
     def reasons(seed: int) -> list[object]:
         rng = Random(seed)
         parts = [CoverageWindow(str(n), random_window(rng), (frozenset("a"),)) for n in range(10)]
-        return uncovered_sides(random_operations(rng), parts, Window(0, 5 * S), 50 * MS)
+        return find_idle_client_doubts(random_operations(rng), parts, Window(0, 5 * S), 50 * MS)
 
-    monkeypatch.setattr(client_coverage, "TURNS_MISSED", 5)
+    monkeypatch.setattr(client_coverage, "MIN_MISSED_OPERATIONS", 5)
     found = list(map(reasons, SEEDS))
-    monkeypatch.setattr(client_coverage, "_most_idle_ns", lambda *_: inf)
+    monkeypatch.setattr(client_coverage, "_estimate_max_idle_ns", lambda *_: inf)
     assert found == list(map(reasons, SEEDS))
     assert len(SEEDS) < sum(map(len, found)) < 8 * len(SEEDS)
 
@@ -97,7 +100,7 @@ def test_the_median_latency_leaves_out_what_was_due_during_faults() -> None:
         steps = median((op.latency or 0) // LATENCY_STEP_NS for op in outside if op.outcome == "ok")
         median_ms = steps * LATENCY_STEP_NS / MS
         for limit_ms in (median_ms - 0.001, median_ms):
-            notes = calibration_notes(Arrival(), operations, Window(0, 5 * S), faults, limit_ms)
+            notes = build_calibration_notes(Arrival(), operations, Window(0, 5 * S), faults, limit_ms)
             assert bool(notes) == (median_ms > limit_ms), seed
 
 

@@ -103,7 +103,7 @@ def test_the_scheduling_delay_ignores_one_pod_that_a_fault_starves() -> None:
     later = {"a": RunQueue(0.2, 100), "b": RunQueue(0.3, 100), "c": RunQueue(0.9, 10)}
     for second, queues in enumerate((idle, later)):
         meter.add(second * S, {"node": CpuCounters("boot", 2, 0.0, 0.0, 0.0, 0, 0.0, {}, queues)})
-    assert meter.record().readings[-1].scheduling_delay_ms == 3.0
+    assert meter.to_record().readings[-1].scheduling_delay_ms == 3.0
 
 
 def test_a_reading_has_the_pods_waits_and_names_those_that_were_starved() -> None:
@@ -113,7 +113,7 @@ def test_a_reading_has_the_pods_waits_and_names_those_that_were_starved() -> Non
         ran_s = {pod: factor * ran for pod, (ran, _) in used.items()}
         queues = {pod: RunQueue(factor * waited, factor * 50) for pod, (_, waited) in used.items()}
         meter.add(second * S, {"node": CpuCounters("boot", 2, 0.0, 0.0, 0.0, 0, 0.0, ran_s, queues)})
-    _, starved, unknown = meter.record().readings
+    _, starved, unknown = meter.to_record().readings
     assert (starved.queued_share, starved.cpu_bound_pods) == (0.9, ("starting",))
     assert unknown.queued_share is None
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.runs.pod_records import EndpointsChange, EndpointsRecord, Restart, RestartsRecord
@@ -66,7 +66,7 @@ def answer_briefly(answer: Answer) -> Service:
 def test_recorded_runs_of_sound_services_name_the_machine(name: str) -> None:
     if not (REPORTED / name).is_dir():
         pytest.skip("the recorded run is not beside this checkout")
-    document = judge(load_run(REPORTED / name / "run"), faultlab_checker, time.monotonic() + 60)
+    document = judge(load_run(REPORTED / name / "run"), run_faultlab_checker, time.monotonic() + 60)
     assert (document.verdict, document.doubts) == ("Inconclusive", ("machineBusy",))
     (reason,) = document.reasons
     assert "kept the machine busy" in reason

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from faultlab_operator.judge.checks.general import CHECKS
-from faultlab_operator.judge.declared import check_of_anomaly
+from faultlab_operator.judge.declared import find_check_for_anomaly
 from faultlab_operator.judge.invariants import INVARIANTS
 
 from tests.unit.operator.judge.test_rewording import RUNS, unpack, verdict_of
@@ -32,7 +32,7 @@ def without_proof(record):
 def expecting_the_opposite(record):
     for entry in record["spec"].get("expect") or ():
         if "anomaly" in entry:
-            entry["check"] = check_of_anomaly(entry.pop("anomaly"))
+            entry["check"] = find_check_for_anomaly(entry.pop("anomaly"))
             entry.pop("preventedBy", None)
         elif (check := {**CHECKS, **INVARIANTS}.get(entry["check"])) and check.anomaly:
             entry["anomaly"] = check.anomaly

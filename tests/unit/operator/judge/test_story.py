@@ -8,7 +8,7 @@ import pytest
 
 from faultlab.contract.run import CutEdge, VerdictDocument
 from faultlab_operator.common.reachability import Reachability
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 
@@ -17,7 +17,7 @@ from tests.unit.operator.judge.split_brain import PROMOTED_AT, split_brain
 
 
 def judged(made: Sample, directory: Path) -> VerdictDocument:
-    return judge(load_run(made.write(directory)), faultlab_checker, time.monotonic() + 20)
+    return judge(load_run(made.write(directory)), run_faultlab_checker, time.monotonic() + 20)
 
 
 def edges(*groups: tuple[str, ...]) -> tuple[CutEdge, ...]:

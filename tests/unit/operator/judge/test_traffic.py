@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic
-from faultlab_operator.report.traffic import traffic_tables
+from faultlab_operator.report.traffic import build_traffic_tables
 
 from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, UNAVAILABLE, between, service_run
 from tests.unit.operator.judge.short_run import judged
@@ -37,7 +37,7 @@ def test_an_idle_target_rules_out_a_pass_and_the_verdict_says_where_the_traffic_
         "idleTarget",
     ):
         assert part in verdict.reasons[0]
-    (table,) = traffic_tables(verdict)
+    (table,) = build_traffic_tables(verdict)
     assert (table.rows[-1], table.folded) == (("web-2 (target)", "0% of web", "0", "0", "0", "12"), False)
 
 

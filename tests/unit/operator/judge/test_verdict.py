@@ -8,8 +8,8 @@ import pytest
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.history.events import Event
-from faultlab_operator.judge.expectations import expectation_errors
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.expectations import find_expectation_errors
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.runs.errors import RecordError, SpecError
@@ -19,7 +19,7 @@ from tests.unit.operator.judge.sample import CUT_AT, HEALED_AT, MEMBERS, MS, SPE
 
 
 def judged(made: Sample, directory: Path) -> VerdictDocument:
-    return judge(load_run(made.write(directory)), faultlab_checker, time.monotonic() + 20)
+    return judge(load_run(made.write(directory)), run_faultlab_checker, time.monotonic() + 20)
 
 
 def test_a_good_run_is_a_pass_with_its_numbers(tmp_path: Path) -> None:
@@ -329,11 +329,11 @@ def test_what_no_system_of_a_run_guarantees_cannot_be_expected_of_it() -> None:
         ExpectEntry(check="singleValueChosen"),
         ExpectEntry(anomaly="electionSafety"),
     ]
-    assert [sentence[:9] for sentence in expectation_errors(expect, ["RaftCluster", "StatefulSet"])] == [
+    assert [sentence[:9] for sentence in find_expectation_errors(expect, ["RaftCluster", "StatefulSet"])] == [
         "expect[1]"
     ]
-    assert [sentence[:9] for sentence in expectation_errors(expect, ["PaxosGroup"])] == ["expect[2]"]
-    assert expectation_errors(expect, ["RaftCluster", "PaxosGroup"]) == []
+    assert [sentence[:9] for sentence in find_expectation_errors(expect, ["PaxosGroup"])] == ["expect[2]"]
+    assert find_expectation_errors(expect, ["RaftCluster", "PaxosGroup"]) == []
 
 
 def test_an_invariant_that_is_expected_is_reported_once_and_in_its_place(tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.api import Scenario
 from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
 from faultlab_operator.loads.resource import LoadTestSpec
-from faultlab_operator.scenario.dry_run import unsupported_expectations
+from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.systems.existing.own_client import ClientReader, infer_leader
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 
@@ -142,7 +142,7 @@ def test_a_scenario_without_expect_gets_the_checks_of_its_workload(workload: str
     written = document["spec"].pop("expect")
     scenario = Scenario.parse(Admission("faultlab").admit(document))
     assert [each.wire() for each in scenario.spec.expectations] == written
-    assert unsupported_expectations(scenario) == []
+    assert find_unsupported_expectations(scenario) == []
 
 
 @pytest.mark.parametrize(
@@ -163,9 +163,9 @@ def test_what_makes_no_sense_for_a_client_is_refused(load: dict[str, Any], refus
 def test_a_check_or_a_protocol_that_does_not_fit_is_refused_before_anything_is_deployed() -> None:
     document = _scenario()
     document["spec"]["expect"] = [{"anomaly": "nonLinearizable"}]
-    assert "set cannot show linearizable" in unsupported_expectations(Scenario.parse(document))[0]
+    assert "set cannot show linearizable" in find_unsupported_expectations(Scenario.parse(document))[0]
     document["spec"]["systems"][1]["spec"]["speaks"] = "redis"
-    assert "speaks: client" in unsupported_expectations(Scenario.parse(document))[0]
+    assert "speaks: client" in find_unsupported_expectations(Scenario.parse(document))[0]
 
 
 def test_a_clients_secrets_are_masked_in_the_stored_manifest() -> None:

@@ -13,9 +13,9 @@ from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab_chaos.contract.metering import CONNECT, SCRAPE, Count, Flow, MeterReading
 from faultlab_operator.common.times import format_wall_ns
 from faultlab_operator.metering.series import MAX_READINGS, Series, Span
-from faultlab_operator.metering.survey import Survey
+from faultlab_operator.metering.survey import TrafficAnalysis
 from faultlab_operator.metering.traces import NODE, Pod, Traces
-from faultlab_operator.scenario.collection.run_traffic import LONGEST_WAIT_S
+from faultlab_operator.scenario.collection.run_traffic import MAX_WAIT_S
 
 EPOCH = 1_800_000_000
 LOAD, ONSET, HEAL, END, NEVER = 2.6, 8.0, 14.0, 17.0, 60.0
@@ -76,7 +76,7 @@ def flow_of(peer, port, is_client, messages):
 def measured(talks, fault, seed=0, alter=lambda _time_s, _pod, reading: (_pod, reading)):
     """Measures as a run does, until nothing is pending. Returns the survey, and how long the run waited."""
     ticks, traces = readings_of([REQUESTS, *talks], seed), Traces()
-    for tick in range(int(2 * (END + LONGEST_WAIT_S))):
+    for tick in range(int(2 * (END + MAX_WAIT_S))):
         pods, readings = [], {}
         for name, group in GROUPS.items():
             flows = tuple(flow_of(*key, messages) for key, messages in ticks[tick, name].items())
@@ -84,13 +84,13 @@ def measured(talks, fault, seed=0, alter=lambda _time_s, _pod, reading: (_pod, r
             pods.append(pod)
             readings |= {name: reading} if reading else {}
         traces.add(EPOCH + tick / 2, pods, readings)
-        if tick / 2 > END and not Survey(traces, [fault], 5).is_pending(fault):
+        if tick / 2 > END and not TrafficAnalysis(traces, [fault], 5).is_pending(fault):
             break
-    return Survey(traces, [fault], 5), tick / 2 - END
+    return TrafficAnalysis(traces, [fault], 5), tick / 2 - END
 
 
 def met(talks, fault, seed=0, **options):
-    return measured(talks, fault, seed, **options)[0].of_fault(fault, 0).met
+    return measured(talks, fault, seed, **options)[0].analyze_fault(fault, 0).met
 
 
 def in_all_phases(talks, fault):
@@ -212,7 +212,7 @@ def test_a_pod_with_any_work_is_never_called_idle(case):
 def test_a_run_does_not_wait_for_plain_work(case):
     fault = fault_on("db-0")
     survey, waited_s = measured(BUSY[case], fault)
-    assert (survey.of_fault(fault, 0).met, waited_s) == ("work", 0.5)
+    assert (survey.analyze_fault(fault, 0).met, waited_s) == ("work", 0.5)
 
 
 def test_the_operators_polling_of_a_store_is_left_out_however_it_varies():
@@ -253,7 +253,7 @@ def test_one_busy_target_is_enough():
 def test_shares_are_among_the_pods_of_one_workload_and_leave_out_chatter():
     fault = fault_on("web-1")
     talks = [work("load", "web-1", 0.3, phase_s=0), PING]
-    pods = {pod.pod: pod for pod in measured(talks, fault)[0].of_fault(fault, 0).pods}
+    pods = {pod.pod: pod for pod in measured(talks, fault)[0].analyze_fault(fault, 0).pods}
     assert "load" not in pods
     assert [pods[name].share for name in ("web-0", "web-1")] == pytest.approx([0.75, 0.25], abs=0.01)
     assert (pods["web-1"].work_before, pods["web-1"].work_during) == pytest.approx((36, 40), abs=2)
@@ -298,7 +298,7 @@ def test_a_meter_that_cannot_start_says_why():
         return pod, replace(reading, problem="no packet sockets") if pod.name == "db-0" else reading
 
     fault = fault_on("db-0")
-    found = measured([], fault, alter=refuse)[0].of_fault(fault, 0)
+    found = measured([], fault, alter=refuse)[0].analyze_fault(fault, 0)
     assert (found.met, found.problem) == ("unmeasured", "no packet sockets")
 
 

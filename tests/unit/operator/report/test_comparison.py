@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from faultlab_operator.api import Scenario
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
@@ -18,11 +18,11 @@ from faultlab_operator.report import comparison
 from tests.unit.operator.judge.sample import Sample, sample
 
 
-def judged(made: Sample, directory: Path) -> comparison.Judged:
+def judged(made: Sample, directory: Path) -> comparison.JudgedRun:
     directory.mkdir()
     run = load_run(made.write(directory))
-    verdict = judge(run, faultlab_checker, time.monotonic() + 20)
-    return comparison.Judged(run, verdict, build_replay(directory, verdict).changes)
+    verdict = judge(run, run_faultlab_checker, time.monotonic() + 20)
+    return comparison.JudgedRun(run, verdict, build_replay(directory, verdict).changes)
 
 
 def test_only_what_differs_is_named_and_systems_go_by_their_names() -> None:
@@ -36,8 +36,8 @@ def test_only_what_differs_is_named_and_systems_go_by_their_names() -> None:
     after = copy.deepcopy(before)
     after["systems"][0]["spec"]["preVote"] = False  # type: ignore[index]
     after["load"] = {"users": 20, "workers": 2}
-    assert comparison.changed_settings(before, before) == []
-    assert comparison.changed_settings(before, after) == [
+    assert comparison.compare_settings(before, before) == []
+    assert comparison.compare_settings(before, after) == [
         ("demo.preVote", "true", "false"),
         ("load.workers", "not set", "2"),
     ]
@@ -45,7 +45,7 @@ def test_only_what_differs_is_named_and_systems_go_by_their_names() -> None:
 
 def test_files_that_the_load_does_not_use_make_no_difference() -> None:
     before, after = ({"load": {"locustfile": {"inline": "x", "leftBehind": names}}} for names in "ab")
-    assert comparison.changed_settings(before, after) == []
+    assert comparison.compare_settings(before, after) == []
 
 
 def test_of_a_servers_own_configuration_the_changed_lines_are_shown() -> None:
@@ -54,7 +54,7 @@ def test_of_a_servers_own_configuration_the_changed_lines_are_shown() -> None:
         {"systems": [{**config, "data": {"redis.conf": f"dir /data\n{line}appendonly yes\n"}}]}
         for line in ("", "min 1\n")
     )
-    changed = comparison.changed_settings(before, after)
+    changed = comparison.compare_settings(before, after)
     assert changed == [("systems[redis].data.redis.conf", "not set", "min 1")]
 
 
@@ -80,9 +80,9 @@ def test_an_older_runs_missing_fields_are_no_change_and_its_versions_are(tmp_pat
     new = judged(sample(), tmp_path / "new")
     whole = Scenario.parse({"metadata": {"name": "x"}, "spec": new.verdict.settings}).spec.wire()
     assert len(whole["load"]) > len(new.verdict.settings["load"])
-    assert comparison.changed_settings(new.verdict.settings, whole) == []
+    assert comparison.compare_settings(new.verdict.settings, whole) == []
     old = msgspec.structs.replace(new.verdict, world="kubernetes", versions={"faultlab": "0.0.9"})
-    assert comparison.changed_surroundings(old, new.verdict) == [
+    assert comparison.compare_surroundings(old, new.verdict) == [
         ("world", "kubernetes", "embedded"),
         ("version of faultlab", "0.0.9", "0.1.0"),
         ("version of python", "not set", "3.11.2"),

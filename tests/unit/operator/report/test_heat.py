@@ -12,11 +12,11 @@ from rich.console import Console
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import HeatMap, HeatMark, HeatRow, RunEvent
 from faultlab_cli.runs.heat import print_heat
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.report import comparison
-from faultlab_operator.report.heat import heat_map as drawn
+from faultlab_operator.report.heat import draw_heat_map as drawn
 from faultlab_operator.report.page import render_report
 from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.systems.sharding.heat import MAX_COLUMNS, MAX_MARKS, MAX_SHARDS, build_heat_map
@@ -104,11 +104,11 @@ def test_a_report_has_the_map_with_its_decisions_and_a_comparison_has_both_in_th
     for cured in (False, True):
         run = load_run(sample().write(tmp_path))
         verdict = msgspec.structs.replace(
-            judge(run, faultlab_checker, time.monotonic() + 20),
+            judge(run, run_faultlab_checker, time.monotonic() + 20),
             heat_maps=(made(hot_store(cured=cured)),),
             served=0.95 if cured else None,
         )
-        both.append(comparison.Judged(run, verdict))
+        both.append(comparison.JudgedRun(run, verdict))
     page = render_report(both[1].run, both[1].verdict)
     assert page.count("<h2>Load of nodes and shards</h2>") == page.count(" data-heat=") == 1
     assert "<li>11.0 s: Split shard 3 at key k000120" in page

@@ -10,7 +10,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.values import format_value
 from faultlab_operator.report.evidence import describe_operation
-from faultlab_operator.report.time_axis import LETTER, WIDTH, Band, TimeAxis, chart
+from faultlab_operator.report.time_axis import LETTER_WIDTH, WIDTH, Band, TimeAxis, draw_chart
 
 ORDER = {"order": "69280374-o0-19", "item": "mug", "units": 2}
 
@@ -19,7 +19,7 @@ def test_a_faults_label_begins_or_ends_with_its_band_and_meets_no_other() -> Non
     starts = {"pauses shop-payments-0": 5, "kills shop-coordinator-0": 6, "kills shop-inventory-db-0": 7}
     starts |= {"cuts off shop-orders-0": 20, "kills a member just before the end of the run": 38}
     axis = TimeAxis(0, 40, tuple(Band(at, at + 1.5, label) for label, at in starts.items()), ())
-    drawn = chart(axis, 200, "", [], [], named=True)
+    drawn = draw_chart(axis, 200, "", [], [], with_labels=True)
     top = float(re.findall(r'viewBox="0 (\S+)', drawn)[0])
     boxes = []
     for x, y, anchor, label in re.findall(
@@ -27,8 +27,8 @@ def test_a_faults_label_begins_or_ends_with_its_band_and_meets_no_other() -> Non
     ):
         edge_s = starts[label] + (1.5 if anchor == "end" else 0)
         assert float(x) == pytest.approx(axis.x(edge_s), abs=0.01)
-        left = float(x) - (LETTER * len(label) if anchor == "end" else 0)
-        boxes.append((left, left + LETTER * len(label), float(y)))
+        left = float(x) - (LETTER_WIDTH * len(label) if anchor == "end" else 0)
+        boxes.append((left, left + LETTER_WIDTH * len(label), float(y)))
     assert len(boxes) == len(starts)
     assert all(left >= 0 and right <= WIDTH and y - 12 >= top for left, right, y in boxes)
     for one, other in combinations(boxes, 2):

@@ -18,7 +18,7 @@ from faultlab.contract.observatory import Run
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs import job_summary, junit
 from faultlab_cli.runs.summary import print_verdict
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.view_model import add_verdict
@@ -56,7 +56,7 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> RecordedRun:
 
 @pytest.fixture(scope="module")
 def verdict(run: RecordedRun) -> VerdictDocument:
-    judged = judge(run, faultlab_checker, time.monotonic() + 20)
+    judged = judge(run, run_faultlab_checker, time.monotonic() + 20)
     return replace(judged, verdict="Pass", reasons=(), story=("First this.",), checks=(SHOWN,), lesson=LESSON)
 
 

@@ -12,7 +12,7 @@ from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report import pods
-from faultlab_operator.report.series import Stretch
+from faultlab_operator.report.series import RoleSpan
 
 from tests.unit.operator.judge.sample import S, at
 from tests.unit.operator.judge.service_run import NOT_FOUND, between, service_run
@@ -94,13 +94,15 @@ def test_successors_that_are_not_ready_are_counted() -> None:
         removed=tuple(RemovedPod(name, name, "web", at(0), at(2 * S)) for name in WEB),
         successors=tuple(SuccessorPod(f"{name}n", name, "web", at(0), None) for name in WEB),
     )
-    assert pods.replaced_rows(fault("roll", "PodFault", 0, 9, replacement=replacement)) == [
+    assert pods.build_replacement_rows(fault("roll", "PodFault", 0, 9, replacement=replacement)) == [
         ("web", "20 gone after 2.0 s", "20 of 20 not Ready"),
     ]
 
 
 def test_pods_with_the_same_fate_share_a_lane_and_a_leader_keeps_its_own() -> None:
-    lanes = {pod: [Stretch(0, 9, "replica", None, False)] for pod in WEB}
-    lanes["web-3"] = [Stretch(0, 9, "master", None, True)]
-    found = pods.alike(lanes, {pod: [(1.0, 2.0)] for pod in WEB[10:]}, dict.fromkeys(WEB, "web"))
+    lanes = {pod: [RoleSpan(0, 9, "replica", None, False)] for pod in WEB}
+    lanes["web-3"] = [RoleSpan(0, 9, "master", None, True)]
+    found = pods.pick_representatives(
+        lanes, {pod: [(1.0, 2.0)] for pod in WEB[10:]}, dict.fromkeys(WEB, "web")
+    )
     assert list(found) == ["web-0 +8", "web-3", "web-10 +9"]

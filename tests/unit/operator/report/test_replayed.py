@@ -15,8 +15,8 @@ from faultlab.contract.observatory import Change, Mark, Slice, Tick
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
-from faultlab_operator.judge.lesson.stored import lesson_of
-from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.lesson.stored import get_summary
+from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
@@ -36,7 +36,7 @@ def unpacked(found: EmbeddedReplay | None) -> tuple[Change, ...]:
 
 def judged(directory: Path) -> tuple[RecordedRun, VerdictDocument]:
     run = load_run(sample().write(directory))
-    return run, judge(run, faultlab_checker, time.monotonic() + 20)
+    return run, judge(run, run_faultlab_checker, time.monotonic() + 20)
 
 
 def many(count: int) -> list[Change]:
@@ -116,7 +116,7 @@ def test_every_check_that_scenarios_may_expect_is_reported_plainly(tmp_path: Pat
         "stopped writes for 704 ms."
     )
     released = msgspec.structs.replace(verdict, verdict="Fail", lesson=None)
-    assert lesson_of(released).happened == "An expectation was not met."
+    assert get_summary(released).happened == "An expectation was not met."
     broken = CheckRecord("mutualExclusion of etcd", "fail", 1, 0.0)
     failed = msgspec.structs.replace(released, checks=(broken, broken, *verdict.checks))
-    assert lesson_of(failed).happened == "Not as expected: a lock had two holders at once."
+    assert get_summary(failed).happened == "Not as expected: a lock had two holders at once."

@@ -10,14 +10,14 @@ import msgspec
 import pytest
 
 from faultlab.history.events import Event
-from faultlab_operator.judge.linearizability import faultlab_checker
-from faultlab_operator.judge.loaded_run import load_run, paired
+from faultlab_operator.judge.linearizability import run_faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run, pair_operations
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.judge_run import main
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report.page import SCRIPT, render_report
-from faultlab_operator.report.series import BUCKET_MS, bucketed, role_lanes
-from faultlab_operator.report.svg import Linear, compute_ticks
+from faultlab_operator.report.series import BUCKET_MS, bucket_operations, build_role_lanes
+from faultlab_operator.report.svg import LinearScale, compute_ticks
 
 from tests.unit.operator.judge.sample import CUT_AT, MEMBERS, MS, S, Sample, sample
 from tests.unit.operator.judge.split_brain import split_brain
@@ -25,7 +25,7 @@ from tests.unit.operator.judge.split_brain import split_brain
 
 def rendered(made: Sample, directory: Path) -> str:
     run = load_run(made.write(directory))
-    verdict = judge(run, faultlab_checker, time.monotonic() + 20)
+    verdict = judge(run, run_faultlab_checker, time.monotonic() + 20)
     return render_report(run, verdict, build_replay(directory, verdict).changes)
 
 
@@ -64,7 +64,7 @@ def test_only_the_summary_tells_the_story_until_the_reader_unfolds_more(tmp_path
 @pytest.mark.parametrize(("world", "has_kubectl"), [("kubernetes", True), ("embedded", False)])
 def test_a_run_on_a_cluster_is_repeated_with_kubectl(tmp_path: Path, world: str, has_kubectl: bool) -> None:
     run = load_run(sample().write(tmp_path))
-    verdict = msgspec.structs.replace(judge(run, faultlab_checker, time.monotonic() + 20), world=world)
+    verdict = msgspec.structs.replace(judge(run, run_faultlab_checker, time.monotonic() + 20), world=world)
     command = f"kubectl replace --force -n {verdict.namespace} -f {verdict.scenario}.yaml"
     assert (command in render_report(run, verdict)) == has_kubectl
 
@@ -143,8 +143,8 @@ def test_the_judge_writes_verdict_and_report_and_refuses_an_empty_directory(
 
 
 def test_buckets_count_every_completed_operation_once() -> None:
-    operations = paired(sample().history)
-    buckets = bucketed(operations)
+    operations = pair_operations(sample().history)
+    buckets = bucket_operations(operations)
     completed = [op for op in operations if op.completed is not None]
     counted = sum(b.reads + b.writes + b.refused + b.unknown for b in buckets.buckets)
     assert BUCKET_MS <= 250
@@ -155,14 +155,14 @@ def test_buckets_count_every_completed_operation_once() -> None:
 
 
 def test_the_outage_is_seen_in_the_buckets() -> None:
-    buckets = bucketed(paired(sample().history))
+    buckets = bucket_operations(pair_operations(sample().history))
     index = int((CUT_AT / S + 0.25 - buckets.start_s) / 0.25)
     assert buckets.buckets[index].writes == 0
     assert buckets.buckets[index - 4].writes > 20
 
 
 def test_lanes_follow_the_members_roles() -> None:
-    lanes = role_lanes(sample().events, MEMBERS, 0.0, 26.0)
+    lanes = build_role_lanes(sample().events, MEMBERS, 0.0, 26.0)
     assert [stretch.role for stretch in lanes["demo-2"]] == ["follower", "candidate", "leader"]
     assert lanes["demo-0"][0].role == "leader"
     assert lanes["demo-0"][-1].role == "follower"
@@ -179,7 +179,7 @@ def test_a_system_without_terms_is_drawn_with_its_own_names_for_roles(tmp_path: 
     ):  # fmt: skip
         made.say(type_, 0, subject=member, role=role)
     made.say("RoleChanged", CUT_AT, subject="demo-0", role="<replica>")
-    lanes = role_lanes(made.events, MEMBERS, 0.0, 26.0)
+    lanes = build_role_lanes(made.events, MEMBERS, 0.0, 26.0)
     assert [(each.role, each.leads) for each in lanes["demo-0"]] == [("primary", True), ("<replica>", False)]
     page = rendered(made, tmp_path)
     for expected in (">primary</span>", ">&lt;replica&gt;</span>", "demo-0 becomes leader<", ">leads</text>"):
@@ -195,7 +195,7 @@ def test_ticks_are_round_and_within() -> None:
 
 
 def test_scales_put_their_ends_where_they_belong() -> None:
-    assert [Linear(0, 10, 100, 200)(value) for value in (0, 5, 10)] == [100, 150, 200]
+    assert [LinearScale(0, 10, 100, 200)(value) for value in (0, 5, 10)] == [100, 150, 200]
 
 
 def test_report_shows_which_writes_are_gone_and_speaks_the_systems_words(tmp_path: Path) -> None:

@@ -53,4 +53,4 @@ def test_the_reports_command_extracts_the_whole_manifest(tmp_path: Path) -> None
     (command,) = re.findall(r"<pre>(jq .*?)</pre>", page)
     subprocess.run(["sh", "-c", command], cwd=tmp_path, check=True)
     (file_name,) = re.findall(r"<pre>faultlab run (\S+)", page)
-    assert yaml.safe_load((tmp_path / file_name).read_text()) == reproduce.manifest(verdict)
+    assert yaml.safe_load((tmp_path / file_name).read_text()) == reproduce.build_manifest(verdict)

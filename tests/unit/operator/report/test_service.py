@@ -67,8 +67,10 @@ def test_two_runs_are_compared_by_their_requests(
     failed: tuple[Path, VerdictDocument], tmp_path: Path
 ) -> None:
     service_run(between(0, 0, HOSTILE), EXPECT).write(tmp_path)
-    runs = [comparison.Judged(load_run(folder), judge_directory(folder)) for folder in (failed[0], tmp_path)]
-    assert ("recovery", "not recovered", "at once") in comparison.numbers(*runs)
+    runs = [
+        comparison.JudgedRun(load_run(folder), judge_directory(folder)) for folder in (failed[0], tmp_path)
+    ]
+    assert ("recovery", "not recovered", "at once") in comparison.compare_numbers(*runs)
     assert not OF_STORES.search(visible(comparison.render_comparison(*runs)))
 
 

@@ -23,15 +23,15 @@ from faultlab_operator.scenario.world import (
     CollectHistory,
     CreateFault,
     DryRun,
-    FaultSeen,
     FinishLoad,
     HealFault,
     Judge,
-    LoadSeen,
     Observation,
+    ObservedFault,
+    ObservedLoad,
+    ObservedSystem,
     OfferAtMost,
     Progress,
-    SystemSeen,
 )
 
 DEMO = Key("RaftCluster", "lab", "demo")
@@ -63,7 +63,7 @@ class SimulatedWorld:
 
     scenario: ScenarioSpec = field(default_factory=spec)
     now: datetime = EPOCH
-    observed: Observation = field(default_factory=lambda: Observation(systems={DEMO: SystemSeen()}))
+    observed: Observation = field(default_factory=lambda: Observation(systems={DEMO: ObservedSystem()}))
     progress: Progress = field(default_factory=Progress)
     done: list[tuple[str, Action]] = field(default_factory=list)
     offered_since: datetime = EPOCH
@@ -109,17 +109,17 @@ class SimulatedWorld:
             case DryRun():
                 self._see(refusals=())
             case ApplySystem(key):
-                self._see(systems={key: SystemSeen(exists=True, ready=True)})
+                self._see(systems={key: ObservedSystem(exists=True, ready=True)})
             case ApplyLoad():
                 self._load_from = self.now
-                self._see(load=LoadSeen(exists=True, status=load_status("running", 0)))
+                self._see(load=ObservedLoad(exists=True, status=load_status("running", 0)))
             case CreateFault(_, name):
                 self.fault_at.setdefault(name, self.now)
                 record = FaultRecord(name, "NetworkPartition", None, None, None, None)
-                self._see(faults={**self.observed.faults, name: FaultSeen(record)})
+                self._see(faults={**self.observed.faults, name: ObservedFault(record)})
             case ChangeSystem(key, changed):
                 before = self.observed.systems[key]
-                self._see(systems={key: replace(before, ready=False, changed=changed + 1)})
+                self._see(systems={key: replace(before, ready=False, applied_changes=changed + 1)})
                 self.changed_at = self.now
             case HealFault(name):
                 healed = replace(self.observed.faults[name], over=True, closed=True)

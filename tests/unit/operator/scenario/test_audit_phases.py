@@ -9,8 +9,8 @@ import pytest
 from faultlab.contract.audits import TIMEOUT_VARIABLE
 from faultlab.contract.load import LoadPace
 from faultlab_operator.api import Scenario, ScenarioSpec
-from faultlab_operator.scenario.manifests import load_manifest
-from faultlab_operator.scenario.steady.validation import steady_state_errors
+from faultlab_operator.scenario.manifests import build_load_manifest
+from faultlab_operator.scenario.steady.validation import find_steady_state_errors
 
 from tests.unit.operator.scenario.simulated_world import DEMO, SimulatedWorld, spec
 from tests.unit.operator.scenario.test_steady_phases import HEALTHY, RECOVERED, lasted, run
@@ -87,12 +87,15 @@ def test_the_load_gets_the_time_for_audits_in_a_variable() -> None:
             "spec": scenario(env={"PAGE": "/"}, auditTimeout="2m").wire(),
         }
     )
-    assert load_manifest(whole, 1)["spec"]["locustfile"]["env"] == {"PAGE": "/", TIMEOUT_VARIABLE: "120"}
+    assert build_load_manifest(whole, 1)["spec"]["locustfile"]["env"] == {
+        "PAGE": "/",
+        TIMEOUT_VARIABLE: "120",
+    }
 
 
 def test_a_timeout_that_cannot_reach_an_audit_is_refused() -> None:
     without_file = spec(expect=[RECOVERED], auditTimeout="2m")
     crowded = scenario(env={f"V{number}": "" for number in range(64)}, auditTimeout="2m")
     for each, advice in ((without_file, "give one with --locustfile"), (crowded, "write fewer")):
-        (error,) = steady_state_errors(each, of_requests=True)
+        (error,) = find_steady_state_errors(each, of_requests=True)
         assert advice in error

@@ -48,7 +48,7 @@ def measured(made: Sample, load: tuple[float, ...], start_ns: int, end_ns: int) 
             busy_s=now.busy_s + own + outside,
             pods_s={"web-0": now.pods_s["web-0"] + own},
         )
-    made.change(cpu=(meter.record(),))
+    made.change(cpu=(meter.to_record(),))
     return made
 
 
@@ -135,7 +135,7 @@ def totals(before: dict[str, CpuCounters], after: dict[str, CpuCounters]) -> tup
     meter = MachineMeter()
     meter.add(0, before)
     meter.add(S, after)
-    last = meter.record().readings[-1]
+    last = meter.to_record().readings[-1]
     return last.waiting_s, last.own_s, last.outside_s
 
 
@@ -163,10 +163,10 @@ def test_the_run_queue_stands_in_where_the_kernel_reports_no_pressure() -> None:
 
 
 def test_a_long_run_keeps_fewer_readings_over_its_whole_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cpu_sampler, "MOST_READINGS", 20)
+    monkeypatch.setattr(cpu_sampler, "MAX_READINGS", 20)
     meter = MachineMeter()
     for second in range(500):
         meter.add(second * S, {"a": replace(IDLE, busy_s=float(second))})
-    readings = meter.record().readings
+    readings = meter.to_record().readings
     assert 10 <= len(readings) <= 20
     assert readings[-1].outside_s == readings[-1].time_ns / S > 450

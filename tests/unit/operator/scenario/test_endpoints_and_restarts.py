@@ -21,7 +21,7 @@ def slice_of(**pods):
 def test_a_pod_counts_once_however_many_slices_list_it():
     log, both = EndpointsLog("web"), slice_of(a={"ready": True}, b={}, c={"ready": False}, d=DRAINING)
     log.add(S, [both, both, slice_of(), {"endpoints": [{"addresses": ["192.0.2.1"]}]}])
-    assert log.record().changes == (
+    assert log.to_record().changes == (
         EndpointsChange(S, 3, 1, (), ("192.0.2.1", "a", "b")),
         EndpointsChange(S, None),
     )
@@ -30,14 +30,14 @@ def test_a_pod_counts_once_however_many_slices_list_it():
 def test_a_pod_that_is_published_without_being_ready_takes_connections_and_is_not_ready():
     log, serving = EndpointsLog("web"), {"ready": True, "serving": True}
     log.add(S, [slice_of(a=serving, b=serving | {"serving": False}, c=serving | {"terminating": True})])
-    assert log.record().changes[0] == EndpointsChange(S, 1, 2, joined=("a",))
+    assert log.to_record().changes[0] == EndpointsChange(S, 1, 2, joined=("a",))
 
 
 def test_only_changes_are_kept_and_a_gap_between_readings_is_unknown():
     log = EndpointsLog("web")
     for second, pods in ((1, "ab"), (2, "ab"), (3, "bc"), (4, "bc"), (10, "bc"), (11, "bc")):
         log.add(second * S, [slice_of(**{name: {} for name in pods})])
-    assert log.record().changes == (
+    assert log.to_record().changes == (
         EndpointsChange(S, 2, joined=("a", "b")),
         EndpointsChange(3 * S, 2, left=("a",), joined=("c",)),
         EndpointsChange(4 * S, None),
@@ -59,12 +59,12 @@ async def test_the_sampler_reads_on_after_a_refusal_and_keeps_its_reason(monkeyp
             return [slice_of(a={})]
 
     sampler = EndpointsSampler(Kube(), "shop")
-    assert sampler.record() is None
+    assert sampler.to_record() is None
     sampler.start("web")
     await asyncio.wait_for(answered.wait(), 30)
     sampler.close()
     assert asked[0] == ("EndpointSlice", "shop", {"kubernetes.io/service-name": "web"})
-    assert (sampler.record().changes[0].ready, sampler.record().error) == (1, "403 Forbidden")
+    assert (sampler.to_record().changes[0].ready, sampler.to_record().error) == (1, "403 Forbidden")
 
 
 def pod(running=None, ended=None, **metadata):
@@ -88,7 +88,7 @@ def restarts_in(*readings, killed=()):
     log = RestartLog()
     for second, reading in enumerate(readings):
         log.add(second, [reading], killed if second == len(readings) - 1 else ())
-    return log.record().restarts
+    return log.to_record().restarts
 
 
 def test_a_container_counts_once_and_already_while_it_backs_off():

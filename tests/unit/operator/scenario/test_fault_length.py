@@ -19,8 +19,8 @@ from faultlab_operator.scenario.collection.run_events import record_warnings
 from faultlab_operator.scenario.fault_length import describe_shortfall
 from faultlab_operator.scenario.phases import Step, plan
 from faultlab_operator.scenario.steady.last_periods import MAX_OVERTIME_S, LastPeriods
-from faultlab_operator.scenario.steady.validation import steady_state_errors
-from faultlab_operator.scenario.world import CreateFault, FaultSeen, LoadSeen, Observation, Progress
+from faultlab_operator.scenario.steady.validation import find_steady_state_errors
+from faultlab_operator.scenario.world import CreateFault, Observation, ObservedFault, ObservedLoad, Progress
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support import ROOT
@@ -33,17 +33,17 @@ def entry(at: str = "0s", **fields: Any) -> dict[str, Any]:
     return {"at": at, "fault": {"kind": "NetworkPartition", "spec": {"duration": "6s"}}, **fields}
 
 
-def observe(rate: float, *faults: FaultSeen, completed: float | None = None) -> Observation:
+def observe(rate: float, *faults: ObservedFault, completed: float | None = None) -> Observation:
     pace = LoadPace(3.0, completed or rate, 5.0)
     status = msgspec.structs.replace(load_status("running", 0), offered_per_second=rate, pace=pace)
     return Observation(
-        load=LoadSeen(True, status=status), faults={fault.record.name: fault for fault in faults}
+        load=ObservedLoad(True, status=status), faults={fault.record.name: fault for fault in faults}
     )
 
 
-def first_fault(duration: str) -> FaultSeen:
+def first_fault(duration: str) -> ObservedFault:
     began = format_time(EPOCH)
-    return FaultSeen(
+    return ObservedFault(
         FaultRecord("run-fault-1", "NetworkPartition", began, began, None, None, spec={"duration": duration})
     )
 
@@ -74,7 +74,7 @@ def test_a_fault_is_extended_only_as_far_as_needed_and_allowed(seen, limit, fiel
 def test_a_load_that_reports_no_rate_is_taken_at_the_written_one() -> None:
     arrival = {"mode": "constantRate", "operationsPerSecond": 60}
     load = {"system": {"kind": "RaftCluster", "name": "demo"}, "arrival": arrival}
-    seen = Observation(load=LoadSeen(True, status=load_status("running", 0)))
+    seen = Observation(load=ObservedLoad(True, status=load_status("running", 0)))
     (action,) = step(spec(timeline=[entry(extendUpTo="1m")], load=load), seen).actions
     assert action == CreateFault(0, "run-fault-1", duration="25s")
 
@@ -139,7 +139,7 @@ def test_no_scenario_of_the_library_gets_a_warning_at_its_own_rate() -> None:
 
 def test_the_settings_for_a_stores_faults_are_refused_for_a_service() -> None:
     scenario = spec(timeline=[entry(extendUpTo="1m")], minimumOperationsPerFault=100, expect=None)
-    errors = [error.split()[0] for error in steady_state_errors(scenario, of_requests=True)]
+    errors = [error.split()[0] for error in find_steady_state_errors(scenario, of_requests=True)]
     assert errors == ["minimumOperationsPerFault", "timeline[0].extendUpTo"]
 
 

@@ -13,7 +13,11 @@ from faultlab_operator.common.times import (
     format_wall_ns,
     parse_wall_ns,
 )
-from faultlab_operator.scenario.collection.history_merge import as_one, merge, placed
+from faultlab_operator.scenario.collection.history_merge import (
+    align_histories,
+    merge_histories,
+    merge_statuses,
+)
 
 BOOT = parse_wall_ns("2026-01-31T12:00:00.000000Z")
 NOW = 100 * NS_PER_S
@@ -38,7 +42,7 @@ def merged(tmp_path: Path, statuses: dict[str, LoadStatus]) -> list[Event]:
             Event(0, "ok", "acquire", "x", 1, NS_PER_S // 2),
         ]
         write_events(path, acquired)
-    merge(parts, placed(statuses), tmp_path / "whole")
+    merge_histories(parts, align_histories(statuses), tmp_path / "whole")
     assert sorted(each.name for each in tmp_path.iterdir()) == sorted([*statuses, "whole"])
     return list(read_events(tmp_path / "whole"))
 
@@ -65,8 +69,8 @@ def test_between_machines_wall_clocks_place_events_and_each_says_how_sure_that_i
 
 
 def test_all_writers_are_one_load_that_begins_and_ends_with_the_last_of_them() -> None:
-    assert as_one({"a": make_event(300), "b": None}) is None
-    both = as_one({"a": make_event(300), "b": make_event(100)})
+    assert merge_statuses({"a": make_event(300), "b": None}) is None
+    both = merge_statuses({"a": make_event(300), "b": make_event(100)})
     assert both is not None
     assert (both.phase, both.ok, both.users) == ("running", 2, 10)
     assert compute_load_start_ns(both) == BOOT + NOW - 300 * NS_PER_MS
@@ -76,5 +80,5 @@ def test_all_writers_are_one_load_that_begins_and_ends_with_the_last_of_them() -
         ("running", "starting"),
         ("finished", "failed"),
     ]
-    found = [as_one({"a": make_event(1, one), "b": make_event(1, other)}) for one, other in phases]
+    found = [merge_statuses({"a": make_event(1, one), "b": make_event(1, other)}) for one, other in phases]
     assert [each and each.phase for each in found] == ["finishing", "finished", "starting", "failed"]

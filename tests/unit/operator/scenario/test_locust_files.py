@@ -10,13 +10,13 @@ from aiohttp.test_utils import TestServer
 
 from faultlab_operator.members.loads import LoadsHub
 from faultlab_operator.scenario.collection import locust_files
-from faultlab_operator.scenario.collection.locust_files import alone, keep_locust_files
+from faultlab_operator.scenario.collection.locust_files import make_standalone, save_locust_files
 
 
 async def test_each_file_is_kept_unless_it_is_too_long_or_not_there(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(locust_files, "LONGEST", 100)
+    monkeypatch.setattr(locust_files, "MAX_FILE_BYTES", 100)
 
     async def answer(request: web.Request) -> web.Response:
         sizes = {"/stats/report": 101, "/stats/requests/csv": 100}
@@ -32,8 +32,8 @@ async def test_each_file_is_kept_unless_it_is_too_long_or_not_there(
     async with aiohttp.ClientSession() as http:
         hub = LoadsHub(http, port=runner.addresses[0][1])
         hub.follow("lab", "demo", "127.0.0.1")
-        await keep_locust_files(hub, "lab", "demo", tmp_path)
-        await keep_locust_files(hub, "lab", "gone", tmp_path)
+        await save_locust_files(hub, "lab", "demo", tmp_path)
+        await save_locust_files(hub, "lab", "gone", tmp_path)
         await hub.close()
     await runner.cleanup()
     assert _sizes(tmp_path) == {"locust-requests.csv": 100}
@@ -48,7 +48,7 @@ def test_the_report_of_this_version_of_locust_can_stand_alone() -> None:
     assert locust is not None
     assert locust.origin is not None
     page = Path(locust.origin).with_name("webui").joinpath("dist", "report.html").read_bytes()
-    kept = alone(page)
+    kept = make_standalone(page)
     assert b'rel="shortcut icon"' in page
     assert b'rel="shortcut icon"' not in kept
     assert b'defineProperty(window, "localStorage"' in kept.partition(b"</script>")[0]
@@ -65,7 +65,7 @@ async def test_the_tables_that_are_kept_have_no_formulas(tmp_path: Path) -> None
     async with TestServer(app) as server, aiohttp.ClientSession() as http:
         hub = LoadsHub(http, port=server.port or 0)
         hub.follow("lab", "demo", server.host)
-        await keep_locust_files(hub, "lab", "demo", tmp_path)
+        await save_locust_files(hub, "lab", "demo", tmp_path)
         await hub.close()
     for name in ("locust-requests.csv", "locust-failures.csv"):
         assert (tmp_path / name).read_bytes() == b"Name,Count\r\n'=1+1,2\r\n"

@@ -24,7 +24,7 @@ from faultlab_operator.runs.record import HISTORY_FILE, read_record, read_run_ev
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario import judge_process, kubernetes, phases
 from faultlab_operator.scenario.collection import transfer
-from faultlab_operator.scenario.collection.capacity import make_room, will_not_fit
+from faultlab_operator.scenario.collection.capacity import find_capacity_errors, make_room
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from faultlab_operator.scenario.resource import ScenarioSpec
 
@@ -100,7 +100,7 @@ def test_the_time_for_judging_grows_with_the_history_unless_it_is_set(tmp_path: 
 )
 def test_ten_million_operations_fit_by_default(settle: str, load: dict[str, Any], fits: bool) -> None:
     spec = ScenarioSpec.model_validate({**SPEC, "settle": settle, "timeout": "9h", "load": LOAD | load})
-    assert bool(will_not_fit(spec, Settings())) != fits
+    assert bool(find_capacity_errors(spec, Settings())) != fits
 
 
 async def finished(lab: Lab, **spec: Any) -> dict[str, Any]:
@@ -121,7 +121,7 @@ async def test_a_closed_loop_ends_while_its_history_fits(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
-    monkeypatch.setattr(kubernetes, "most_operations", lambda _: 10)
+    monkeypatch.setattr(kubernetes, "compute_max_operations", lambda _: 10)
     status = await finished(Lab(tmp_path), settle="2m")
     assert "room for only 10 operations" in status["reasons"][0]
     assert status["checks"][0]["result"] == "pass"

@@ -16,7 +16,7 @@ from faultlab_cli.runs.overrides import vary
 from faultlab_cli.runs.runner import Place, world_for
 from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
 from faultlab_operator.common.pod_problems import find_pod_problem
-from faultlab_operator.report.side_by_side import setting_rows
+from faultlab_operator.report.side_by_side import build_setting_rows
 
 from tests.support import ROOT
 from tests.support.markers import markers_in
@@ -130,7 +130,7 @@ def test_the_labs_own_scenarios_and_examples_have_nothing_to_mask() -> None:
 
 def test_a_comparison_with_an_earlier_releases_run_shows_no_secret() -> None:
     old = of_load(env={"API_TOKEN": "Mk7Here", "SHOP": "a"})
-    rows = setting_rows([old, mask_manifest(of_load(env={"API_TOKEN": "Mk7Other", "SHOP": "b"}))])
+    rows = build_setting_rows([old, mask_manifest(of_load(env={"API_TOKEN": "Mk7Other", "SHOP": "b"}))])
     assert [row.texts for row in rows] == [["a", "b"]]
 
 

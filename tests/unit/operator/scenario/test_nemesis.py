@@ -14,14 +14,14 @@ from faultlab_operator.common.times import format_time
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import NemesisFault
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.scenario.manifests import fault_manifest, with_defaults
-from faultlab_operator.scenario.nemesis.plan import plan_errors, planned_faults
-from faultlab_operator.scenario.nemesis.recovery import Recovery
-from faultlab_operator.scenario.nemesis.spec import catalog
-from faultlab_operator.scenario.nemesis.targets import drawn_spec, target_errors
+from faultlab_operator.scenario.manifests import build_fault_manifest, fill_defaults
+from faultlab_operator.scenario.nemesis.plan import find_plan_errors, plan_faults
+from faultlab_operator.scenario.nemesis.recovery import CatchUpCheck
+from faultlab_operator.scenario.nemesis.spec import list_nemesis_faults
+from faultlab_operator.scenario.nemesis.targets import draw_spec, find_target_errors
 from faultlab_operator.scenario.phases import Step, plan
 from faultlab_operator.scenario.resource import Scenario, ScenarioSpec
-from faultlab_operator.scenario.world import CheckRecovery, CreateFault, FaultSeen, Observation, Progress
+from faultlab_operator.scenario.world import CheckRecovery, CreateFault, Observation, ObservedFault, Progress
 
 from tests.unit.operator.judge.sample import SPEC, S, at, sample
 
@@ -42,27 +42,27 @@ def system(kind: str = "RaftCluster", **spec: Any) -> dict[str, Any]:
     return {"kind": kind, "metadata": {"name": "demo"}, "spec": spec}
 
 
-def healed(at_s: float, *, verified: bool = True) -> FaultSeen:
+def healed(at_s: float, *, verified: bool = True) -> ObservedFault:
     moment = format_time(EPOCH + timedelta(seconds=at_s))
-    return FaultSeen(
+    return ObservedFault(
         FaultRecord("", "", moment, moment, moment, moment if verified else None), over=True, closed=True
     )
 
 
-def step(spec: ScenarioSpec, at_s: float, *faults: FaultSeen, **seen: Any) -> Step:
+def step(spec: ScenarioSpec, at_s: float, *faults: ObservedFault, **seen: Any) -> Step:
     observed = Observation(faults={f"run-fault-{n}": each for n, each in enumerate(faults, 1)}, **seen)
     return plan("run", spec, Progress().enter("Fault", EPOCH), observed, EPOCH + timedelta(seconds=at_s))
 
 
 def test_the_seed_decides_the_plan_and_every_drawn_spec_is_valid() -> None:
-    spec = with_nemesis(faults=list(catalog()), duration="30m")
-    planned = planned_faults(spec, 1)
-    assert planned == planned_faults(spec, 1) != planned_faults(spec, 2)
-    assert planned_faults(with_nemesis(seed=7), 1) == planned_faults(with_nemesis(seed=7), 2)
-    assert {each.name for each in planned[: len(catalog())]} == set(catalog())
+    spec = with_nemesis(faults=list(list_nemesis_faults()), duration="30m")
+    planned = plan_faults(spec, 1)
+    assert planned == plan_faults(spec, 1) != plan_faults(spec, 2)
+    assert plan_faults(with_nemesis(seed=7), 1) == plan_faults(with_nemesis(seed=7), 2)
+    assert {each.name for each in planned[: len(list_nemesis_faults())]} == set(list_nemesis_faults())
     assert all(5000 <= ms <= 15000 for each in planned for ms in (each.rest_ms, each.duration_ms))
     for each in planned:
-        with_defaults(each.kind, drawn_spec(each, system(replicas=5)))
+        fill_defaults(each.kind, draw_spec(each, system(replicas=5)))
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ def test_the_seed_decides_the_plan_and_every_drawn_spec_is_valid() -> None:
     [(system(replicas=3), {1}), (system(replicas=7), {1, 2, 3}), (system("ShardedStore", nodes=7), {1})],
 )
 def test_only_a_minority_of_every_group_is_affected(store: dict[str, Any], sizes: set[int]) -> None:
-    specs = [drawn_spec(each, store) for each in planned_faults(with_nemesis(duration="10m"), 1)]
+    specs = [draw_spec(each, store) for each in plan_faults(with_nemesis(duration="10m"), 1)]
     assert {len(spec["topology"]["with"]["members"]) for spec in specs} == sizes
 
 
@@ -78,11 +78,11 @@ def test_corruption_needs_checksums_and_stays_within_one_minority(monkeypatch: p
     rot = NemesisFault("rot", lambda members, _: {"on": members}, needs_checksums=True)
     monkeypatch.setitem(FAULTS, "ClockFault", FAULTS["ClockFault"]._replace(nemesis=(rot,)))
     spec = with_nemesis(faults=["rot"], duration="10m")
-    assert "checksum" in target_errors(spec.nemesis, system("ExistingSystem", speaks="etcd"))[0]
-    assert "no minority" in target_errors(spec.nemesis, system(replicas=1))[0]
-    assert not target_errors(spec.nemesis, system(replicas=5))
+    assert "checksum" in find_target_errors(spec.nemesis, system("ExistingSystem", speaks="etcd"))[0]
+    assert "no minority" in find_target_errors(spec.nemesis, system(replicas=1))[0]
+    assert not find_target_errors(spec.nemesis, system(replicas=5))
     assert (
-        len({name for each in planned_faults(spec, 1) for name in drawn_spec(each, system(replicas=5))["on"]})
+        len({name for each in plan_faults(spec, 1) for name in draw_spec(each, system(replicas=5))["on"]})
         == 2
     )
 
@@ -100,7 +100,7 @@ def test_corruption_needs_checksums_and_stays_within_one_minority(monkeypatch: p
     ],
 )
 def test_impossible_plans_are_refused(spec: ScenarioSpec, message: str) -> None:
-    (error,) = plan_errors(spec, 1)
+    (error,) = find_plan_errors(spec, 1)
     assert message in error
 
 
@@ -122,11 +122,13 @@ def test_each_round_of_a_repeated_fault_is_a_resource_of_its_own() -> None:
     assert step(spec, 12, healed(10)).actions == (CreateFault(1, "run-fault-2"),)
     assert step(spec, 19, healed(10), healed(17)).actions == (CreateFault(2, "run-fault-3"),)
     assert step(spec, 24, healed(10), healed(17), healed(24)).progress.phase == "Heal"
-    assert "repeat" not in fault_manifest(Scenario(metadata={"name": "run"}, spec=spec), 2, "x", 0)["spec"]
+    assert (
+        "repeat" not in build_fault_manifest(Scenario(metadata={"name": "run"}, spec=spec), 2, "x", 0)["spec"]
+    )
 
 
 def test_members_have_caught_up_once_they_reach_what_any_had_at_the_first_check() -> None:
-    recovery = Recovery()
+    recovery = CatchUpCheck()
 
     def problem(**applied: dict[str, int]) -> str:
         views = {

@@ -10,9 +10,9 @@ from faultlab.contract.run import MemberView, VerdictDocument
 from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.scenario.nemesis.plan import planned_faults
-from faultlab_operator.scenario.nemesis.spec import catalog
-from faultlab_operator.scenario.nemesis.targets import drawn_spec
+from faultlab_operator.scenario.nemesis.plan import plan_faults
+from faultlab_operator.scenario.nemesis.spec import list_nemesis_faults
+from faultlab_operator.scenario.nemesis.targets import draw_spec
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 
 from tests.unit.operator.scenario.surroundings import LEADS, NAMESPACE, JudgeHere, Lab, events_of, run
@@ -54,7 +54,7 @@ async def test_another_fault_takes_its_place_and_the_verdict_says_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab, faults = Lab(tmp_path), ("slowDisk", "fullDisk", "partition")
-    assert planned_faults(with_nemesis(faults=list(faults), seed=1), 0)[0].kind == "DiskFault"
+    assert plan_faults(with_nemesis(faults=list(faults), seed=1), 0)[0].kind == "DiskFault"
     status = await run_nemesis(lab, monkeypatch, *faults)
     assert [each["kind"] for each in status["faults"]] == ["NetworkPartition"]
     assert not status.get("brokenOff")
@@ -74,7 +74,7 @@ async def test_a_run_with_no_fault_left_is_inconclusive(
 
 def test_the_other_faults_and_all_times_stay_as_the_seed_has_them() -> None:
     spec = with_nemesis(faults=["slowDisk", "pause", "kill"], duration="10m")
-    pairs = list(zip(planned_faults(spec, 1), planned_faults(spec, 1, {"slowDisk"}), strict=True))
+    pairs = list(zip(plan_faults(spec, 1), plan_faults(spec, 1, {"slowDisk"}), strict=True))
     assert all(full == less for full, less in pairs if full.name != "slowDisk")
     assert all((full.rest_ms, full.duration_ms) == (less.rest_ms, less.duration_ms) for full, less in pairs)
     assert {less.name for full, less in pairs if full.name == "slowDisk"} == {"pause", "kill"}
@@ -82,8 +82,8 @@ def test_the_other_faults_and_all_times_stay_as_the_seed_has_them() -> None:
 
 def test_no_drawn_fault_needs_more_of_a_node_than_its_kind_does() -> None:
     """Only that is asked for."""
-    for each in planned_faults(with_nemesis(faults=list(catalog()), duration="30m"), 1):
-        kind, spec = FAULTS[each.kind], drawn_spec(each, system(replicas=5))
+    for each in plan_faults(with_nemesis(faults=list(list_nemesis_faults()), duration="30m"), 1):
+        kind, spec = FAULTS[each.kind], draw_spec(each, system(replicas=5))
         spec["selector"] = {"system": {"kind": "RaftCluster", "name": "demo"}}
         fault = kind.resource.parse({"metadata": {"name": "f"}, "spec": spec})
         assert kind.capabilities_for(fault) == [kind.needs]

@@ -8,16 +8,16 @@ import pytest
 
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key
-from faultlab_operator.scenario.observation import Plain
-from faultlab_operator.scenario.obstacles import with_obstacles
+from faultlab_operator.scenario.observation import PlainObject
+from faultlab_operator.scenario.obstacles import add_obstacles
 from faultlab_operator.scenario.resource import ScenarioSpec
-from faultlab_operator.scenario.wait_reasons import timeout_reason
-from faultlab_operator.scenario.world import ApplyLoad, Observation, SystemSeen
+from faultlab_operator.scenario.wait_reasons import explain_timeout
+from faultlab_operator.scenario.world import ApplyLoad, Observation, ObservedSystem
 
 from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, SimulatedWorld
 
 SHOP = Key("ExistingSystem", "lab", "shop")
-UNREADY = SystemSeen(exists=True, message="not ready")
+UNREADY = ObservedSystem(exists=True, message="not ready")
 Pod = dict[str, Any]
 
 
@@ -58,12 +58,12 @@ def system(cache: Cache, **status: Any) -> None:
     cache.put({"kind": "ExistingSystem", "metadata": metadata, "status": status})
 
 
-def seen(pods: list[Pod], now_s: float) -> SystemSeen:
+def seen(pods: list[Pod], now_s: float) -> ObservedSystem:
     cache = Cache()
     system(cache, members=[{"name": each["metadata"]["name"]} for each in pods])
     for each in pods:
         cache.put(each)
-    return with_obstacles({SHOP: UNREADY}, cache, {}, EPOCH, EPOCH + timedelta(seconds=now_s))[SHOP]
+    return add_obstacles({SHOP: UNREADY}, cache, {}, EPOCH, EPOCH + timedelta(seconds=now_s))[SHOP]
 
 
 UNSCHEDULABLE = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "no CPU"}
@@ -129,7 +129,7 @@ def test_the_pods_of_the_labs_own_systems_count_too() -> None:
         }
     )
     cache.put(waiting("ErrImageNeverPull", name="demo-1"))
-    found = with_obstacles({key: UNREADY}, cache, {}, EPOCH, EPOCH + timedelta(seconds=4))[key]
+    found = add_obstacles({key: UNREADY}, cache, {}, EPOCH, EPOCH + timedelta(seconds=4))[key]
     assert (found.complaint, found.hopeless) == ("demo-1: ErrImageNeverPull", True)
 
 
@@ -149,15 +149,17 @@ def test_a_refused_system_is_waited_for_as_long_as_it_may_change(
     cache, web = Cache(), Key("Deployment", "lab", "web")
     refusal = {"type": "Accepted", "status": "False", "reason": reason, "message": "why"}
     system(cache, conditions=[refusal | {"lastTransitionTime": at(0)}])
-    systems = {SHOP: UNREADY, web: SystemSeen(exists=True, ready=deployed)}
-    found = with_obstacles(systems, cache, {web: Plain({})}, EPOCH, EPOCH + timedelta(seconds=now_s))[SHOP]
+    systems = {SHOP: UNREADY, web: ObservedSystem(exists=True, ready=deployed)}
+    found = add_obstacles(systems, cache, {web: PlainObject({})}, EPOCH, EPOCH + timedelta(seconds=now_s))[
+        SHOP
+    ]
     assert found.hopeless is hopeless
     assert found.complaint == "shop: why" or not hopeless
 
 
 def test_a_hopeless_run_ends_at_once_with_the_reason() -> None:
     def bad_image(world: SimulatedWorld) -> None:
-        stuck = SystemSeen(exists=bool(world.done), complaint="demo-0: InvalidImageName", hopeless=True)
+        stuck = ObservedSystem(exists=bool(world.done), complaint="demo-0: InvalidImageName", hopeless=True)
         world.observed = replace(world.observed, systems={DEMO: stuck})
 
     world = SimulatedWorld(bend=bad_image).run()
@@ -178,5 +180,5 @@ def test_a_timeout_names_a_failing_readiness_probe(started: bool, is_ready: bool
     container = {"name": "app", "state": state, "started": started, "ready": is_ready}
     shop = seen([pod("web", containerStatuses=[container])], 180)
     assert (shop.complaint, shop.hopeless) == ("", False)
-    reason = timeout_reason(ScenarioSpec.model_construct(), "Healthy", Observation(systems={SHOP: shop}))
+    reason = explain_timeout(ScenarioSpec.model_construct(), "Healthy", Observation(systems={SHOP: shop}))
     assert ("app of web runs, but its readiness probe fails" in reason) == (started and not is_ready)

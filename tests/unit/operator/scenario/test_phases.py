@@ -11,7 +11,7 @@ from faultlab.contract.load import LoadChange, LoadOffer, LoadPace, LoadWindow
 from faultlab.contract.replacement import Replacement
 from faultlab_operator.api import NetworkPartition
 from faultlab_operator.common.times import format_time, parse_time
-from faultlab_operator.scenario.observation import see_fault
+from faultlab_operator.scenario.observation import observe_fault
 from faultlab_operator.scenario.phases import WARM_UP_TIMEOUT_S
 from faultlab_operator.scenario.world import (
     BeginPlan,
@@ -20,9 +20,9 @@ from faultlab_operator.scenario.world import (
     FinishLoad,
     HealFault,
     Observation,
+    ObservedSystem,
     OfferAtMost,
     Progress,
-    SystemSeen,
 )
 
 from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, WAYS, SimulatedWorld, load_status, spec
@@ -104,7 +104,7 @@ def test_only_a_fault_that_replaces_pods_may_outlast_its_duration(
 def never_ready(world: SimulatedWorld) -> None:
     world.observed = replace(
         world.observed,
-        systems={DEMO: SystemSeen(exists=bool(world.done), message="2 of 5 members are ready")},
+        systems={DEMO: ObservedSystem(exists=bool(world.done), message="2 of 5 members are ready")},
     )
 
 
@@ -221,7 +221,9 @@ def test_a_run_beyond_its_timeout_is_broken_off() -> None:
 
 def test_a_system_in_use_is_left_alone_and_the_scenario_refused() -> None:
     world = SimulatedWorld()
-    world.observed = Observation(systems={DEMO: SystemSeen(foreign="RaftCluster demo is in use by other")})
+    world.observed = Observation(
+        systems={DEMO: ObservedSystem(foreign="RaftCluster demo is in use by other")}
+    )
     world.run()
     assert world.phases() == ("Done",)
     assert world.progress.refused == "RaftCluster demo is in use by other"
@@ -271,7 +273,7 @@ def test_an_interrupted_fault_reports_it(conditions: dict[str, str], reason: str
     cut = NetworkPartition(
         metadata={"name": "cut"}, spec={"topology": {"type": "halves"}, "duration": "1s"}, status=status
     )
-    assert see_fault(cut).interrupted == reason
+    assert observe_fault(cut).interrupted == reason
 
 
 @pytest.mark.parametrize(
@@ -431,7 +433,7 @@ def test_a_system_that_does_not_become_what_it_shall_be_ends_the_run_inconclusiv
 def test_a_slow_start_may_take_as_long_as_the_timeout_allows() -> None:
     def volume_binds_late(world: SimulatedWorld) -> None:
         ready = world.now > EPOCH + timedelta(seconds=120)
-        world.observed = replace(world.observed, systems={DEMO: SystemSeen(exists=True, ready=ready)})
+        world.observed = replace(world.observed, systems={DEMO: ObservedSystem(exists=True, ready=ready)})
 
     world = SimulatedWorld(bend=volume_binds_late).run()
     assert (world.phases(), world.progress.reasons) == (WAYS, ())

@@ -8,8 +8,8 @@ import yaml
 
 from faultlab.contract.labels import SCENARIO
 from faultlab_operator.api import Scenario
-from faultlab_operator.scenario.manifests import own_systems, system_manifest
-from faultlab_operator.scenario.raw.manifests import not_rolled_out, spec_errors
+from faultlab_operator.scenario.manifests import build_system_manifest, get_own_systems
+from faultlab_operator.scenario.raw.manifests import describe_pending_rollout, find_spec_errors
 
 POD = "spec.template.spec"
 CONTAINER = f"{POD}.containers.0"
@@ -65,7 +65,7 @@ def changed(index: int, path: str, value: Any) -> Scenario:
 
 
 def test_a_store_as_one_would_write_it_is_allowed() -> None:
-    assert spec_errors(scenario(STORE)) == []
+    assert find_spec_errors(scenario(STORE)) == []
 
 
 @pytest.mark.parametrize(
@@ -105,7 +105,7 @@ def test_a_store_as_one_would_write_it_is_allowed() -> None:
 def test_what_the_writer_need_not_be_allowed_is_refused_with_what_to_write(
     index: int, path: str, value: Any, expected: str
 ) -> None:
-    found = spec_errors(changed(index, path, value))
+    found = find_spec_errors(changed(index, path, value))
     assert len(found) == 1
     assert expected in found[0]
     assert found[0].startswith(f"{STORE[index]['kind']} store: ")
@@ -115,15 +115,15 @@ def test_a_name_that_a_system_of_the_scenario_needs_for_its_children_is_refused(
     cluster, external = (
         {"kind": kind, "metadata": {"name": "store"}} for kind in ("RaftCluster", "ExistingSystem")
     )
-    assert spec_errors(scenario([STORE[SERVICE], external])) == []
-    assert spec_errors(scenario([STORE[SERVICE], cluster])) == [
+    assert find_spec_errors(scenario([STORE[SERVICE], external])) == []
+    assert find_spec_errors(scenario([STORE[SERVICE], cluster])) == [
         "Service store: the scenario's RaftCluster of this name has children of this name: write another"
     ]
 
 
 def test_pods_get_what_the_restricted_level_wants_and_selectors_mean_the_scenarios_own_only() -> None:
     whole = scenario(STORE)
-    made = [system_manifest(whole, system) for system in own_systems(whole).values()]
+    made = [build_system_manifest(whole, system) for system in get_own_systems(whole).values()]
     stateful_set, budget = made[PODS], made[BUDGET]
     own = {"app": "store", SCENARIO: "run"}
     assert stateful_set["apiVersion"] == "apps/v1"
@@ -154,9 +154,11 @@ def rollout(kind: str, **status: int) -> dict[str, Any]:
 def test_a_workload_is_up_once_all_its_pods_are_of_the_newest_template_and_ready() -> None:
     up = {"updatedReplicas": 3, "readyReplicas": 3, "availableReplicas": 3}
     for kind in ("StatefulSet", "Deployment"):
-        assert not_rolled_out(rollout(kind, **up)) == ""
-        assert not_rolled_out(rollout(kind, **{**up, "updatedReplicas": 2})) == "2 of 3 pods are ready"
-        assert not_rolled_out(rollout(kind, **{**up, "observedGeneration": 1}))
-        assert not_rolled_out(rollout(kind, **{**up, "replicas": 4}))
-    assert not_rolled_out(rollout("StatefulSet")) == "0 of 3 pods are ready"
-    assert not_rolled_out({"kind": "Service", "metadata": {}, "spec": {}}) == ""
+        assert describe_pending_rollout(rollout(kind, **up)) == ""
+        assert (
+            describe_pending_rollout(rollout(kind, **{**up, "updatedReplicas": 2})) == "2 of 3 pods are ready"
+        )
+        assert describe_pending_rollout(rollout(kind, **{**up, "observedGeneration": 1}))
+        assert describe_pending_rollout(rollout(kind, **{**up, "replicas": 4}))
+    assert describe_pending_rollout(rollout("StatefulSet")) == "0 of 3 pods are ready"
+    assert describe_pending_rollout({"kind": "Service", "metadata": {}, "spec": {}}) == ""

@@ -11,7 +11,7 @@ from faultlab_operator.faults.leases import make_run_owner
 from faultlab_operator.http.fault_audit import FaultAudit
 from faultlab_operator.scenario.collection import run_relays
 from faultlab_operator.scenario.collection.run_relays import RunRelays
-from faultlab_operator.scenario.dry_run import unsupported_expectations
+from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.world import ApplyLoad
 
@@ -55,7 +55,7 @@ async def test_all_pods_that_the_fault_can_choose_get_a_relay_that_only_counts()
     lab.agents.figures = {"matched": 7}
     await relays.renew()
     assert relayed(lab) == ["payments-b", "payments-c"]
-    (record,) = relays.records()
+    (record,) = relays.to_records()
     assert [each.calls for each in record.readings] == [0, 10, 19]
     assert (record.calls, record.lost) == ("requests for /charge to payments-a and payments-b", ())
 
@@ -74,10 +74,10 @@ async def test_the_load_waits_until_older_connections_are_gone(monkeypatch: Any,
     lab.agents.figures = {"direct_connections": 1}
     relays = relays_of(lab)
     relays.start()
-    await until(relays.records)
-    assert relays.holds_load
+    await until(relays.to_records)
+    assert relays.blocks_load
     lab.agents.figures = {"direct_connections": 0}
-    await until(lambda: not relays.holds_load)
+    await until(lambda: not relays.blocks_load)
     await relays.close(remove=remove)
     assert bool(relayed(lab)) != remove
 
@@ -89,9 +89,9 @@ async def test_the_load_does_not_wait_for_ever_for_an_agent() -> None:
     relays = relays_of(lab)
     relays.start()
     await relays.renew()
-    assert relays.holds_load
-    clock.elapsed_s += run_relays.LONGEST_WAIT_S
-    assert not relays.holds_load
+    assert relays.blocks_load
+    clock.elapsed_s += run_relays.MAX_WAIT_S
+    assert not relays.blocks_load
     await relays.close(remove=True)
 
 
@@ -120,16 +120,16 @@ async def test_calls_that_bypass_a_relay_and_a_restarted_agent_are_recorded() ->
     for bypassed_bytes in (0, 100, 100):
         lab.agents.figures = {"bypassed_bytes": bypassed_bytes}
         await relays.renew()
-    (record,) = relays.records()
+    (record,) = relays.to_records()
     assert ([each.gaps for each in record.readings], record.lost) == ([0, 1, 1], ())
     lab.agents.restart()
     await relays.renew()
-    assert relays.records()[0].lost == ("payments-a", "payments-b")
+    assert relays.to_records()[0].lost == ("payments-a", "payments-b")
 
 
 def test_amplification_is_refused_without_an_http_fault() -> None:
-    assert unsupported_expectations(scenario_with()) == []
-    assert "needs an HttpFault" in unsupported_expectations(scenario_with("ProcessFault"))[0]
+    assert find_unsupported_expectations(scenario_with()) == []
+    assert "needs an HttpFault" in find_unsupported_expectations(scenario_with("ProcessFault"))[0]
 
 
 def test_the_load_is_created_only_once_the_relays_are_in_place() -> None:

@@ -9,9 +9,9 @@ from faultlab_chaos.contract.metering import Flow, MeterReading, MeterReadings
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
 from faultlab_operator.faults import traffic_sampler
-from faultlab_operator.metering.survey import Survey
+from faultlab_operator.metering.survey import TrafficAnalysis
 from faultlab_operator.metering.traces import NODE
-from faultlab_operator.scenario.collection.run_traffic import HEAD_START_S, LONGEST_WAIT_S, RunTraffic
+from faultlab_operator.scenario.collection.run_traffic import HEAD_START_S, MAX_WAIT_S, RunTraffic
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.world import ApplyLoad
 
@@ -65,18 +65,18 @@ async def test_only_a_service_has_workloads_and_a_head_start(monkeypatch, speaks
     await until(lambda: agents.answered > 2)
     traffic.close()
     assert (traffic.needs_head_start, services.traffic_rankings) == (False, {})
-    records = traffic.records(faults(clock, 3))
+    records = traffic.to_records(faults(clock, 3))
     assert [each.entry for each in records] == [0, 1, 0]
     assert [pod.group for pod in records[0].pods] == groups
 
 
 def test_the_wait_for_chatter_is_bounded_and_spared_for_a_target_that_is_idle_on_purpose(monkeypatch):
-    monkeypatch.setattr(Survey, "is_pending", lambda *_: True)
+    monkeypatch.setattr(TrafficAnalysis, "is_pending", lambda *_: True)
     clock = ManualClock()
     assert not traffic_of(clock, idleTarget=True)[0].needs_more_time(faults(clock, 1))
     traffic, _ = traffic_of(clock)
     assert traffic.needs_more_time(faults(clock, 1))
-    clock.elapsed_s += LONGEST_WAIT_S
+    clock.elapsed_s += MAX_WAIT_S
     assert not traffic.needs_more_time(faults(clock, 1))
 
 
@@ -89,7 +89,10 @@ def test_the_phases_wait_before_the_load_and_before_the_judge():
         holds, waited_s = in_phase_s(world, "WarmUp") < 2, min(in_phase_s(world, "Check"), 100)
         assert not (holds and world.actions(ApplyLoad))
         world.seen = replace(
-            world.seen, holds_load=holds, awaits_chatter=waited_s < 100, awaited_chatter_s=waited_s
+            world.seen,
+            awaits_head_start=holds,
+            awaits_background_traffic=waited_s < 100,
+            background_traffic_wait_s=waited_s,
         )
 
     world = SimulatedWorld(bend=bend).run()

@@ -15,8 +15,8 @@ from faultlab_operator.errors import Unavailable
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.runs.record import read_record
 from faultlab_operator.scenario.collection import run_events
-from faultlab_operator.scenario.manifests import load_name
-from faultlab_operator.scenario.observation import see_load
+from faultlab_operator.scenario.manifests import get_load_name
+from faultlab_operator.scenario.observation import observe_load
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from faultlab_operator.scenario.resource import Scenario
 
@@ -357,10 +357,10 @@ async def test_a_load_that_fails_at_once_is_quoted_before_its_resource_has_caugh
     key = await lab.scenario()
     await run(lab, key, ScenarioReconciler(lab.services, lab.store), until="Fault")
     scenario = Scenario.parse(lab.cache.get(*key))
-    load = lab.cache.get("LoadTest", NAMESPACE, load_name(scenario))
+    load = lab.cache.get("LoadTest", NAMESPACE, get_load_name(scenario))
     load["status"] = {"phase": "Starting", "conditions": [{"type": "Ready", "message": "it is starting"}]}
     status = msgspec.structs.replace(lab.hub.status("", "load"), phase="failed", message="the shape raised")
-    assert see_load(scenario, lab.cache, status).failed == "the shape raised"
+    assert observe_load(scenario, lab.cache, status).failed == "the shape raised"
 
 
 async def test_the_stored_title_does_not_repeat_a_secret_of_the_manifest(lab: Lab) -> None:

@@ -4,7 +4,13 @@ import msgspec
 
 from faultlab_operator.api import Scenario
 from faultlab_operator.runs.record import RunRecord
-from faultlab_operator.scenario.spec_patches import CHANGED, Changed, changed_manifests, given_to, patch_for
+from faultlab_operator.scenario.spec_patches import (
+    CHANGES_ANNOTATION,
+    ChangeTarget,
+    build_changed_manifests,
+    build_next_patch,
+    count_applied_changes,
+)
 
 SCENARIO = Scenario.parse(
     {
@@ -28,21 +34,21 @@ SCENARIO = Scenario.parse(
         },
     }
 )
-STORE = Changed("ShardedStore", "store")
+STORE = ChangeTarget("ShardedStore", "store")
 
 
 def test_each_change_is_merged_into_what_the_ones_before_have_left():
-    first, second = (manifest["spec"] for manifest in changed_manifests(SCENARIO))
+    first, second = (manifest["spec"] for manifest in build_changed_manifests(SCENARIO))
     assert first == {"nodes": 5, "mitigator": {"mode": "observe", "hotAt": 1.5}}
     assert second == {"nodes": 5, "mitigator": {"mode": "act", "hotAt": 1.5}}
 
 
 def test_a_system_knows_which_changes_it_has_had():
-    patch = patch_for(SCENARIO.spec, STORE, 0)
-    assert patch == {"metadata": {"annotations": {CHANGED: "1"}}, "spec": {"nodes": 5}}
-    assert given_to(patch) == 1
-    assert given_to({"metadata": {}}) == 0
-    assert patch_for(SCENARIO.spec, STORE, 2) is None
+    patch = build_next_patch(SCENARIO.spec, STORE, 0)
+    assert patch == {"metadata": {"annotations": {CHANGES_ANNOTATION: "1"}}, "spec": {"nodes": 5}}
+    assert count_applied_changes(patch) == 1
+    assert count_applied_changes({"metadata": {}}) == 0
+    assert build_next_patch(SCENARIO.spec, STORE, 2) is None
 
 
 def test_a_change_by_which_reads_may_be_late_counts_for_the_whole_run():

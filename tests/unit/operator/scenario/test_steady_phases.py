@@ -11,7 +11,7 @@ import yaml
 from faultlab.contract.load import LoadPace
 from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.common.times import format_time
-from faultlab_operator.scenario.steady.validation import steady_state_errors
+from faultlab_operator.scenario.steady.validation import find_steady_state_errors
 from faultlab_operator.scenario.world import CreateFault, HealFault, OfferAtMost
 
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld, spec
@@ -29,7 +29,7 @@ def run(
         load, faults = world.observed.load, world.observed.faults
         if load.status is not None:
             fields = {"ok": 20 * load.status.monotonic_ns // 10**9, "pace": HEALTHY, **status(world)}
-            load = replace(load, status=msgspec.structs.replace(load.status, **fields), of_requests=True)
+            load = replace(load, status=msgspec.structs.replace(load.status, **fields), is_request_load=True)
         for name, fault in faults.items():
             record = msgspec.structs.replace(fault.record, injected_at=format_time(world.fault_at[name]))
             faults = {**faults, name: replace(fault, record=record)}
@@ -130,5 +130,5 @@ def test_an_abort_condition_that_is_met_from_the_start_prevents_the_fault() -> N
     ],
 )
 def test_what_a_run_could_not_answer_is_refused(changes: str, of_requests: bool, error: str) -> None:
-    errors = list(steady_state_errors(spec(**yaml.safe_load(changes)), of_requests=of_requests))
+    errors = list(find_steady_state_errors(spec(**yaml.safe_load(changes)), of_requests=of_requests))
     assert error in errors[0] if error else not errors

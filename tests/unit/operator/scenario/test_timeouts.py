@@ -9,9 +9,9 @@ from faultlab.contract.load import LoadPace
 from faultlab.contract.timeouts import Timeouts
 from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
-from faultlab_operator.scenario.manifests import load_manifest
+from faultlab_operator.scenario.manifests import build_load_manifest
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.steady.timeouts import timeout_errors
+from faultlab_operator.scenario.steady.timeouts import find_timeout_errors
 
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld, spec
 from tests.unit.operator.scenario.test_steady_phases import lasted, run
@@ -98,7 +98,7 @@ def test_requests_do_not_hang_before_their_timeout() -> None:
     ],
 )
 def test_mistakes_are_refused(entries: list[dict[str, str]], of_requests: bool, error: str) -> None:
-    (found,) = timeout_errors(spec(endpointTimeouts=entries), of_requests=of_requests)
+    (found,) = find_timeout_errors(spec(endpointTimeouts=entries), of_requests=of_requests)
     assert error in found
 
 
@@ -109,4 +109,4 @@ def test_mistakes_are_refused(entries: list[dict[str, str]], of_requests: bool, 
 def test_the_load_gets_the_timeouts_only_if_there_are_any(fields: dict[str, Any], timeouts: Any) -> None:
     metadata = {"name": "poll", "namespace": "shop", "uid": "1"}
     scenario = Scenario.parse({"metadata": metadata, "spec": spec(**fields).wire()})
-    assert build_load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1).timeouts == timeouts
+    assert build_load_config(LoadTest.parse(build_load_manifest(scenario, 1)), (), 1).timeouts == timeouts

@@ -9,7 +9,7 @@ import pytest
 
 from faultlab_operator.common.pod_problems import Crash, UnreadyContainer, find_newly_unready
 from faultlab_operator.common.times import format_time
-from faultlab_operator.scenario.run_record import corrupted_pods
+from faultlab_operator.scenario.run_record import find_corrupted_pods
 
 from tests.unit.operator.judge.service_run import OK, service_run
 from tests.unit.operator.judge.short_run import judged, recounted, short_run
@@ -126,7 +126,7 @@ def test_a_service_s_container_is_named_once(container, expect, expected, tmp_pa
 def test_a_store_s_crash_decides_only_where_recovery_is_expected(expect, action, decides, tmp_path) -> None:
     made = short_run(kind="DiskFault", spec={"action": action}, pods=("demo-1",))
     made.change(unready=(CRASHED._replace(pod="demo-1"),), spec={**made.record.spec, "expect": [expect]})
-    made.change(corrupted=corrupted_pods(made.record.faults))
+    made.change(corrupted=find_corrupted_pods(made.record.faults))
     verdict = judged(made, tmp_path)
     said = "demo-1 was not Ready again at the end: its container app had exited with code 3"
     assert any(said in reason for reason in verdict.reasons) == decides

@@ -18,7 +18,7 @@ from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.collection import usage_sampler
 from faultlab_operator.scenario.resource import Scenario
-from faultlab_operator.scenario.steady.validation import steady_state_errors
+from faultlab_operator.scenario.steady.validation import find_steady_state_errors
 from faultlab_operator.scenario.world import Progress
 
 from tests.unit.operator.judge.sample import START, S, at
@@ -163,9 +163,9 @@ def test_a_run_settles_while_usage_drains_but_not_past_its_timeout() -> None:
 
 @pytest.mark.parametrize("of_requests", [False, True])
 def test_the_check_is_refused_without_samples(of_requests: bool) -> None:
-    assert not list(steady_state_errors(spec(expect=[NO_LEAKS]), of_requests=of_requests))
+    assert not list(find_steady_state_errors(spec(expect=[NO_LEAKS]), of_requests=of_requests))
     switched_off = spec(expect=[NO_LEAKS], diagnostics={"resourceUsage": False})
-    (error,) = steady_state_errors(switched_off, of_requests=of_requests)
+    (error,) = find_steady_state_errors(switched_off, of_requests=of_requests)
     assert "diagnostics.resourceUsage" in error
 
 

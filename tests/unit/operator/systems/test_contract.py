@@ -13,7 +13,7 @@ from faultlab_operator.judge import expectations
 from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.scenario.load_calibration import reduced_rate
+from faultlab_operator.scenario.load_calibration import choose_reduced_rate
 from faultlab_operator.scenario.world import CreateFault
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import HistoryCheck, LoadProfile, SystemRun
@@ -48,8 +48,8 @@ def test_a_system_decides_which_latency_is_normal(tmp_path: Path, monkeypatch: p
     give_raft(monkeypatch, load_profile=lambda _: LoadProfile(10, late_ms=1))
     assert "too slow" in judged(made, tmp_path).reasons[0]
     late = machine_that_does(590, 600)
-    assert reduced_rate(scenario(), late) is not None
-    assert reduced_rate(scenario(), late, late_ms=5000) is None
+    assert choose_reduced_rate(scenario(), late) is not None
+    assert choose_reduced_rate(scenario(), late, late_ms=5000) is None
 
 
 def test_a_systems_own_check_convicts_with_operations(
@@ -59,19 +59,22 @@ def test_a_systems_own_check_convicts_with_operations(
         return len(run.operations), ("no answer", [op for op in run.operations if op.outcome == "info"][:2])
 
     give_raft(monkeypatch, judges={"answered": HistoryCheck("All were answered.", all_answered)})
-    monkeypatch.setitem(expectations.CHECKS, "answered", expectations.own_checks()["answered"])
+    monkeypatch.setitem(expectations.CHECKS, "answered", expectations.collect_system_checks()["answered"])
     verdict = judged(sparse_run({"check": "answered"}), tmp_path)
     assert (verdict.verdict, verdict.reasons[0]) == ("Fail", "answered: no answer")
     assert len(next(extract_proofs(verdict.checks, 0)).operations) == 2
-    assert expectations.expectation_errors([ExpectEntry(check="answered")], ["RaftCluster"]) == []
-    assert "no system" in expectations.expectation_errors([ExpectEntry(check="answered")], ["PaxosGroup"])[0]
+    assert expectations.find_expectation_errors([ExpectEntry(check="answered")], ["RaftCluster"]) == []
+    assert (
+        "no system"
+        in expectations.find_expectation_errors([ExpectEntry(check="answered")], ["PaxosGroup"])[0]
+    )
 
 
 def test_a_systems_own_check_does_not_pass_on_a_malformed_history(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     give_raft(monkeypatch, judges={"any": HistoryCheck("Holds.", lambda run: (len(run.operations), None))})
-    monkeypatch.setitem(expectations.CHECKS, "any", expectations.own_checks()["any"])
+    monkeypatch.setitem(expectations.CHECKS, "any", expectations.collect_system_checks()["any"])
     made = sparse_run({"check": "any"})
     made.history.append(Event(9001, "ok", "write", "solo", 1, 8 * S))
     found = judged(made, tmp_path).checks[0]

@@ -32,9 +32,11 @@ def test_a_pruned_history_gets_the_answers_of_the_whole(monkeypatch: pytest.Monk
         operations = pair_events(events)
         table, whole, found = OperationTable(operations), check(events, "mixed"), check(iter(events), "mixed")
         assert (found.result, found.key, found.operations) == (whole.result, whole.key, 200), seed
-        assert lost_writes.staleness(table) == lost_writes.staleness(operations), seed
+        assert lost_writes.measure_staleness(table) == lost_writes.measure_staleness(operations), seed
         assert lost_writes.check_durability(table) == lost_writes.check_durability(operations), seed
-        assert lost_writes.check_durability(table).staleness == lost_writes.staleness(operations), seed
+        assert lost_writes.check_durability(table).staleness == lost_writes.measure_staleness(operations), (
+            seed
+        )
         view = pruning.PrunedBuckets(table.keyed, 1)
         assert len(view.load(0)) == view.sizes[0]
         pruned[whole.result] += view.sizes[0] < 150

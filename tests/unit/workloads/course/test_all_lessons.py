@@ -21,7 +21,7 @@ from faultlab_cli.learn.dialogue import Dialogue
 from faultlab_cli.learn.mechanism import as_table
 from faultlab_cli.learn.runs import run_of
 from faultlab_cli.simulated.admission import Admission
-from faultlab_operator.scenario.dry_run import unsupported_expectations
+from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.resource import Scenario
 
 pytestmark = pytest.mark.slow
@@ -159,7 +159,7 @@ def test_every_offered_setting_has_a_situation_and_a_valid_scenario(name: str, a
         request = Request(Path(live.scenario), settings=live.set)
         admitted = admission.admit(as_requested(request.load()[0], request).document)
         scenario = Scenario.parse(admitted | {"metadata": admitted["metadata"] | {"uid": "test"}})
-        assert unsupported_expectations(scenario) == [], live
+        assert find_unsupported_expectations(scenario) == [], live
         # A scenario's schema leaves the fields of its systems open.
         for system in admitted["spec"].get("systems", ()):
             admission.admit(system)

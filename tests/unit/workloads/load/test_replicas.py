@@ -13,7 +13,7 @@ from faultlab.load.dialects import find_config_problem
 from faultlab.load.dialects.contract import Connect, NotSent
 from faultlab.load.reports import build_report
 from faultlab.load.worker import StoreWorker, history_path
-from faultlab_operator.judge.lost_writes import check_durability, stale_reads
+from faultlab_operator.judge.lost_writes import check_durability, find_stale_reads
 
 from tests.unit.workloads.load.fake_member import meta, serving, store
 from tests.unit.workloads.load.test_same_operations import MEMBERS, Members
@@ -128,8 +128,8 @@ def test_lost_writes_and_stale_reads_are_found_only_in_a_store_that_forgets(
     good = pair_events(_history(tmp_path, _only(name), members))
     kept = check_durability(good)
     assert kept.judged > 50
-    assert kept.gone == stale_reads(good)[1] == []
+    assert kept.lost == find_stale_reads(good)[1] == []
     forgetful = Forgetting(sum(sent.startswith("REQ") for sent in members.sent))
     bad = pair_events(_history(tmp_path, _only(name), forgetful))
-    assert check_durability(bad).gone
-    assert stale_reads(bad)[1]
+    assert check_durability(bad).lost
+    assert find_stale_reads(bad)[1]

@@ -16,7 +16,7 @@ from faultlab_cli.maelstrom import tables
 from faultlab_cli.maelstrom.arguments import Job
 from faultlab_cli.maelstrom.document import document
 from faultlab_cli.maelstrom.files import Result, write_files
-from faultlab_operator.report.latency import MOST_MARKS, latency_charts
+from faultlab_operator.report.latency import MAX_MARKS, draw_latency_charts
 from faultlab_operator.report.time_axis import Band, TimeAxis
 
 from tests.unit.workloads.maelstrom.staged import did, short
@@ -109,7 +109,7 @@ def test_an_operation_is_drawn_at_its_start_and_at_its_latency_on_a_logarithmic_
         did(5, "read", took=0.01),
         did(8, "read", took=1, outcome="fail"),
     ]
-    (chart,) = latency_charts(AXIS, operations)
+    (chart,) = draw_latency_charts(AXIS, operations)
     heights = {
         label: float(y) - 4 for y, label in re.findall(r'y="([\d.]+)"[^>]*>([\d.]+ m?s)<', chart.drawing)
     }
@@ -123,7 +123,7 @@ def test_an_operation_is_drawn_at_its_start_and_at_its_latency_on_a_logarithmic_
 def test_very_many_operations_share_marks_but_a_lone_slow_one_keeps_its_own():
     rng = Random(1)
     operations = [did(rng.uniform(0, 10), "read", took=rng.uniform(0.001, 0.1)) for _ in range(30_000)]
-    (chart,) = latency_charts(AXIS, [did(3, "read", took=4), *operations])
+    (chart,) = draw_latency_charts(AXIS, [did(3, "read", took=4), *operations])
     drawn = marks(chart.drawing, "ok")
-    assert MOST_MARKS / 3 < len(drawn) <= MOST_MARKS
+    assert MAX_MARKS / 3 < len(drawn) <= MAX_MARKS
     assert min(drawn, key=lambda point: point[1])[0] == pytest.approx(AXIS.x(3), abs=0.1)

@@ -11,7 +11,7 @@ from faultlab.contract.observatory import Differences
 from faultlab.contract.proofs import Proof, Proofs
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event
-from faultlab_operator.judge.linearizability import HistoryChecks, faultlab_checker
+from faultlab_operator.judge.linearizability import HistoryChecks, run_faultlab_checker
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.record import VERDICT_FILE
@@ -33,7 +33,7 @@ def history(*rows: tuple[Any, ...]) -> list[Event]:
 
 
 def linearizable(*rows: tuple[Any, ...]) -> CheckRecord:
-    return HistoryChecks(history(*rows), "", faultlab_checker, float("inf")).linearizable
+    return HistoryChecks(history(*rows), "", run_faultlab_checker, float("inf")).linearizable
 
 
 def only(found: list[Proof]) -> Proof:

@@ -21,7 +21,7 @@ from faultlab_operator.http.observatory import stream
 from faultlab_operator.http.observatory.journal import Journal
 from faultlab_operator.http.server import SHUTDOWN_TIMEOUT_S, start
 from faultlab_operator.runs.record import VERDICT_FILE
-from faultlab_operator.scenario.retention import ending
+from faultlab_operator.scenario.retention import make_final_summary
 
 from tests.support.polling import until
 from tests.support.virtual_time import VirtualTime
@@ -206,9 +206,9 @@ async def test_a_finished_run_gets_the_lesson_of_its_verdict(page: aiohttp.Clien
         run = await first(updates, Run, lesson=lesson)
     assert run.tiles == (Tile("Writes lost", "1,068", harmed=True),)
     assert [check.shown for check in run.checks] == [True, False]
-    stored = lab.store.by_uid("5")
+    stored = lab.store.find_by_uid("5")
     assert stored is not None
-    assert ending(stored, None, NOW).lesson == lesson
+    assert make_final_summary(stored, None, NOW).lesson == lesson
 
 
 async def test_a_browser_that_comes_back_goes_on_where_it_was(page: aiohttp.ClientSession, lab: Room) -> None:

@@ -15,7 +15,7 @@ from faultlab.masking import Masker
 from faultlab_cli.runs import job_summary, junit
 from faultlab_cli.runs.last_screen import MAX_LINES, print_last_screen
 from faultlab_cli.runs.outcome import Outcome
-from faultlab_operator.judge.diagnosis.new_errors import Timeline, find_new_errors
+from faultlab_operator.judge.diagnosis.new_errors import ErrorTimeline, find_new_errors
 from faultlab_operator.judge.diagnosis.records import read_records
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.report.page import MAX_BYTES
@@ -54,7 +54,7 @@ def rank(*logs: ContainerLog, harmful_s: int = 10) -> list[str]:
     records = sorted(
         (record for log in logs for record in read_records(log)), key=lambda record: record.time_ns
     )
-    timeline = Timeline(START, START + BEGINS, START + harmful_s * S)
+    timeline = ErrorTimeline(START, START + BEGINS, START + harmful_s * S)
     return [error.message for error in find_new_errors(records, timeline, {"db-0"})]
 
 

@@ -22,7 +22,7 @@ from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.diagnostics import WithheldLogs, read_containers, read_logs, read_responses
 from faultlab_operator.scenario.diagnostics import collector, log_reader
-from faultlab_operator.scenario.manifests import load_manifest
+from faultlab_operator.scenario.manifests import build_load_manifest
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 
@@ -236,7 +236,9 @@ def test_load_is_told_to_keep_no_bodies(enabled: bool, setting: object) -> None:
     load = {"system": {"kind": "ExistingSystem", "name": "site"}}
     spec = {"systems": [SYSTEM], "load": load, "diagnostics": {"responseBodies": enabled}}
     scenario = Scenario.parse({"metadata": {"name": "run", "namespace": "lab", "uid": "1"}, "spec": spec})
-    assert build_load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1).response_bodies is setting
+    assert (
+        build_load_config(LoadTest.parse(build_load_manifest(scenario, 1)), (), 1).response_bodies is setting
+    )
 
 
 async def test_withdrawn_consent_discards_the_log(run: Run) -> None:

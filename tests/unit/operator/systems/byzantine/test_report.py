@@ -2,7 +2,7 @@
 
 from faultlab.contract.run import RunEvent
 from faultlab_operator.replay.members import MemberTracker
-from faultlab_operator.report.glossary import explained
+from faultlab_operator.report.glossary import render_glossary
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.byzantine.account import build_report_section, check_honest_members_agree
@@ -34,8 +34,8 @@ def test_the_story_says_why_a_misled_member_still_agreed() -> None:
 
 def test_primary_and_votes_do_not_mean_what_they_mean_in_a_database() -> None:
     own = SYSTEMS["ByzantineGroup"].display.glossary
-    among_liars = explained(["The primary got votes."], own=own)
-    elsewhere = explained(["The primary got votes from honest members."])
+    among_liars = render_glossary(["The primary got votes."], system_terms=own)
+    elsewhere = render_glossary(["The primary got votes from honest members."])
     assert ("proposes the value" in among_liars, "more than half" in among_liars) == (True, False)
     assert ("proposes the value" in elsewhere, "more than half" in elsewhere) == (False, True)
 

@@ -8,7 +8,7 @@ from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
 from faultlab.history.operations import Operation
 from faultlab.systems.leaderless.messages import Settings
 from faultlab.systems.leaderless.system import SYSTEM
-from faultlab_operator.judge.lost_writes import stale_reads
+from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.leaderless import build_plan
 from faultlab_operator.systems.leaderless.account import build_report_section
@@ -42,7 +42,7 @@ def run(*operations, faults=((KILL, 10, 1000),), events=(), **settings):
         [(start * MS, end * MS) for _, start, end in faults],
         events,
         operations,
-        stale_reads=lambda ops: stale_reads(ops)[1],
+        stale_reads=lambda ops: find_stale_reads(ops)[1],
         fault_records=[fault for fault, _, _ in faults],
     )
 

@@ -10,14 +10,14 @@ from faultlab.contract.observatory import Mark
 from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
-from faultlab_operator.judge.expectations import expectation_errors
+from faultlab_operator.judge.expectations import find_expectation_errors
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.scenario.dry_run import faults_without_targets
-from faultlab_operator.scenario.manifests import fault_manifest
+from faultlab_operator.scenario.dry_run import find_faults_without_targets
+from faultlab_operator.scenario.manifests import build_fault_manifest
 
 from tests.unit.operator.judge.sample import MS, Sample, at
 
@@ -60,7 +60,7 @@ class Locks:
         self._did(lock, "lost", name, [name], at_ms)
         self._process += 1
 
-    def kept(self, lock: str, opened: list[str], fenced: list[str]) -> None:
+    def durability(self, lock: str, opened: list[str], fenced: list[str]) -> None:
         """Read in the end."""
         registers = {"open": opened, "fenced": fenced}
         contents = {
@@ -203,7 +203,7 @@ def test_the_final_data_must_match_the_acknowledged_writes(
     locks.hold("etcd", "paused", 3, 400, 500, wrote_ms=700, taken=False)
     locks.hold("etcd", "next", 4, 510, 600)
     locks.guard_says("StaleWrite", 700, "etcd paused next refused")
-    locks.kept("etcd", opened.split(), fenced.split())
+    locks.durability("etcd", opened.split(), fenced.split())
     verdict = locks.judged(tmp_path, {"check": "mutualExclusion"})
     assert verdict.verdict == ("Inconclusive" if expected else "Pass"), verdict.reasons
     if expected:
@@ -226,7 +226,7 @@ def test_a_lower_token_in_the_register_that_compares_them_is_a_late_write_that_w
     locks.hold("etcd", "paused", 3, 400, 500, wrote_ms=700)
     locks.hold("etcd", "next", 4, 510, 600)
     ledger = ["e0", "e1", "e2", "next", "paused"]
-    locks.kept("etcd", ledger, ledger)
+    locks.durability("etcd", ledger, ledger)
     verdict = locks.judged(tmp_path, {"check": "staleWritesRefused", "of": "etcd"})
     assert verdict.verdict == "Inconclusive"
     assert "the write of paused after one with a greater token" in verdict.reasons[0]
@@ -263,22 +263,28 @@ def test_a_fault_without_a_selector_is_for_the_only_system_there_is() -> None:
             "expect": [{"check": "mutualExclusion"}],
         }
         scenario = Scenario.parse({"metadata": {"name": "run", "namespace": "lab", "uid": "1"}, "spec": spec})
-        assert fault_manifest(scenario, 0, "run-fault-1", 1)["spec"].get("selector") == aimed
-        assert len(faults_without_targets(scenario)) == (aimed is None)
+        assert build_fault_manifest(scenario, 0, "run-fault-1", 1)["spec"].get("selector") == aimed
+        assert len(find_faults_without_targets(scenario)) == (aimed is None)
 
 
 def test_a_backend_that_is_not_there_is_refused_with_those_that_are() -> None:
     kinds, parts = ["LockComparison"], ["redis", "etcd"]
-    (expected,) = expectation_errors([ExpectEntry(check="mutualExclusion", of="zookeeper")], kinds, parts)
+    (expected,) = find_expectation_errors(
+        [ExpectEntry(check="mutualExclusion", of="zookeeper")], kinds, parts
+    )
     assert expected.endswith("no system of this scenario has a part zookeeper: write one of redis, etcd")
-    (expected,) = expectation_errors([ExpectEntry(check="linearizable", of="etcd")], kinds, parts)
+    (expected,) = find_expectation_errors([ExpectEntry(check="linearizable", of="etcd")], kinds, parts)
     assert expected.endswith("leave `of` out")
-    (expected,) = expectation_errors([ExpectEntry(check="linearizable")], kinds, parts, has_load=False)
+    (expected,) = find_expectation_errors([ExpectEntry(check="linearizable")], kinds, parts, has_load=False)
     assert expected.endswith(
         "this scenario has none: write one of contentsAgree, mutualExclusion, staleWritesRefused"
     )
     assert (
-        expectation_errors([ExpectEntry(check="lossesHeardLate", at_most="0")], kinds, parts, has_load=False)
+        find_expectation_errors(
+            [ExpectEntry(check="lossesHeardLate", at_most="0")], kinds, parts, has_load=False
+        )
         == []
     )
-    assert expectation_errors([ExpectEntry(anomaly="staleWriteAccepted", of="redis")], kinds, parts) == []
+    assert (
+        find_expectation_errors([ExpectEntry(anomaly="staleWriteAccepted", of="redis")], kinds, parts) == []
+    )

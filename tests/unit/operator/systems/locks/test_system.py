@@ -15,7 +15,7 @@ from faultlab.contract.run import MemberView, RunEvent
 from faultlab.history.operations import Operation
 from faultlab.locks import locker
 from faultlab_operator.core import Key
-from faultlab_operator.judge.declared import declaration
+from faultlab_operator.judge.declared import get_declaration
 from faultlab_operator.kube.conditions import has_condition
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
@@ -150,7 +150,7 @@ def make_event(type_: str, detail: str) -> RunEvent:
 def test_a_broken_invariant_is_proven_by_what_the_guard_saw(
     check: str, event: RunEvent, broken: bool
 ) -> None:
-    outcome = declaration(check).by.run([make_event("Started", ""), event])
+    outcome = get_declaration(check).by.run([make_event("Started", ""), event])
     assert (outcome.violation is not None) is broken
 
 

@@ -11,8 +11,8 @@ from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
 from faultlab.contract.sharding import Handover, LoadSample
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.declared import NUMBERS, declaration
-from faultlab_operator.judge.expectations import _number_at_most
+from faultlab_operator.judge.declared import SYSTEM_MEASURES, get_declaration
+from faultlab_operator.judge.expectations import _check_measure_limit
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measurement
@@ -36,7 +36,7 @@ def handover(
 
 
 def owners(*events: RunEvent) -> tuple[int, str | None]:
-    looked_at, finding, *_ = declaration("singleOwner").by.run(events)
+    looked_at, finding, *_ = get_declaration("singleOwner").by.run(events)
     return looked_at, None if finding is None else finding[0]
 
 
@@ -206,10 +206,10 @@ LAST = [(5000, 0, 0, 0)] * 5
 
 
 def test_balance_is_that_of_the_loads_last_seconds() -> None:
-    value, make_event, *_ = NUMBERS["balanced"].by.take(loaded(HOT + COOL + LAST))
+    value, make_event, *_ = SYSTEM_MEASURES["balanced"].by.take(loaded(HOT + COOL + LAST))
     assert value == pytest.approx(1.1)
     assert make_event == "in the last 5 s demo-0 had 330 operations/s, and the mean of 4 nodes was 300"
-    assert NUMBERS["balanced"].by.take(loaded([]))[:2] == (None, "no node reported any load")
+    assert SYSTEM_MEASURES["balanced"].by.take(loaded([]))[:2] == (None, "no node reported any load")
 
 
 def test_the_final_read_makes_no_hot_spots() -> None:
@@ -230,7 +230,7 @@ def test_what_was_refused_counts_in_the_loads_last_seconds() -> None:
     load = [ended(16, "read", busy), ended(17, "read"), ended(18, "write", "NOTLEADER"), ended(20, "write")]
     final_read = [ended(21, "read")] * 5
     run = loaded([])._replace(operations=early + load + final_read)
-    measured = NUMBERS["refused"].by.take(run)
+    measured = SYSTEM_MEASURES["refused"].by.take(run)
     assert measured.damage.clause == "in the end 25% of operations were refused for lack of capacity"
     assert measured[:2] == (
         0.25,
@@ -289,6 +289,8 @@ def test_a_run_reports_how_the_load_lay_before_and_after_and_what_was_done() -> 
 
 @pytest.mark.parametrize(("share", "shown"), [(0.053, "0.053"), (0.0504, "0.0504"), (0.2, "0.20")])
 def test_a_number_beyond_its_bound_is_not_rounded_down_to_the_bound(share: float, shown: str) -> None:
-    record = _number_at_most(ExpectEntry(check="refused", at_most="0.05"), [Measurement(share, "measured")])
+    record = _check_measure_limit(
+        ExpectEntry(check="refused", at_most="0.05"), [Measurement(share, "measured")]
+    )
     assert record.result == "fail"
     assert record.message.startswith(f"{shown}:")

@@ -6,7 +6,7 @@ import pytest
 from faultlab.contract.run import RunEvent
 from faultlab.contract.shop import Books, Entry, OrderRow
 from faultlab.history.operations import Operation
-from faultlab_operator.report.glossary import explained
+from faultlab_operator.report.glossary import render_glossary
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.shop.account import build_report_section
 from faultlab_operator.systems.shop.checks import CHECKS
@@ -154,7 +154,7 @@ def test_a_replay_is_compared_with_the_same_code_at_the_same_position(digest, pr
 
 
 def test_a_report_explains_a_lock_as_a_database_has_it():
-    words = explained(["The member was killed and kept its locks."], own=GLOSSARY)
+    words = render_glossary(["The member was killed and kept its locks."], system_terms=GLOSSARY)
     assert "changing a row" in words
     assert "<dt>killed" in words
     assert "<dt>member" not in words

@@ -15,7 +15,7 @@ from faultlab.runtime.hosted.signing import Signer
 from faultlab.runtime.lies import Lie, LieSwitch
 from faultlab.systems.byzantine.lies import Member
 from faultlab.systems.byzantine.messages import DurableState, Says, Settings, Signed
-from faultlab_operator.judge.declared import declaration
+from faultlab_operator.judge.declared import get_declaration
 from faultlab_operator.systems.byzantine import SYSTEM
 from faultlab_operator.systems.contract import SystemRun
 
@@ -94,7 +94,7 @@ class Group:
         return SYSTEM.lies[lie](liar, [liar], len(self.names), statuses)
 
     def fork(self) -> str | None:
-        finding = declaration("honestMembersAgree").by.run(self.events)[1]
+        finding = get_declaration("honestMembersAgree").by.run(self.events)[1]
         return finding and finding[0]
 
     def story(self) -> str:

@@ -11,7 +11,7 @@ from faultlab.systems.multileader import datatypes, protocol
 from faultlab.systems.multileader.messages import DurableState, Settings
 from faultlab.systems.multileader.protocol import RESEND_TICKS, Site, stream_of
 from faultlab.systems.multileader.system import SYSTEM
-from faultlab_operator.report.sections import tables
+from faultlab_operator.report.sections import render_tables
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.multileader import build_plan
 from faultlab_operator.systems.multileader.account import build_report_section, check_no_conflicts
@@ -100,7 +100,7 @@ def test_the_later_of_two_concurrent_writes_wins_and_the_report_names_both():
         ("#1", "b", "x", 'write "early"', "lost to #2 of a"),
         ("#2", "a", "x", 'write "late"', "won against what b wrote"),
     ]
-    assert ["<details>" in tables([each]) for each in told.tables] == [False, True]
+    assert ["<details>" in render_tables([each]) for each in told.tables] == [False, True]
     _, proof, damage = check_no_conflicts(store.run()).violation
     assert [op.index for op in proof] == [1, 2]
     assert damage.clause == "2 writes conflicted with a write at another site"
