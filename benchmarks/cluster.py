@@ -314,16 +314,16 @@ def await_it(probe: Callable[[], T | None], what: str) -> T:
 @contextlib.contextmanager
 def opened(options: argparse.Namespace) -> Iterator[tuple[Kube, list[str], Callable[[], Usage]]]:
     """The cluster, kubectl's options for it, and how to ask what the lab's parts use."""
-    if contexts.chosen(options.world, options.kubeconfig, options.context) is World.kubernetes:
-        kube = contexts.existing(World.kubernetes, options.kubeconfig, options.context)
+    if contexts.choose_world(options.world, options.kubeconfig, options.context) is World.kubernetes:
+        kube = contexts.connect_existing(World.kubernetes, options.kubeconfig, options.context)
         asked = [("--context", options.context), ("--kubeconfig", options.kubeconfig)]
         flags = [f"{name}={value}" for name, value in asked if value]
         yield kube, flags, lambda: usage_by_kubelets(kube, options.lab_namespace)
         return
     with tempfile.TemporaryDirectory() as home:
         os.environ["FAULTLAB_HOME"] = home
-        with lab.held() as info:
-            kube = contexts.existing(World.embedded, None, None)
+        with lab.keep_running() as info:
+            kube = contexts.connect_existing(World.embedded, None, None)
             yield kube, [f"--kubeconfig={info.kubeconfig}"], lambda: usage_by_proc(home)
 
 

@@ -45,7 +45,7 @@ class Measurement:
 
 def load_scenario(subject: str) -> Any:
     if subject == "demo":
-        return yaml.safe_load(SCENARIOS.text("raft-leader-partition"))
+        return yaml.safe_load(SCENARIOS.read_text("raft-leader-partition"))
     return yaml.safe_load(Path(__file__).with_name("diagnostics_service.yaml").read_text())
 
 

@@ -20,7 +20,7 @@ from rich.console import Console
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
-from faultlab_cli.cluster.kube import Kube, connect, pod_proxy
+from faultlab_cli.cluster.kube import Kube, connect, pod_proxy_path
 from faultlab_cli.outputs import file_argument
 from faultlab_cli.runs.run import run_scenario
 from faultlab_cli.runs.scenario_file import load_scenario
@@ -65,7 +65,7 @@ def elections_under_load(kube: Kube, seconds: int) -> dict[str, Any]:
     }
     kube.apply(cluster, NAMESPACE)
     kube.apply(load, NAMESPACE)
-    status_path = pod_proxy(NAMESPACE, "steady-load", 8089, "/faultlab/status")
+    status_path = pod_proxy_path(NAMESPACE, "steady-load", 8089, "/faultlab/status")
     before_load = _await(lambda: _load_status(kube, status_path), "the load")
     before = _await(lambda: _highest_term(kube), "a leader")
     time.sleep(seconds)
@@ -95,7 +95,7 @@ def _highest_term(kube: Kube) -> int | None:
     terms = []
     for number in range(5):
         try:
-            status = kube.get(pod_proxy(NAMESPACE, f"steady-{number}", 7002, "/status"))
+            status = kube.get(pod_proxy_path(NAMESPACE, f"steady-{number}", 7002, "/status"))
         except Exception as error:
             print(f"  waiting for steady-{number}: {error}", flush=True)
             return None
@@ -123,7 +123,7 @@ def main() -> None:
     end_descendants_with_me()
     with tempfile.TemporaryDirectory() as folder:
         os.environ["FAULTLAB_HOME"] = f"{folder}/home"
-        with lab.held() as info:
+        with lab.keep_running() as info:
             kube = connect(Path(info.kubeconfig), None)
             results: dict[str, Any] = {"rounds": failovers(kube, options.rounds, Path(folder))}
             if options.steady:

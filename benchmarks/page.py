@@ -246,7 +246,7 @@ def main() -> None:
     end_descendants_with_me()
     with tempfile.TemporaryDirectory() as folder:
         os.environ["FAULTLAB_HOME"] = f"{folder}/home"
-        with lab.held() as info:
+        with lab.keep_running() as info:
             kube = connect(Path(info.kubeconfig), None)
             for manifest in manifests(options.rate):
                 kube.apply(manifest, NAMESPACE)

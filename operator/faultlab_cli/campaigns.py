@@ -19,7 +19,7 @@ from faultlab.sim.hosted.run import HostedCase
 from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.simulation import SimulationSpec
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import parse_value
 
@@ -70,11 +70,11 @@ def run(console: Console, campaign: Campaign) -> int:
     missed = [mark for mark in campaign.simulation.marks if mark not in tally.marks]
     _print_summary(console, campaign, tally, elapsed_s)
     _explain_failures(console, campaign, tally)
-    statistics = _statistics(campaign, tally, elapsed_s, missed)
+    statistics = _build_statistics(campaign, tally, elapsed_s, missed)
     if campaign.json_file is not None:
         _write_statistics(campaign.json_file, statistics)
     if campaign.output is not Output.table:
-        show(statistics, campaign.output)
+        print_document(statistics, campaign.output)
     return 1 if tally.failed or (campaign.all_marks and missed) else 0
 
 
@@ -83,19 +83,19 @@ def replay(
     system: str,
     case: Case,
     folder: Path,
-    shrunk: bool,
+    shrink: bool,
     output: Output = Output.table,
 ) -> int:
     """Runs one case again and writes its files. Returns the exit code: 1 if it violates an invariant."""
     outcome = case.run()
     if output is not Output.table:
         result = {"violation": outcome.violation, "hash": outcome.hash, "folder": str(folder)}
-        show({"seed": case.seed, **result}, output)
+        print_document({"seed": case.seed, **result}, output)
     if outcome.ok:
-        _write(console, folder, case)
+        _write_case_files(console, folder, case)
         console.print(f"Seed {case.seed}: every invariant held. Hash {outcome.hash}.")
         return 0
-    _explain(console, system, case, outcome, folder, shrunk)
+    _explain_failure(console, system, case, outcome, folder, shrink)
     return 1
 
 
@@ -104,13 +104,13 @@ def replay_file(
     simulation: SimulationSpec,
     path: Path,
     folder: Path,
-    shrunk: bool,
+    shrink: bool,
     output: Output = Output.table,
 ) -> int:
     """Replays the run in a case.json, like `replay`. Raises CliError if the file contains no valid case."""
-    case = case_in(path, simulation)
+    case = load_case(path, simulation)
     try:
-        return replay(console, simulation.system, case, folder, shrunk, output)
+        return replay(console, simulation.system, case, folder, shrink, output)
     except (ArithmeticError, AssertionError, LookupError, TypeError, ValueError) as error:
         cause = f"{type(error).__name__}: {error}"
         raise CliError(f"{path} has invalid values ({cause}): was it changed by hand?") from error
@@ -144,7 +144,7 @@ def check_rule(simulation: SimulationSpec, name: str | None) -> None:
         raise CliError(f"there is no rule {name!r} to break; choose from {', '.join(simulation.rules)}")
 
 
-def case_in(path: Path, simulation: SimulationSpec) -> Case:
+def load_case(path: Path, simulation: SimulationSpec) -> Case:
     """Reads a case from a file. Raises CliError if the file contains none."""
     try:
         return read_case(path, simulation.case)
@@ -160,14 +160,14 @@ def _explain_failures(console: Console, campaign: Campaign, tally: CampaignTally
     for outcome in failed[:MAX_FAILURES]:
         folder = campaign.folder / f"seed-{outcome.seed}"
         case = simulation.case_of(outcome.seed, campaign.rule)
-        _explain(console, simulation.system, case, outcome, folder, campaign.shrunk)
+        _explain_failure(console, simulation.system, case, outcome, folder, campaign.shrunk)
     if len(failed) > MAX_FAILURES:
         rest = ", ".join(str(outcome.seed) for outcome in failed[MAX_FAILURES:][:20])
         console.print(f"{len(failed) - MAX_FAILURES} more seeds failed: {rest}")
 
 
-def _explain(
-    console: Console, system: str, case: Case, outcome: SimulationOutcome, folder: Path, shrunk: bool
+def _explain_failure(
+    console: Console, system: str, case: Case, outcome: SimulationOutcome, folder: Path, shrink: bool
 ) -> None:
     """Prints the violation, shrinks the run and writes its files."""
     console.print(
@@ -179,7 +179,7 @@ def _explain(
             f"  It cannot be traced. To reproduce it: faultlab sim {system} --replay {case.seed}{rule}"
         )
         return
-    if shrunk:
+    if shrink:
         before = len(case.plan)
         with console.status(f"shrinking seed {case.seed}"):
             case, shrinking = shrink_case(case, outcome.violation or "")
@@ -188,12 +188,12 @@ def _explain(
             f"  shrunk from {before} faults to {len(case.plan)} and to {case.options.clients.operations}"
             f" operations in {shrinking.attempts} runs{remark}"
         )
-    _write(console, folder, case, outcome.violation)
+    _write_case_files(console, folder, case, outcome.violation)
     replay_command = f"faultlab sim {system} --case {shlex.quote(str(folder / CASE_FILE))}"
     console.print(f"  again    {replay_command}", soft_wrap=True)
 
 
-def _write(console: Console, folder: Path, case: Case, reported: str | None = None) -> None:
+def _write_case_files(console: Console, folder: Path, case: Case, reported: str | None = None) -> None:
     """Writes a run's files and prints their paths.
 
     `reported` is the violation that was already printed. A shrunk run may break the same invariant
@@ -240,7 +240,7 @@ def _print_summary(console: Console, campaign: Campaign, tally: CampaignTally, e
         console.print("Every invariant held.", style="green")
 
 
-def _statistics(
+def _build_statistics(
     campaign: Campaign, tally: CampaignTally, elapsed_s: float, missed: Sequence[str]
 ) -> dict[str, Any]:
     return {
@@ -255,9 +255,9 @@ def _statistics(
     }
 
 
-def _write_statistics(path: Path, numbers: dict[str, Any]) -> None:
+def _write_statistics(path: Path, statistics: dict[str, Any]) -> None:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(msgspec.json.format(msgspec.json.encode(numbers), indent=2) + b"\n")
+        path.write_bytes(msgspec.json.format(msgspec.json.encode(statistics), indent=2) + b"\n")
     except OSError as error:
         raise CliError(f"{path} cannot be written: {error.strerror}") from error

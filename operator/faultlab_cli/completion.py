@@ -8,10 +8,10 @@ from typing import Any, Final
 
 import typer
 
-from faultlab_cli.library import FAULTS, SCENARIOS, Shelf
+from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_kube.crds import crd_folder
 
-BUILT_IN: Final = (
+BUILT_IN_KINDS: Final = (
     "all",
     "configmaps",
     "deployments",
@@ -26,57 +26,61 @@ BUILT_IN: Final = (
     "statefulsets",
 )
 """The categories, and those of Kubernetes' own kinds that matter in a lab."""
-_NAMES: Final = re.compile(r"^    plural: (\S+)$|^    - (\S+)$", re.MULTILINE)
+_CRD_NAMES: Final = re.compile(r"^    plural: (\S+)$|^    - (\S+)$", re.MULTILINE)
 
 
-def scenarios(incomplete: str) -> list[str]:
+def complete_scenarios(incomplete: str) -> list[str]:
     """Completes scenario names; for a path the shell offers files."""
-    return _of(SCENARIOS, incomplete)
+    return _complete_from_library(SCENARIOS, incomplete)
 
 
-def faults(incomplete: str) -> list[str]:
-    return _of(FAULTS, incomplete)
+def complete_faults(incomplete: str) -> list[str]:
+    return _complete_from_library(FAULTS, incomplete)
 
 
-def kinds(incomplete: str) -> list[str]:
+def complete_kinds(incomplete: str) -> list[str]:
     """Completes resource kinds. In a list such as `raft,pods`, it completes the last one."""
     before, comma, last = incomplete.rpartition(",")
-    return [f"{before}{comma}{name}" for name in sorted({*BUILT_IN, *_own_kinds()}) if name.startswith(last)]
+    return [
+        f"{before}{comma}{name}"
+        for name in sorted({*BUILT_IN_KINDS, *_read_own_kinds()})
+        if name.startswith(last)
+    ]
 
 
-def objects(ctx: typer.Context, incomplete: str) -> list[str]:
+def complete_objects(ctx: typer.Context, incomplete: str) -> list[str]:
     """Completes the names of the objects of the preceding kind, if the embedded world is running."""
-    return _named(str(ctx.params.get("kind") or ""), ctx, incomplete)
+    return _complete_object_names(str(ctx.params.get("kind") or ""), ctx, incomplete)
 
 
-def pods(ctx: typer.Context, incomplete: str) -> list[str]:
-    return _named("pods", ctx, incomplete)
+def complete_pods(ctx: typer.Context, incomplete: str) -> list[str]:
+    return _complete_object_names("pods", ctx, incomplete)
 
 
-def _of(shelf: Shelf, incomplete: str) -> list[str]:
+def _complete_from_library(shelf: ManifestLibrary, incomplete: str) -> list[str]:
     return [name for name in shelf.names() if name.startswith(incomplete)]
 
 
-def _own_kinds() -> Iterator[str]:
+def _read_own_kinds() -> Iterator[str]:
     """Yields the plurals and short names of the lab's kinds.
 
     Only the head of each CRD is searched, because parsing them whole takes seconds.
     """
     for file in crd_folder().glob("*.yaml"):
         head, _, _ = file.read_text(encoding="utf-8").partition("  versions:")
-        for plural, short_name in _NAMES.findall(head):
+        for plural, short_name in _CRD_NAMES.findall(head):
             yield plural or short_name
 
 
-def _named(kind: str, ctx: typer.Context, incomplete: str) -> list[str]:
+def _complete_object_names(kind: str, ctx: typer.Context, incomplete: str) -> list[str]:
     params: dict[str, Any] = ctx.params
     if not kind or any(params.get(option) for option in ("world", "context", "kubeconfig")):
         return []  # A cluster may take its time to answer.
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.errors import CliError
 
     try:
-        kube = existing(None, None, None)
+        kube = connect_existing(None, None, None)
         path = kube.resource(kind).path(params.get("namespace") or kube.namespace)
         names = [manifest["metadata"]["name"] for manifest in kube.items(path)]
     except CliError:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from faultlab_cli.docs.pages import folder
+from faultlab_cli.docs.pages import manual_folder
 
 PAGE: Final = "concepts.md"
 _OPTIONAL_ENDINGS: Final = frozenset(
@@ -31,17 +31,17 @@ class Concept:
 
     def explains(self, phrase: str) -> bool:
         """Returns whether the phrase is one of this concept's terms."""
-        return any(key_of(term) == key_of(phrase) for term in self.terms)
+        return any(normalize_term(term) == normalize_term(phrase) for term in self.terms)
 
 
-def page() -> Path:
-    return folder() / PAGE
+def concepts_page_path() -> Path:
+    return manual_folder() / PAGE
 
 
-def concepts() -> list[Concept]:
+def read_concepts() -> list[Concept]:
     """Returns the concepts in the order of the page."""
     parsed_concepts = []
-    for section in page().read_text(encoding="utf-8").split("\n## ")[1:]:
+    for section in concepts_page_path().read_text(encoding="utf-8").split("\n## ")[1:]:
         title, _, body = section.partition("\n")
         for paragraph in re.split(r"\n *- |\n\n", body):
             text = " ".join(paragraph.removeprefix("- ").split())
@@ -54,21 +54,21 @@ def concepts() -> list[Concept]:
     return parsed_concepts
 
 
-def words_of(text: str) -> list[str]:
+def split_words(text: str) -> list[str]:
     """Returns the words of the text in lower case and in the singular, without any punctuation."""
     words = re.findall(r"[^\W_]+", text.lower())
-    return [_singular(word) for word in words]
+    return [_singularize(word) for word in words]
 
 
-def key_of(phrase: str) -> Sequence[str]:
+def normalize_term(phrase: str) -> Sequence[str]:
     """Returns a key that is equal for all spellings of a term, as for `Exactly once` and `exactly-once
     delivery`.
     """
-    words = words_of(phrase)
+    words = split_words(phrase)
     return words[:-1] if len(words) > 1 and words[-1] in _OPTIONAL_ENDINGS else words
 
 
-def _singular(word: str) -> str:
+def _singularize(word: str) -> str:
     if len(word) <= 3:
         return word
     return word[:-3] + "y" if word.endswith("ies") else word.removesuffix("s")

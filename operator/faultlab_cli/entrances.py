@@ -24,16 +24,18 @@ _CLIENTS: Final = {
 """The usual client of each protocol."""
 
 
-class Entrances:
+class StorePodFinder:
     """Finds the pods through which a client can reach one system."""
 
     def __init__(self, kube: Kube, namespace: str, name: str) -> None:
         self._kube = kube
         self._namespace = namespace
         self._name = name
-        self._where = ("" if namespace == kube.namespace else f" -n {shlex.quote(namespace)}") + kube.options
+        self._cli_options = (
+            "" if namespace == kube.namespace else f" -n {shlex.quote(namespace)}"
+        ) + kube.options
 
-    def pods(self, member: str | None) -> list[str]:
+    def find_pods(self, member: str | None) -> list[str]:
         """Returns the running pods that serve clients in Redis's protocol, or only `member`, whatever its
         role.
 
@@ -42,32 +44,32 @@ class Entrances:
         path = f"/api/v1/namespaces/{self._namespace}/pods"
         system_pods = self._kube.items(path, params={"labelSelector": f"{SYSTEM_NAME}={self._name}"})
         # A load's pod also has the label of its system, even if that system is not one of the lab's.
-        if not any(map(_listener, system_pods)):
-            raise self._not_the_labs_own(member)
+        if not any(map(_find_client_container, system_pods)):
+            raise self._external_system_error(member)
         alive = {pod["metadata"]["name"]: pod for pod in system_pods if _is_running(pod)}
-        running = {name: pod for name, pod in alive.items() if _listener(pod)}
+        running = {name: pod for name, pod in alive.items() if _find_client_container(pod)}
         if member is not None and member not in running:
             if member in alive:
-                raise self._listens_elsewhere(alive[member])
-            raise self._no_such_member(member, list(running))
+                raise self._other_port_error(alive[member])
+            raise self._no_such_member_error(member, list(running))
         names = [member] if member else [name for name, pod in running.items() if _serves_clients(pod)]
-        redis_pods = [name for name in names if _listener(running[name])["name"] != _SERVER]
+        redis_pods = [name for name in names if _find_client_container(running[name])["name"] != _SERVER]
         if names and not redis_pods:
-            raise self._has_its_own_client(running[names[0]])
+            raise self._own_client_error(running[names[0]])
         return redis_pods
 
-    def another_protocol(self, pod: str) -> CliError:
+    def wrong_protocol_error(self, pod: str) -> CliError:
         """Returns the error for a pod whose reply was not in Redis's protocol."""
         return CliError(
             f"{pod} does not speak Redis's protocol on port {CLIENT_PORT}. Connect its own client to "
-            f"127.0.0.1:{_LOCAL_PORT} after:\n  {self._forward(pod, CLIENT_PORT)}"
+            f"127.0.0.1:{_LOCAL_PORT} after:\n  {self._port_forward_command(pod, CLIENT_PORT)}"
         )
 
-    def _no_such_member(self, member: str, running: Sequence[str]) -> CliError:
+    def _no_such_member_error(self, member: str, running: Sequence[str]) -> CliError:
         running_names = ", ".join(running) or "none"
         return CliError(f"{member} is not a running member of {self._name}; running: {running_names}")
 
-    def _listens_elsewhere(self, pod: Document) -> CliError:
+    def _other_port_error(self, pod: Document) -> CliError:
         """Returns the error for a member that does not listen on the lab's client port."""
         name = pod["metadata"]["name"]
         for container in pod["spec"]["containers"]:
@@ -75,62 +77,62 @@ class Entrances:
                 if port.get("name") == "client":
                     return CliError(
                         f"{name} runs {container['image']}. Connect its own client to "
-                        f"127.0.0.1:{_LOCAL_PORT} after:\n  {self._forward(name, port['containerPort'])}"
+                        f"127.0.0.1:{_LOCAL_PORT} after:\n  {self._port_forward_command(name, port['containerPort'])}"
                     )
         return CliError(f"{name} serves no clients: name another member, or leave --member out")
 
-    def _has_its_own_client(self, pod: Document) -> CliError:
+    def _own_client_error(self, pod: Document) -> CliError:
         """Returns the error for a pod that runs a public image, whose server needs its own client."""
-        name, image = pod["metadata"]["name"], _listener(pod)["image"]
+        name, image = pod["metadata"]["name"], _find_client_container(pod)["image"]
         program = "sh"
-        if _serves_clients(pod) and self._protocol(_kind(pod)) == "postgres":
+        if _serves_clients(pod) and self._find_protocol(_system_kind(pod)) == "postgres":
             program = f"psql -h /tmp -p {CLIENT_PORT} -U postgres"
         return CliError(
             f"{name} runs {image}, which does not speak Redis's protocol. Use its own client in the pod:\n"
-            f"  faultlab exec {name} -c {_SERVER}{self._where} -- {program}"
+            f"  faultlab exec {name} -c {_SERVER}{self._cli_options} -- {program}"
         )
 
-    def _not_the_labs_own(self, member: str | None) -> CliError:
+    def _external_system_error(self, member: str | None) -> CliError:
         """Returns the error for a name that is one of the user's own systems, or no system at all."""
         from faultlab_operator.systems import SYSTEMS
 
         for kind, system in SYSTEMS.items():
-            if system.topology.selects is not None and (manifest := self._manifest(kind)) is not None:
-                resource = _parsed(kind, manifest)
+            if system.topology.selects is not None and (manifest := self._find_manifest(kind)) is not None:
+                resource = _parse_system(kind, manifest)
                 ports = [endpoint.client_port for endpoint in system.clients.endpoints(resource)]
                 members = system.topology.members(manifest)
                 if member is not None and member not in members:
-                    return self._no_such_member(member, members)
+                    return self._no_such_member_error(member, members)
                 candidates = members if member is None else (member,)
-                return self._use_a_forward(system.clients.speaks(resource), candidates, ports)
+                return self._port_forward_error(system.clients.speaks(resource), candidates, ports)
         return CliError(
             f"there is no store {self._name} in namespace {self._namespace}; `faultlab get faultlab -A` "
             "shows all. A scenario removes its systems when it ends, unless it is run with --keep"
         )
 
-    def _use_a_forward(self, protocol: str, members: Sequence[str], ports: Sequence[int]) -> CliError:
+    def _port_forward_error(self, protocol: str, members: Sequence[str], ports: Sequence[int]) -> CliError:
         is_store = protocol not in ("http", "tcp")
         # A service's members include its database and its cache, and its port is that of a Service.
         pod, port = (members[0], ports[0]) if is_store and members and ports else ("POD", "PORT")
         lines = [
             f"{self._name} is not one of the lab's own systems, and speaks {protocol}. Forward a port of "
             f"one of its pods ({', '.join(members) or 'none is running'}), and use its own client:",
-            self._forward(pod, port),
+            self._port_forward_command(pod, port),
         ]
         if protocol in _CLIENTS:
             lines.append(_CLIENTS[protocol].format(port=_LOCAL_PORT))
         return CliError("\n  ".join(lines))
 
-    def _forward(self, pod: str, port: int | str) -> str:
-        return f"faultlab port-forward {pod} {_LOCAL_PORT}:{port}{self._where}"
+    def _port_forward_command(self, pod: str, port: int | str) -> str:
+        return f"faultlab port-forward {pod} {_LOCAL_PORT}:{port}{self._cli_options}"
 
-    def _protocol(self, kind: str) -> str:
+    def _find_protocol(self, kind: str) -> str:
         from faultlab_operator.systems import SYSTEMS
 
-        manifest = self._manifest(kind) if kind in SYSTEMS else None
-        return "" if manifest is None else SYSTEMS[kind].clients.speaks(_parsed(kind, manifest))
+        manifest = self._find_manifest(kind) if kind in SYSTEMS else None
+        return "" if manifest is None else SYSTEMS[kind].clients.speaks(_parse_system(kind, manifest))
 
-    def _manifest(self, kind: str) -> Document | None:
+    def _find_manifest(self, kind: str) -> Document | None:
         from faultlab_operator.resources.base import API_VERSION
         from faultlab_operator.systems import SYSTEMS
 
@@ -138,7 +140,7 @@ class Entrances:
         return self._kube.find(f"/apis/{API_VERSION}/namespaces/{self._namespace}/{plural}/{self._name}")
 
 
-def _parsed(kind: str, manifest: Document) -> object:
+def _parse_system(kind: str, manifest: Document) -> object:
     from faultlab_operator.systems import SYSTEMS
 
     try:
@@ -147,18 +149,18 @@ def _parsed(kind: str, manifest: Document) -> object:
         raise CliError(f"cannot read this {kind}: is the lab running another version of Faultlab?") from error
 
 
-def _kind(pod: Document) -> str:
+def _system_kind(pod: Document) -> str:
     return str((pod["metadata"].get("labels") or {}).get(SYSTEM_KIND))
 
 
 def _serves_clients(pod: Document) -> bool:
     from faultlab_operator.systems import SYSTEMS
 
-    system = SYSTEMS.get(_kind(pod))
+    system = SYSTEMS.get(_system_kind(pod))
     return system is None or system.clients.serves_clients(pod["metadata"]["name"])
 
 
-def _listener(pod: Document) -> Document:
+def _find_client_container(pod: Document) -> Document:
     """Returns the pod's container that has the client port, or an empty dict if there is none."""
     for container in pod["spec"]["containers"]:
         if any(port.get("containerPort") == CLIENT_PORT for port in container.get("ports") or ()):

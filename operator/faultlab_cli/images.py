@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 MIB = 1 << 20
 
 
-def images_of(scenario: Mapping[str, Any]) -> list[str]:
+def list_scenario_images(scenario: Mapping[str, Any]) -> list[str]:
     """Returns the images of a scenario's systems. Invalid manifests are left for the API server to reject."""
     names: list[object] = []
     for manifest in (scenario.get("spec") or {}).get("systems") or ():
@@ -40,7 +40,7 @@ def images_of(scenario: Mapping[str, Any]) -> list[str]:
     return sorted({name for name in names if isinstance(name, str) and not name.startswith("faultlab/")})
 
 
-def library_images(*, with_findings: bool = False) -> list[str]:
+def list_library_images(*, with_findings: bool = False) -> list[str]:
     """Returns the images of the scenarios that come with the lab.
 
     The images of the published findings are large and each serves one system. Unless `with_findings` is set
@@ -52,7 +52,7 @@ def library_images(*, with_findings: bool = False) -> list[str]:
         file_images: set[str] = set()
         for scenario in read_documents(file):
             if scenario:
-                file_images.update(images_of(scenario))
+                file_images.update(list_scenario_images(scenario))
         names |= file_images
         if chapter_of(file.stem) == PUBLISHED_FINDINGS:
             findings_images |= file_images
@@ -60,7 +60,7 @@ def library_images(*, with_findings: bool = False) -> list[str]:
 
 
 @contextmanager
-def resolving() -> Iterator["Resolver"]:
+def open_resolver() -> Iterator["Resolver"]:
     """Yields a resolver, and turns its errors into CliError."""
     if sys.platform != "linux":
         raise CliError("only the embedded world uses these images, and it needs Linux")
@@ -76,9 +76,9 @@ def prefetch(scenario: Mapping[str, Any], console: Console) -> None:
     """Fetches a scenario's images before it starts, so that downloads do not count against its timeout."""
     if sys.platform != "linux":
         return  # Starting the world explains the alternatives.
-    for name in images_of(scenario):
+    for name in list_scenario_images(scenario):
         # A running world may have another table, so the pod reports an unknown image.
-        with resolving() as resolver, suppress(UnknownImage):
+        with open_resolver() as resolver, suppress(UnknownImage):
             if folder := resolver.folders.find(name):
                 build_folder(resolver, name, folder, console)
                 continue
@@ -105,7 +105,7 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
     from faultlab_embedded.images.requirements import install, parse_package_request
     from faultlab_operator.loads.locustfile import Locustfile
 
-    with suppress(ValidationError), resolving() as resolver:
+    with suppress(ValidationError), open_resolver() as resolver:
         code = Locustfile.model_validate(code_spec)
         if code.secrets or code.image:
             return  # A Secret may name the index, and only the node can read it.
@@ -119,7 +119,7 @@ def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Con
     """Installs a folder's packages, and warns of each step of its Dockerfile that was skipped."""
     from faultlab_embedded.images.folders.builder import build
 
-    masker = masker_for(folder.build_args)
+    masker = build_masker(folder.build_args)
     try:
         with progress_bar(name, console) as progress:
             built = build(
@@ -133,7 +133,7 @@ def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Con
     return built
 
 
-def masker_for(variables: Mapping[str, str]) -> Masker:
+def build_masker(variables: Mapping[str, str]) -> Masker:
     """Returns a masker that also finds the values of the secret variables, wherever they were put."""
     return Masker(value for name, value in variables.items() if is_secret_name(name) and can_be_secret(value))
 

@@ -12,8 +12,8 @@ from faultlab_cli.lab_manifests import (
     OPERATOR,
     OPERATOR_PORT,
     SYSTEM_NAMESPACE,
-    definitions,
-    objects,
+    initial_objects,
+    read_crds,
     static_pods,
 )
 from faultlab_embedded import world
@@ -53,10 +53,10 @@ def start(*, persist: bool) -> world.WorldInfo:
     try:
         for _ in range(_PORT_ATTEMPTS):
             try:
-                return _start_at(_pages_port(), persist)
+                return _start_at(_find_pages_port(), persist)
             except world.PortTaken:
                 continue  # Another world took it between our check and our start.
-        return _start_at(_pages_port(), persist)
+        return _start_at(_find_pages_port(), persist)
     except world.NamespacesForbidden as error:
         raise CliError(_add_remedy(error)) from error
     except world.WorldError as error:
@@ -79,19 +79,19 @@ def _start_at(port: int, persist: bool) -> world.WorldInfo:
     """Starts the embedded world with the lab in it, and its pages on this port."""
     return world.up(
         home(),
-        objects(),
+        initial_objects(),
         static_pods(f"http://127.0.0.1:{port}"),
         world.make_default_table("faultlab/faultlab:*", INSTALLER),
         persist=persist,
         pages_port=port,
         ip_families=ip_families(),
         front=f"{SYSTEM_NAMESPACE}/{OPERATOR}:{OPERATOR_PORT}",
-        definitions=definitions(),
+        definitions=read_crds(),
     )
 
 
 @contextmanager
-def held() -> Iterator[world.WorldInfo]:
+def keep_running() -> Iterator[world.WorldInfo]:
     """Keeps the embedded world running during the block.
 
     If it had to be started, it ends with its last user.
@@ -113,7 +113,7 @@ def _start_and_hold(stack: ExitStack) -> world.WorldInfo:
     raise CliError(f"the world in {home()} keeps exiting; see {home() / 'world.log'}")
 
 
-def running() -> world.WorldInfo | None:
+def find_running() -> world.WorldInfo | None:
     """Returns the info of the embedded world, or None if it is not running."""
     return world.status(home())
 
@@ -131,7 +131,7 @@ def stop(*, purge: bool) -> bool:
         raise CliError(str(error)) from error
 
 
-def _pages_port() -> int:
+def _find_pages_port() -> int:
     for port in (PAGES_PORT, 0):
         with socket.socket() as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

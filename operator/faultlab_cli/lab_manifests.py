@@ -30,11 +30,11 @@ ARTIFACTS = "faultlab-artifacts"
 """The claim that holds the runs' files, so that a later world finds them again."""
 AGENT_SECRET = "faultlab-agent"
 """The Secret with the agent's key. The operator creates it, and the agent's pod waits for it."""
-_PASSED_ON = ("FAULTLAB_KEEP_BYTES",)
+_INHERITED_VARIABLES = ("FAULTLAB_KEEP_BYTES",)
 """Settings of the operator that come from the environment in which the world is started."""
 
 
-def objects() -> list[Document]:
+def initial_objects() -> list[Document]:
     """Returns the objects to apply at the world's start, in order."""
     from faultlab.contract.labels import CHAOS
 
@@ -47,7 +47,7 @@ def objects() -> list[Document]:
     ]
 
 
-def definitions() -> list[str]:
+def read_crds() -> list[str]:
     """Returns the YAML of each CRD."""
     return [file.read_text(encoding="utf-8") for file in sorted(crd_folder().glob("*.yaml"))]
 
@@ -57,7 +57,7 @@ def static_pods(pages_url: str) -> list[Document]:
     return [operator_pod(pages_url), agent_pod()]
 
 
-def operator_page(pages_url: str, port: int) -> str:
+def operator_proxy_url(pages_url: str, port: int) -> str:
     """Returns the URL below `pages_url` that proxies to a port of the operator, without a trailing slash."""
     pods = f"{pages_url}/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods"
     return f"{pods}/{OPERATOR}:{port}/proxy"
@@ -74,16 +74,20 @@ def operator_pod(pages_url: str) -> Document:
                 "image": IMAGE,
                 "command": [OPERATOR],
                 "env": [
-                    _field("POD_NAME", "metadata.name"),
-                    _field("POD_UID", "metadata.uid"),
-                    _field("POD_NAMESPACE", "metadata.namespace"),
+                    _field_variable("POD_NAME", "metadata.name"),
+                    _field_variable("POD_UID", "metadata.uid"),
+                    _field_variable("POD_NAMESPACE", "metadata.namespace"),
                     {"name": "FAULTLAB_WORLD", "value": "embedded"},
                     {"name": "FAULTLAB_SINGLE_USER", "value": "true"},
                     {"name": "FAULTLAB_IMAGE", "value": IMAGE},
                     {"name": "FAULTLAB_PAGES_URL", "value": pages_url},
                     {"name": "FAULTLAB_SCENARIOS", "value": str(SCENARIOS.folder)},
-                    {"name": "FAULTLAB_LOCUST_URL", "value": operator_page(pages_url, LOCUST_PORT)},
-                    *({"name": name, "value": os.environ[name]} for name in _PASSED_ON if name in os.environ),
+                    {"name": "FAULTLAB_LOCUST_URL", "value": operator_proxy_url(pages_url, LOCUST_PORT)},
+                    *(
+                        {"name": name, "value": os.environ[name]}
+                        for name in _INHERITED_VARIABLES
+                        if name in os.environ
+                    ),
                 ],
                 "ports": [
                     {"name": "http", "containerPort": OPERATOR_PORT},
@@ -154,6 +158,6 @@ def _claim(name: str, size: str) -> Document:
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
 
 
-def _field(name: str, path: str) -> Document:
+def _field_variable(name: str, path: str) -> Document:
     """Returns an environment variable whose value is the pod's field at `path`."""
     return {"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}}

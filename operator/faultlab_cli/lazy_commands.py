@@ -16,35 +16,35 @@ The module is within this package. The attribute is a function with typer's anno
 commands of its own.
 """
 
-SETTINGS: dict[str, Any] = {"help_option_names": ["-h", "--help"], "max_content_width": 110}
-PLAIN: dict[str, Any] = {
+CONTEXT_SETTINGS: dict[str, Any] = {"help_option_names": ["-h", "--help"], "max_content_width": 110}
+TYPER_SETTINGS: dict[str, Any] = {
     "add_completion": False,
     "pretty_exceptions_enable": False,
     "rich_markup_mode": None,
-    "context_settings": SETTINGS,
+    "context_settings": CONTEXT_SETTINGS,
 }
 """Settings shared by every Typer. They turn off rich's help boxes, whose import would dominate start-up."""
 
-COMPLETED: dict[str, Any] = {**PLAIN, "add_completion": True}
+ROOT_TYPER_SETTINGS: dict[str, Any] = {**TYPER_SETTINGS, "add_completion": True}
 """Settings of the top-level Typer, which also has the options for shell completion."""
 
-MAX_LINE = 200
+MAX_SHORT_HELP_LENGTH = 200
 """The length limit of a command's first sentence on the help page, where it may take two lines."""
 
 
-class Commands(Mapping[str, Any]):
+class LazyCommands(Mapping[str, Any]):
     """Maps names to click commands, and loads each command on first use."""
 
     def __init__(self, sections: Sections) -> None:
         self._targets: dict[str, str] = {}
         for section in sections.values():
             self._targets.update(section)
-        self._made: dict[str, Any] = {}
+        self._loaded: dict[str, Any] = {}
 
     def __getitem__(self, name: str) -> Any:
-        if name not in self._made:
-            self._made[name] = _command(name, self._targets[name])
-        return self._made[name]
+        if name not in self._loaded:
+            self._loaded[name] = _load_command(name, self._targets[name])
+        return self._loaded[name]
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._targets)
@@ -53,11 +53,11 @@ class Commands(Mapping[str, Any]):
         return len(self._targets)
 
 
-def _command(name: str, target: str) -> Any:
+def _load_command(name: str, target: str) -> Any:
     module, _, attribute = target.partition(":")
     app = getattr(import_module(f"{__package__}.{module}"), attribute)
     if not isinstance(app, typer.Typer):
-        wrapper = typer.Typer(**PLAIN)
+        wrapper = typer.Typer(**TYPER_SETTINGS)
         wrapper.command(name)(app)
         app = wrapper
     command = typer.main.get_command(app)
@@ -65,7 +65,7 @@ def _command(name: str, target: str) -> Any:
     return command
 
 
-def group(sections: Sections) -> type[TyperGroup]:
+def build_group_class(sections: Sections) -> type[TyperGroup]:
     """Returns a typer group class with these commands, which also handles a closed output pipe for all of
     them.
     """
@@ -73,7 +73,7 @@ def group(sections: Sections) -> type[TyperGroup]:
     class Lazy(TyperGroup):
         def __init__(self, **settings: Any) -> None:
             super().__init__(**settings)
-            self.commands = Commands(sections)  # type: ignore[assignment]
+            self.commands = LazyCommands(sections)  # type: ignore[assignment]
 
         def list_commands(self, _ctx: Any) -> list[str]:
             """Lists the commands in help page order."""
@@ -84,7 +84,7 @@ def group(sections: Sections) -> type[TyperGroup]:
             column = max(map(len, self.commands))
             for heading, names in sections.items():
                 with formatter.section(heading):
-                    lines = [self.commands[name].get_short_help_str(MAX_LINE) for name in names]
+                    lines = [self.commands[name].get_short_help_str(MAX_SHORT_HELP_LENGTH) for name in names]
                     formatter.write_dl(
                         [(name.ljust(column), line) for name, line in zip(names, lines, strict=True)]
                     )

@@ -10,12 +10,12 @@ from pathlib import Path
 
 from faultlab_cli.errors import CliError
 
-HERE = Path(__file__).parent
+PACKAGE_FOLDER = Path(__file__).parent
 SUFFIXES = (".yaml", ".yml")
 
 
 @dataclass(frozen=True)
-class Shelf:
+class ManifestLibrary:
     """The bundled manifests of one sort. `plural` names their folder, and the command that lists them."""
 
     singular: str
@@ -23,26 +23,28 @@ class Shelf:
 
     @property
     def folder(self) -> Path:
-        installed = HERE / "manifests" / self.plural
-        return installed if installed.is_dir() else HERE.parents[1] / "chaos" / self.plural
+        installed = PACKAGE_FOLDER / "manifests" / self.plural
+        return installed if installed.is_dir() else PACKAGE_FOLDER.parents[1] / "chaos" / self.plural
 
     def names(self) -> list[str]:
         return sorted(file.stem for file in self.folder.glob("*.yaml"))
 
-    def text(self, name: str) -> str:
+    def read_text(self, name: str) -> str:
         """Returns the text of the manifest with this name.
 
         Raises CliError, with suggestions, if there is none.
         """
         file = self.folder / f"{name}.yaml"
         if file.stem != name or not os.path.isfile(file):
-            raise CliError(f"there is no {self.singular} {name!r} in the library; {self._instead(name)}")
+            raise CliError(
+                f"there is no {self.singular} {name!r} in the library; {self._suggest_names(name)}"
+            )
         return file.read_text(encoding="utf-8")
 
-    def line(self, name: str) -> str:
+    def read_summary(self, name: str) -> str:
         """Returns a manifest's summary: the first sentence of the comment that it opens with."""
         words = []
-        for line in self.text(name).splitlines():
+        for line in self.read_text(name).splitlines():
             if not line.startswith("#"):
                 break
             words += line.lstrip("#").split()
@@ -51,30 +53,30 @@ class Shelf:
         sentence, dot, _ = " ".join(words).partition(". ")
         return sentence + dot.strip()
 
-    def file(self, given: Path) -> Path:
+    def resolve_file(self, name_or_path: Path) -> Path:
         """Resolves a name to a file: as a path, in the current folder, or in the library.
 
         A path that does not exist is returned unchanged, so that opening it reports the error.
         """
-        if given.exists() and not given.is_dir():
-            return given
-        if given.name != str(given) or given.suffix in SUFFIXES:
-            return given
+        if name_or_path.exists() and not name_or_path.is_dir():
+            return name_or_path
+        if name_or_path.name != str(name_or_path) or name_or_path.suffix in SUFFIXES:
+            return name_or_path
         for suffix in SUFFIXES:
-            if (local_file := given.with_name(given.name + suffix)).is_file():
+            if (local_file := name_or_path.with_name(name_or_path.name + suffix)).is_file():
                 return local_file
-        if given.name in self.names():
-            return self.folder / f"{given.name}.yaml"
+        if name_or_path.name in self.names():
+            return self.folder / f"{name_or_path.name}.yaml"
         raise CliError(
-            f"there is no file {given} here, and no {self.singular} of that name in the library; "
-            + self._instead(given.name)
+            f"there is no file {name_or_path} here, and no {self.singular} of that name in the library; "
+            + self._suggest_names(name_or_path.name)
         )
 
-    def _instead(self, name: str) -> str:
+    def _suggest_names(self, name: str) -> str:
         similar = difflib.get_close_matches(name, self.names(), n=2)
         suggestion = f"did you mean {' or '.join(similar)}? " if similar else ""
         return f"{suggestion}`faultlab {self.plural}` lists them"
 
 
-SCENARIOS = Shelf("scenario", "scenarios")
-FAULTS = Shelf("fault", "faults")
+SCENARIOS = ManifestLibrary("scenario", "scenarios")
+FAULTS = ManifestLibrary("fault", "faults")

@@ -12,7 +12,7 @@ import typer
 
 from faultlab_cli import lazy_commands
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED, ReaderGone
+from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED, OutputClosed
 from faultlab_cli.terminal.escaping import escape_controls
 
 COMMANDS: lazy_commands.Sections = {
@@ -73,9 +73,11 @@ COMMANDS: lazy_commands.Sections = {
 A new command needs one line here and a function in `commands`, whose docstring is its help.
 """
 
-INTERRUPTED = 130
+EXIT_INTERRUPTED = 130
 
-app = typer.Typer(name="faultlab", cls=lazy_commands.group(COMMANDS), **lazy_commands.COMPLETED)
+app = typer.Typer(
+    name="faultlab", cls=lazy_commands.build_group_class(COMMANDS), **lazy_commands.ROOT_TYPER_SETTINGS
+)
 
 
 @app.callback(invoke_without_command=True)
@@ -111,8 +113,8 @@ def main() -> None:
         _print_error(error)
         sys.exit(error.code)
     except KeyboardInterrupt:
-        sys.exit(INTERRUPTED)
-    except ReaderGone:
+        sys.exit(EXIT_INTERRUPTED)
+    except OutputClosed:
         sys.exit(EXIT_CLOSED)
     except Exception as error:
         if isinstance(error, OSError) and error.filename:  # a path that is too long, or not ours to read

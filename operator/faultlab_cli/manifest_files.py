@@ -18,9 +18,9 @@ from faultlab_kube.schema import check_types
 
 Document = dict[str, Any]
 
-IDENTITY: Final = {"apiVersion": str, "kind": str, "metadata": {"name": str, "namespace": str}}
+IDENTITY_FIELDS: Final = {"apiVersion": str, "kind": str, "metadata": {"name": str, "namespace": str}}
 _COMPOSE_NAME: Final = re.compile(r"(docker-)?compose([.-].*)?\.ya?ml")
-_ALTERNATIVE: Final = {
+_ALTERNATIVE_FIELDS: Final = {
     "title": str,
     "set": [str],
     "scenario": str,
@@ -29,8 +29,12 @@ _ALTERNATIVE: Final = {
     "waives": [str],
 }
 SCENARIO_FIELDS: Final = {
-    **IDENTITY,
-    "spec": {"systems": [{**IDENTITY, "spec": {}}], "load": {"system": {}}, "alternatives": [_ALTERNATIVE]},
+    **IDENTITY_FIELDS,
+    "spec": {
+        "systems": [{**IDENTITY_FIELDS, "spec": {}}],
+        "load": {"system": {}},
+        "alternatives": [_ALTERNATIVE_FIELDS],
+    },
 }
 """The fields that we read before a scenario is validated."""
 
@@ -50,20 +54,20 @@ def read_manifests(path: str) -> Iterator[Document]:
 
     Namespaces come first, since the other objects need them and kompose writes them in between.
     """
-    yield from sorted(_manifests(path), key=lambda document: document.get("kind") != "Namespace")
+    yield from sorted(_read_in_file_order(path), key=lambda document: document.get("kind") != "Namespace")
 
 
-def _manifests(path: str) -> Iterator[Document]:
-    for file in files_in(path):
+def _read_in_file_order(path: str) -> Iterator[Document]:
+    for file in list_files(path):
         source = str(file or "standard input")
         for document in read_documents(file):
             if not isinstance(document, dict):
                 raise CliError(f"{source}: expected a manifest, found {type(document).__name__}")
             if document.get("kind") == "List":
-                check_fields(document, {"items": [IDENTITY]}, source)
+                check_fields(document, {"items": [IDENTITY_FIELDS]}, source)
                 yield from document.get("items") or ()
             else:
-                check_fields(document, IDENTITY, source)
+                check_fields(document, IDENTITY_FIELDS, source)
                 yield document
 
 
@@ -75,10 +79,10 @@ def read_documents(file: Path | None) -> list[Any]:
 def read_file(file: Path | None) -> list[Manifest]:
     """Reads the documents like `read_documents`, and adds the lines that they are on."""
     text, documents = _read(file)
-    return with_lines(documents, text, str(file or "standard input"))
+    return attach_lines(documents, text, str(file or "standard input"))
 
 
-def with_lines(documents: list[Any], text: str, source: str) -> list[Manifest]:
+def attach_lines(documents: list[Any], text: str, source: str) -> list[Manifest]:
     """Pairs the documents that were parsed from a text with their syntax trees."""
     nodes = parsing.compose(text)
     if len(nodes) != len(documents):
@@ -139,7 +143,7 @@ def check_fields(document: Document, schema: Any, source: str) -> None:
         raise CliError(f"{source}: {error}") from error
 
 
-def files_in(path: str) -> list[Path] | list[None]:
+def list_files(path: str) -> list[Path] | list[None]:
     """Returns the file, or the YAML files of a folder.
 
     `-` gives `[None]`, which stands for standard input.

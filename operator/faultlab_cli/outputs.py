@@ -13,7 +13,7 @@ from faultlab_cli.errors import CliError
 def check_folder(folder: Path) -> None:
     """Raises CliError unless the folder exists or can be created, and is writable. Leaves nothing behind."""
     try:
-        _try(folder)
+        _try_writing(folder)
     except OSError as error:
         raise CliError(
             f"nothing can be written to {folder}: {error.strerror}; choose another folder with --out"
@@ -26,7 +26,7 @@ def check_file(path: Path) -> None:
         if path.is_dir():
             raise CliError(f"{path} is a folder: name a file in it")
         if not path.exists():
-            _try(path.parent)
+            _try_writing(path.parent)
         elif not os.access(path, os.W_OK):
             raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
     except OSError as error:
@@ -43,7 +43,7 @@ def file_argument(text: str) -> Path:
     return path
 
 
-def _try(folder: Path) -> None:
+def _try_writing(folder: Path) -> None:
     """Writes a temporary file into the folder, and removes the folders created for that. Raises OSError."""
     missing = [path for path in (folder, *folder.parents) if not path.exists()]
     try:

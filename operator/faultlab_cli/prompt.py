@@ -18,17 +18,17 @@ from faultlab.runtime.resp.inline import split_words
 from faultlab.runtime.resp.local_commands import LOCAL_COMMANDS
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.remote import Forwarder
-from faultlab_cli.entrances import Entrances
+from faultlab_cli.entrances import StorePodFinder
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_kube.remote.client import PodName
 
-ANSWER_TIMEOUT_S = 15.0
+REPLY_TIMEOUT_S = 15.0
 """How long to wait for a reply. A member that is cut off reports that itself, within this time."""
 STATUSES = (b"OK", b"PONG", b"QUEUED", b"RESET")
 """Status replies, which are shown without quotes. The parser does not distinguish them from values."""
-ENDINGS = ("quit", "exit")
-MOST_LISTED = 20
+QUIT_COMMANDS = ("quit", "exit")
+MAX_LISTED_COMMANDS = 20
 """A store with more commands than this is treated as a Redis, and its commands are not listed."""
 HINT = "Try SET greeting hello, then GET greeting. Type help for more, Ctrl-D to quit."
 HELP = """\
@@ -44,27 +44,27 @@ Type Redis commands, one per line. Quote values that contain spaces.
 Commands take the same arguments as in Redis: https://redis.io/commands"""
 
 
-class NoAnswer(Exception):
+class NoReply(Exception):
     """The member is gone, cannot be reached, or does not reply."""
 
 
-class NotResp(NoAnswer):
+class InvalidReply(NoReply):
     """The member's reply is not in Redis's protocol."""
 
 
-class Store:
+class StoreConnection:
     """A connection to one member of a store, which fails over to another."""
 
     def __init__(
         self, kube: Kube, forwarder: Forwarder, namespace: str, name: str, member: str | None = None
     ) -> None:
         """If `member` is given, only that member is used."""
-        self._entrances = Entrances(kube, namespace, name)
+        self._pod_finder = StorePodFinder(kube, namespace, name)
         self._forwarder = forwarder
         self._namespace = namespace
         self._name = name
         self._member = member
-        self._held = contextlib.ExitStack()
+        self._resources = contextlib.ExitStack()
         self._socket: socket.socket | None = None
         self._reader = hiredis.Reader(replyError=hiredis.ReplyError)
         self._failure = ""
@@ -75,13 +75,13 @@ class Store:
         """Connects to a running member. Raises CliError if none can be reached."""
         self.close()
         problem = f"no member of {self._name} is running"
-        for pod in self._entrances.pods(self._member):
+        for pod in self._pod_finder.find_pods(self._member):
             try:
                 self._connect(pod)
-            except NotResp as error:
+            except InvalidReply as error:
                 self.close()
-                raise self._entrances.another_protocol(pod) from error
-            except (NoAnswer, OSError) as error:
+                raise self._pod_finder.wrong_protocol_error(pod) from error
+            except (NoReply, OSError) as error:
                 problem = f"{pod} cannot be reached: {error}"
                 self.close()
                 continue
@@ -103,65 +103,65 @@ class Store:
             return value, f"{member.decode(errors='replace')}, term {term}"
         return reply, ""
 
-    def own_commands(self) -> dict[str, str]:
+    def fetch_own_commands(self) -> dict[str, str]:
         """Returns the summary of each command, for a system that has a few commands of its own.
 
         The result is empty for a system that has Redis's commands, or does not list them.
         """
         try:
             docs, _ = self.send_command((b"COMMAND", b"DOCS"))
-        except NoAnswer:
+        except NoReply:
             self.close()
             return {}
         summaries = {}
         for name, fields in _pairs(docs):
-            command = "".join(plain(name)).upper()
+            command = "".join(format_raw_reply(name)).upper()
             if command not in LOCAL_COMMANDS:
                 summaries[command] = "".join(
-                    plain([text for key, text in _pairs(fields) if key == b"summary"])
+                    format_raw_reply([text for key, text in _pairs(fields) if key == b"summary"])
                 )
-        return summaries if len(summaries) <= MOST_LISTED else {}
+        return summaries if len(summaries) <= MAX_LISTED_COMMANDS else {}
 
     @property
     def connected(self) -> bool:
         return self._socket is not None
 
     def close(self) -> None:
-        self._held.close()
+        self._resources.close()
         self._socket = None
 
     def _connect(self, pod: str) -> None:
         self._failure = ""
         self._reader = hiredis.Reader(replyError=hiredis.ReplyError)
-        port = self._held.enter_context(
-            self._forwarder.port(PodName(self._namespace, pod), CLIENT_PORT, on_failure=self._failed)
+        port = self._resources.enter_context(
+            self._forwarder.port(PodName(self._namespace, pod), CLIENT_PORT, on_failure=self._note_failure)
         )
-        self._socket = socket.create_connection(("127.0.0.1", port), timeout=ANSWER_TIMEOUT_S)
-        self._held.callback(self._socket.close)
+        self._socket = socket.create_connection(("127.0.0.1", port), timeout=REPLY_TIMEOUT_S)
+        self._resources.callback(self._socket.close)
         self._exchange((b"CLIENT", b"META", b"ON"))
 
-    def _failed(self, reason: str) -> None:
+    def _note_failure(self, reason: str) -> None:
         self._failure = reason
 
     def _exchange(self, words: Sequence[bytes]) -> Any:
         """Sends one command and returns the raw reply. Raises NoReply."""
         if self._socket is None:
-            raise NoAnswer("not connected")
-        deadline = time.monotonic() + ANSWER_TIMEOUT_S
+            raise NoReply("not connected")
+        deadline = time.monotonic() + REPLY_TIMEOUT_S
         try:
             self._socket.sendall(hiredis.pack_command(tuple(words)))
             while (reply := self._reader.gets()) is False:
                 self._socket.settimeout(max(0.01, deadline - time.monotonic()))
                 received = self._socket.recv(65536)
                 if not received:
-                    raise NoAnswer(self._failure or "the connection was closed")
+                    raise NoReply(self._failure or "the connection was closed")
                 self._reader.feed(received)
         except hiredis.ProtocolError as error:
-            raise NotResp("the reply is not in Redis's protocol") from error
+            raise InvalidReply("the reply is not in Redis's protocol") from error
         except TimeoutError as error:
-            raise NoAnswer(f"no reply for {ANSWER_TIMEOUT_S:.0f} s") from error
+            raise NoReply(f"no reply for {REPLY_TIMEOUT_S:.0f} s") from error
         except OSError as error:
-            raise NoAnswer(self._failure or str(error)) from error
+            raise NoReply(self._failure or str(error)) from error
         return reply
 
 
@@ -172,15 +172,15 @@ def _pairs(reply: Any) -> list[tuple[Any, Any]]:
     return list(zip(reply[::2], reply[1::2], strict=False)) if isinstance(reply, list) else []
 
 
-def _hint(store: Store) -> str:
-    commands = store.own_commands()
+def _format_hint(store: StoreConnection) -> str:
+    commands = store.fetch_own_commands()
     if not commands or "SET" in commands:
         return HINT
     return f"Its commands are {', '.join(commands)}. Type help for more, Ctrl-D to quit."
 
 
-def _help(store: Store) -> str:
-    commands = store.own_commands()
+def _format_help(store: StoreConnection) -> str:
+    commands = store.fetch_own_commands()
     if not commands:
         return HELP
     commands |= {"INFO": "Show the state of this member.", "quit, exit, Ctrl-D": "Leave the prompt."}
@@ -191,8 +191,8 @@ def _help(store: Store) -> str:
     )
 
 
-def converse(
-    store: Store, command: Sequence[str], console: Console, *, lines: Iterator[str] | None = None
+def run_prompt(
+    store: StoreConnection, command: Sequence[str], console: Console, *, lines: Iterator[str] | None = None
 ) -> int:
     """Runs `command`, or else each line of `lines` or of standard input. Returns the exit code.
 
@@ -201,29 +201,31 @@ def converse(
     store.open()
     try:
         if command:
-            return _turn(
+            return _run_command(
                 store, [word.encode(errors="surrogateescape") for word in command], console, terminal=False
             )
         terminal = lines is None and sys.stdin.isatty()
         if terminal:
-            console.print(Text(escape_controls(f"Connected to {store.member}. {_hint(store)}"), style="dim"))
+            console.print(
+                Text(escape_controls(f"Connected to {store.member}. {_format_hint(store)}"), style="dim")
+            )
         code = 0
-        for line in lines or (_typed(store) if terminal else iter(sys.stdin)):
+        for line in lines or (_read_lines_interactively(store) if terminal else iter(sys.stdin)):
             try:
                 words = split_words(line.encode(errors="surrogateescape"))
             except ProtocolError as error:
                 console.print(Text(f"(not sent) {error}", style="yellow"))
                 continue
-            if words and words[0].decode("utf-8", "replace").lower() in ENDINGS:
+            if words and words[0].decode("utf-8", "replace").lower() in QUIT_COMMANDS:
                 break
             if words:
-                code = _turn(store, words, console, terminal=terminal)
+                code = _run_command(store, words, console, terminal=terminal)
         return 0 if terminal else code
     finally:
         store.close()
 
 
-def _typed(store: Store) -> Iterator[str]:
+def _read_lines_interactively(store: StoreConnection) -> Iterator[str]:
     """Yields the typed lines, with editing and a session history that leaves out commands with passwords."""
     with contextlib.suppress(ImportError):
         import readline
@@ -241,7 +243,7 @@ def _typed(store: Store) -> Iterator[str]:
         yield line
 
 
-def _reopen(store: Store, console: Console, *, terminal: bool) -> None:
+def _reopen(store: StoreConnection, console: Console, *, terminal: bool) -> None:
     """Reconnects to a running member; raises CliError if there is none."""
     before = store.member
     store.open()
@@ -249,16 +251,16 @@ def _reopen(store: Store, console: Console, *, terminal: bool) -> None:
         console.print(f"Connected to {store.member}.", style="dim", highlight=False)
 
 
-def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: bool) -> int:
+def _run_command(store: StoreConnection, words: Sequence[bytes], console: Console, *, terminal: bool) -> int:
     """Runs one command and prints its reply. Returns 1 if it failed, otherwise 0."""
     if words[0].lower() in (b"help", b"?"):
-        console.print(_help(store), soft_wrap=True, highlight=False, markup=False)
+        console.print(_format_help(store), soft_wrap=True, highlight=False, markup=False)
         return 0
     try:
         if not store.connected:
             _reopen(store, console, terminal=terminal)
         reply, origin = store.send_command(words)
-    except NoAnswer as error:
+    except NoReply as error:
         store.close()
         message = f"(no answer) {error}: it may have happened"
         console.print(Text(message, style="red"), soft_wrap=True)
@@ -269,18 +271,18 @@ def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: b
         console.print(Text(f"(not sent) {error}", style="yellow"), soft_wrap=True)
         return 1
     if terminal:
-        text = Text(escape_controls("\n".join(shown(reply))))
+        text = Text(escape_controls("\n".join(format_reply(reply))))
         if origin:
             text.append(f"   {origin}", style="dim")
         console.print(text, soft_wrap=True, highlight=False)
     else:
-        for line in plain(reply):
+        for line in format_raw_reply(reply):
             # A program that reads the pipe needs the value unchanged.
             print(escape_controls(line) if console.is_terminal else line, file=console.file, flush=True)
     return int(isinstance(reply, hiredis.ReplyError))
 
 
-def shown(reply: Any, indent: str = "") -> list[str]:
+def format_reply(reply: Any, indent: str = "") -> list[str]:
     """Formats a reply as redis-cli does for a terminal, and returns its lines."""
     if reply is None:
         return ["(nil)"]
@@ -302,17 +304,17 @@ def shown(reply: Any, indent: str = "") -> list[str]:
     lines = []
     width = len(str(len(reply)))
     for number, element in enumerate(reply, start=1):
-        first, *more = shown(element, indent + " " * (width + 2))
+        first, *more = format_reply(element, indent + " " * (width + 2))
         lines.append(f"{indent if number > 1 else ''}{number:>{width}}) {first}")
         lines += more
     return lines
 
 
-def plain(reply: Any) -> Iterator[str]:
+def format_raw_reply(reply: Any) -> Iterator[str]:
     """Yields the lines of a reply without decoration, for another program."""
     if isinstance(reply, list):
         for element in reply:
-            yield from plain(element)
+            yield from format_raw_reply(element)
     elif isinstance(reply, bytes):
         yield reply.decode("utf-8", "replace")
     else:

@@ -12,12 +12,12 @@ import typer
 
 from faultlab.systems import HOSTED
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import PLAIN
+from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.options import output_option
 from faultlab_cli.outputs import check_file, check_folder
 from faultlab_cli.terminal.documents import Output
 
-_OF_CAMPAIGNS = {
+_CAMPAIGN_OPTIONS = {
     "seeds": "--seeds",
     "first_seed": "--first-seed",
     "jobs": "--jobs",
@@ -27,13 +27,13 @@ _OF_CAMPAIGNS = {
 }
 """The options that only apply when many seeds are run, by the names of their parameters."""
 
-MOST_JOBS = 61 if sys.platform == "win32" else 256
+MAX_JOBS = 61 if sys.platform == "win32" else 256
 """The maximum number of processes that Python can wait for on Windows."""
 
 app = typer.Typer(
     help="Simulate a system in virtual time, under random faults.",
     no_args_is_help=True,
-    **PLAIN,
+    **TYPER_SETTINGS,
 )
 
 
@@ -93,11 +93,11 @@ def simulate(
     if replay is not None and case is not None:
         raise CliError("--replay runs a seed, --case a file: give one of them")
     if replay is not None:
-        _refuse(context, _OF_CAMPAIGNS, "--replay runs one seed")
+        _refuse_options(context, _CAMPAIGN_OPTIONS, "--replay runs one seed")
     if case is not None:
-        _refuse(
+        _refuse_options(
             context,
-            _OF_CAMPAIGNS | {"rule": "--break-rule", "settings": "--set"},
+            _CAMPAIGN_OPTIONS | {"rule": "--break-rule", "settings": "--set"},
             "--case takes its settings from the file",
         )
     from faultlab.systems.simulations import simulation_of
@@ -118,7 +118,7 @@ def simulate(
     campaign = campaigns.Campaign(
         simulation=simulation,
         seeds=range(first_seed, first_seed + seeds),
-        jobs=min(jobs or os.cpu_count() or 1, MOST_JOBS),
+        jobs=min(jobs or os.cpu_count() or 1, MAX_JOBS),
         rule=rule,
         folder=folder,
         shrunk=shrunk,
@@ -141,7 +141,7 @@ for _system, _what in {
     )(simulate)
 
 
-def _refuse(context: typer.Context, options: dict[str, str], reason: str) -> None:
+def _refuse_options(context: typer.Context, options: dict[str, str], reason: str) -> None:
     """Raises CliError if one of the options was given, because it would have no effect."""
     given = []
     for name, option in options.items():

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import PLAIN
+from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.options import output_option
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 if TYPE_CHECKING:
     from faultlab.systems.raft.storage.inspection import WalReport
@@ -20,7 +20,7 @@ EXIT_CODES = {"ok": 0, "torn": 1, "damaged": 65}
 
 65 is the code with which the member itself ends (EXIT_DATA), and 2 is reserved for wrong arguments.
 """
-EXIT_NOTHING_THERE = 66
+EXIT_NO_LOG = 66
 """EX_NOINPUT of sysexits.h: there is no log to judge."""
 EXIT_TRY_AGAIN = 75
 """EX_TEMPFAIL of sysexits.h: the log cannot be judged, because the member changed it during every read."""
@@ -28,7 +28,7 @@ EXIT_TRY_AGAIN = 75
 app = typer.Typer(
     help="Inspect a Raft member's log on disk. Read-only, so it is safe while the member is running.",
     no_args_is_help=True,
-    **PLAIN,
+    **TYPER_SETTINGS,
 )
 
 Directory = Annotated[
@@ -50,14 +50,14 @@ def inspect(
     """Show segments, groups, snapshots, configuration, terms and ranges of entries."""
     reports = _read_reports(directory, groups)
     if as_json or output is not Output.table:
-        show(_named(reports), Output.json if as_json else output)
+        print_document(_to_plain_data(reports), Output.json if as_json else output)
         return
     from faultlab_cli.terminal.console import PipedConsole
-    from faultlab_cli.wal_pages import print_page
+    from faultlab_cli.wal_pages import print_report
 
     console = PipedConsole()
     for report in reports:
-        print_page(console, report)
+        print_report(console, report)
 
 
 @app.command()
@@ -66,7 +66,7 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
     65 damaged (the member refuses to start), 66 no log found, 75 it changed during every read."""
     reports = _read_reports(directory, 0)
     if as_json or output is not Output.table:
-        show(_named(reports), Output.json if as_json else output)
+        print_document(_to_plain_data(reports), Output.json if as_json else output)
     else:
         from faultlab_cli.terminal.console import PipedConsole
         from faultlab_cli.wal_pages import format_verdict
@@ -93,33 +93,33 @@ def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
             for member_directory in find_member_directories(files, directory)
         ]
     except NoLogFound as error:
-        raise CliError(str(error), EXIT_NOTHING_THERE) from error
+        raise CliError(str(error), EXIT_NO_LOG) from error
     except LogKeepsChanging as error:
         raise CliError(str(error), EXIT_TRY_AGAIN) from error
     except OSError as error:
         raise CliError(
             f"cannot read {error.filename or directory}: {error.strerror}; run this as the same user"
             " as the member",
-            EXIT_NOTHING_THERE,
+            EXIT_NO_LOG,
         ) from error
 
 
-def _named(value: Any) -> Any:
+def _to_plain_data(value: Any) -> Any:
     """Converts structs and named tuples to dicts. Those that members exchange would encode as bare arrays."""
     import msgspec
 
     if isinstance(value, msgspec.Struct):
         fields = msgspec.structs.fields(value)
-        return {_camel(field.name): _named(getattr(value, field.name)) for field in fields}
+        return {_to_camel_case(field.name): _to_plain_data(getattr(value, field.name)) for field in fields}
     if isinstance(value, tuple) and hasattr(value, "_asdict"):
-        return {_camel(name): field_value for name, field_value in value._asdict().items()}
+        return {_to_camel_case(name): field_value for name, field_value in value._asdict().items()}
     if isinstance(value, (list, tuple)):
-        return [_named(element) for element in value]
+        return [_to_plain_data(element) for element in value]
     if isinstance(value, dict):
-        return {key: _named(element) for key, element in value.items()}
+        return {key: _to_plain_data(element) for key, element in value.items()}
     return value
 
 
-def _camel(name: str) -> str:
+def _to_camel_case(name: str) -> str:
     first, *rest = name.split("_")
     return first + "".join(map(str.capitalize, rest))

@@ -18,15 +18,15 @@ def format_verdict(report: WalReport) -> Text:
     return Text(f"{report.directory}: ").append(state, style=_STYLES[report.state]).append(rest)
 
 
-def print_page(console: Console, report: WalReport) -> None:
+def print_report(console: Console, report: WalReport) -> None:
     """Prints everything that `faultlab wal inspect` shows for one id."""
     console.print(format_verdict(report), soft_wrap=True)
     facts = Table.grid(padding=(0, 2))
-    for name, value in _facts(report):
+    for name, value in _list_facts(report):
         facts.add_row(Text(name, style="bold"), Text(value))
     _print_unfolded(console, facts)
     if report.snapshots:
-        snapshots = _table("Snapshots", "file", "index>", "term>", "bytes>", "checksum", "state")
+        snapshots = _create_table("Snapshots", "file", "index>", "term>", "bytes>", "checksum", "state")
         for snapshot in report.snapshots:
             state = Text(snapshot.damage, style="bold red") if snapshot.damage else Text("ok", style="green")
             size = f"{snapshot.bytes:,}"
@@ -35,16 +35,18 @@ def print_page(console: Console, report: WalReport) -> None:
             )
         _print_unfolded(console, snapshots)
     if report.segments:
-        segments = _table("Segments", "file", "bytes used>", "of>", "groups>", "entries>", "terms>")
+        segments = _create_table("Segments", "file", "bytes used>", "of>", "groups>", "entries>", "terms>")
         for segment in report.segments:
             used, total = f"{segment.bytes_used:,}", f"{segment.bytes_total:,}"
             ranges = (_format_range(span) for span in (segment.groups, segment.entries, segment.terms))
             segments.add_row(segment.file, used, total, *ranges)
         _print_unfolded(console, segments)
     if report.last_groups:
-        groups = _table("Last groups", "group>", "segment>", "byte>", "bytes>", "entries>", "terms>", "holds")
+        groups = _create_table(
+            "Last groups", "group>", "segment>", "byte>", "bytes>", "entries>", "terms>", "holds"
+        )
         for group in report.last_groups:
-            contents = [_state(group.hard_state)] if group.hard_state is not None else []
+            contents = [_format_hard_state(group.hard_state)] if group.hard_state is not None else []
             if group.reset_to is not None:
                 contents.append(f"restarts after snapshot {group.reset_to}")
             groups.add_row(
@@ -56,13 +58,13 @@ def print_page(console: Console, report: WalReport) -> None:
         _print_unfolded(console, groups)
 
 
-def _facts(report: WalReport) -> list[tuple[str, str]]:
+def _list_facts(report: WalReport) -> list[tuple[str, str]]:
     facts = []
     if report.member is not None:
         facts.append(("member", f"{report.member} of cluster {report.cluster}, data {report.uuid}"))
     if report.hard_state is not None:
         facts += [
-            ("hard state", _state(report.hard_state)),
+            ("hard state", _format_hard_state(report.hard_state)),
             ("snapshot", f"up to entry {report.snapshot_index}" if report.snapshot_index else "none"),
             ("entries", f"{_format_range(report.entries)} after it" if report.entries else "none after it"),
         ]
@@ -80,7 +82,7 @@ def _print_unfolded(console: Console, table: Table) -> None:
     console.print(table, soft_wrap=True)
 
 
-def _table(title: str, *columns: str) -> Table:
+def _create_table(title: str, *columns: str) -> Table:
     """Creates an empty table. A column whose name ends with `>` is right-aligned."""
     table = Table(title=title, title_justify="left", title_style="bold")
     for column in columns:
@@ -89,11 +91,11 @@ def _table(title: str, *columns: str) -> Table:
     return table
 
 
-def _format_range(held: Range | None) -> str:
-    if held is None:
+def _format_range(span: Range | None) -> str:
+    if span is None:
         return "-"
-    return str(held.first) if held.first == held.last else f"{held.first}-{held.last}"
+    return str(span.first) if span.first == span.last else f"{span.first}-{span.last}"
 
 
-def _state(state: HardState) -> str:
+def _format_hard_state(state: HardState) -> str:
     return f"term {state.term}, vote {state.vote or 'none'}, commit {state.commit}"

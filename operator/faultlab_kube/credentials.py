@@ -50,18 +50,18 @@ class Credential:
         return headers
 
 
-class Authorization:
+class CredentialProvider:
     """Supplies the credential, and renews it once it has expired or was refused, as client-go does."""
 
-    def __init__(self, fetch: Callable[[], Credential], known: Credential | None = None) -> None:
+    def __init__(self, fetch: Callable[[], Credential], initial: Credential | None = None) -> None:
         """`fetch` returns an empty credential if there is none, or no newer one."""
-        self._ask = fetch
-        self._known = known
-        self._one_asks = threading.Lock()
+        self._fetch = fetch
+        self._current = initial
+        self._fetch_lock = threading.Lock()
 
     def cached(self) -> Credential | None:
         """Returns the credential without waiting; None if it has to be fetched first."""
-        current = self._known
+        current = self._current
         return current if current is not None and time.time() < current.expires else None
 
     def __call__(self, refused: Credential | None = None) -> Credential:
@@ -73,50 +73,51 @@ class Authorization:
         """
         if (current := self.cached()) and current != refused:
             return current  # do not wait for a refresh that another caller has started
-        with self._one_asks:
+        with self._fetch_lock:
             if (current := self.cached()) and current != refused:
                 return current
-            newer = self._ask()
-            if self._known is None or newer != Credential():
-                self._known = newer
-            return self._known
+            newer = self._fetch()
+            if self._current is None or newer != Credential():
+                self._current = newer
+            return self._current
 
 
-def authorization(
+def create_credential_provider(
     user: Document,
-    now: Callable[[], Document],
+    reread_user: Callable[[], Document],
     context: ssl.SSLContext | None = None,
     cluster: Document | None = None,
-) -> Authorization:
+) -> CredentialProvider:
     """Selects a kubeconfig user's credentials in kubectl's order of precedence. Raises CredentialsError.
 
     `reread_user` reads the same user from the kubeconfig again. `context` gets the certificate that a plugin
     may return instead of a token; `cluster` is for a plugin with `provideClusterInfo`.
     """
     if file := user.get("tokenFile"):
-        return Authorization(lambda: Credential(_bearer(_from_file(Path(file)))))
+        return CredentialProvider(lambda: Credential(_bearer_header(_read_token_file(Path(file)))))
     if token := user.get("token"):
-        return Authorization(
-            lambda: Credential(_bearer(now().get("token") or "")), Credential(_bearer(token))
+        return CredentialProvider(
+            lambda: Credential(_bearer_header(reread_user().get("token") or "")),
+            Credential(_bearer_header(token)),
         )
     if plugin := user.get("exec"):
-        return Authorization(lambda: _from_plugin(plugin, cluster or {}, context))
+        return CredentialProvider(lambda: _from_plugin(plugin, cluster or {}, context))
     if user.get("username") and user.get("password"):
         pair = f"{user['username']}:{user['password']}".encode()
-        return Authorization(lambda: Credential(f"Basic {base64.b64encode(pair).decode()}"))
+        return CredentialProvider(lambda: Credential(f"Basic {base64.b64encode(pair).decode()}"))
     if user.get("auth-provider"):
         raise CredentialsError("auth-provider is not supported; use a credential plugin (exec)")
-    return Authorization(Credential)
+    return CredentialProvider(Credential)
 
 
-def _bearer(token: object) -> str | None:
+def _bearer_header(token: object) -> str | None:
     # HTTP clients would reject it too, but they quote the secret in their error.
     if not isinstance(token, str) or not (token.isascii() and token.strip().isprintable()):
         raise CredentialsError("the token must be one line of ASCII text")
     return f"Bearer {token.strip()}" if token.strip() else None
 
 
-def _from_file(file: Path) -> str:
+def _read_token_file(file: Path) -> str:
     try:
         return file.read_text(encoding="utf-8-sig", errors="replace").strip()
     except OSError as error:
@@ -130,16 +131,16 @@ def _from_plugin(config: Document, cluster: Document, context: ssl.SSLContext | 
         status = json.loads(output)["status"]
         token, certificate = status.get("token"), status.get("clientCertificateData")
         if certificate and context:
-            _load(context, certificate.encode(), status["clientKeyData"].encode())
+            _load_client_certificate(context, certificate.encode(), status["clientKeyData"].encode())
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError, ssl.SSLError) as error:
         raise CredentialsError(f"{command} returned no token and no certificate with a key") from error
     if not (token or certificate):
         raise CredentialsError(f"{command} returned no token and no certificate")
-    expires = _expiration(command, status.get("expirationTimestamp"))
-    return Credential(_bearer(token or ""), certificate or None, expires)
+    expires = _parse_expiration(command, status.get("expirationTimestamp"))
+    return Credential(_bearer_header(token or ""), certificate or None, expires)
 
 
-def _expiration(command: str, timestamp: object) -> float:
+def _parse_expiration(command: str, timestamp: object) -> float:
     """Returns Unix time. No timestamp means never, and so does Go's zero time, which is in the year 1."""
     if timestamp is None:
         return math.inf
@@ -149,7 +150,7 @@ def _expiration(command: str, timestamp: object) -> float:
     raise CredentialsError(f"{command} returned an expirationTimestamp that is not like 2030-01-31T12:00:00Z")
 
 
-def impersonation(user: Document) -> list[tuple[str, str]]:
+def impersonation_headers(user: Document) -> list[tuple[str, str]]:
     """Returns the headers for `as`, `as-uid`, `as-groups` and `as-user-extra`; a name may repeat.
 
     Every request needs them, or it has the rights of the account behind the context. Raises CredentialsError.
@@ -192,10 +193,10 @@ class _ServerNameContext(ssl.SSLContext):
         return {**options, "server_hostname": self.server_name}
 
 
-def _trust(cluster: Document, default: Callable[[], ssl.SSLContext]) -> ssl.SSLContext:
+def _create_verifying_context(cluster: Document, default: Callable[[], ssl.SSLContext]) -> ssl.SSLContext:
     authority: Document = {}
     if data := cluster.get("certificate-authority-data"):
-        authority["cadata"] = _decoded(data).decode()
+        authority["cadata"] = _decode_base64(data).decode()
     elif file := cluster.get("certificate-authority"):
         authority["cafile"] = file
     context: ssl.SSLContext
@@ -215,8 +216,10 @@ def _trust(cluster: Document, default: Callable[[], ssl.SSLContext]) -> ssl.SSLC
     return context
 
 
-def encryption(
-    cluster: Document, user: Document, trusting: Callable[[], ssl.SSLContext] = ssl.create_default_context
+def create_ssl_context(
+    cluster: Document,
+    user: Document,
+    create_default: Callable[[], ssl.SSLContext] = ssl.create_default_context,
 ) -> ssl.SSLContext:
     """Creates the TLS context for a kubeconfig's cluster and user, with the client certificate.
 
@@ -224,7 +227,7 @@ def encryption(
     unusable certificate.
     """
     try:
-        context = _trust(cluster, trusting)
+        context = _create_verifying_context(cluster, create_default)
     except (OSError, ValueError) as error:
         source = cluster.get("certificate-authority") or "certificate-authority-data"
         raise ValueError(f"{source}: {error}") from error
@@ -233,11 +236,13 @@ def encryption(
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if user.get("client-certificate") or user.get("client-certificate-data"):
-        _load(context, _content(user, "client-certificate"), _content(user, "client-key"))
+        _load_client_certificate(
+            context, _read_data_or_file(user, "client-certificate"), _read_data_or_file(user, "client-key")
+        )
     return context
 
 
-def _load(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
+def _load_client_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
     """Loads a client certificate and its key through a temporary file, because OpenSSL only reads files."""
     with tempfile.NamedTemporaryFile() as pair:
         pair.write(key + b"\n" + certificate)
@@ -245,13 +250,13 @@ def _load(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
         context.load_cert_chain(pair.name)
 
 
-def _content(user: Document, name: str) -> bytes:
+def _read_data_or_file(user: Document, name: str) -> bytes:
     if data := user.get(f"{name}-data"):
-        return _decoded(data)
+        return _decode_base64(data)
     if not user.get(name):
         raise ValueError(f"{name} is missing")
     return Path(user[name]).read_bytes()
 
 
-def _decoded(data: str) -> bytes:
+def _decode_base64(data: str) -> bytes:
     return base64.b64decode(data, validate=False)

@@ -21,7 +21,7 @@ DEFAULT_FILE = Path("~/.kube/config")
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 """The mount path of a pod's service account."""
 _HOST = re.compile(r"([\w:%-]{1,63}(\.|$))+")
-_PATHS: dict[str, tuple[str, ...]] = {
+_PATH_FIELDS: dict[str, tuple[str, ...]] = {
     "cluster": ("certificate-authority",),
     "user": ("client-certificate", "client-key", "tokenFile"),
     "context": (),
@@ -33,32 +33,32 @@ class KubeconfigError(Exception):
 
 
 @dataclass(frozen=True)
-class Chosen:
+class KubeContext:
     """A kubeconfig context, with the entries of its cluster and its user as they are written."""
 
     name: str
     namespace: str
     cluster: Document
     user: Document
-    user_now: Callable[[], Document]
+    reread_user: Callable[[], Document]
     """Reads the user's entry again, because whatever made its token may have written a newer one.
 
     It returns an empty dict if the kubeconfig cannot be read, as while it is being written.
     """
 
 
-class Configured:
+class KubeconfigFiles:
     """The merged kubeconfig files that are in effect. Raises KubeconfigError if there are none."""
 
     def __init__(self, file: Path | None = None, environ: Mapping[str, str] = os.environ) -> None:
-        self._given = file, environ
-        self._source, document = _read(file, environ)
+        self._arguments = file, environ
+        self._source, document = _read_and_merge(file, environ)
         self._current = document["current-context"]
         self._contexts = _index_by_name(document, "context")
         self._clusters = _index_by_name(document, "cluster")
         self._users = _index_by_name(document, "user")
 
-    def context(self, name: str | None) -> Chosen:
+    def select_context(self, name: str | None) -> KubeContext:
         """Returns the context of this name (default: the current one).
 
         Raises KubeconfigError if it is unusable.
@@ -75,23 +75,23 @@ class Configured:
         context = self._contexts[selected]
         try:
             schema.check_types(context, schema.CONTEXT)
-            cluster = _entry(self._clusters, "cluster", context.get("cluster") or "")
-            user = _entry(self._users, "user", context["user"]) if context.get("user") else {}
+            cluster = _get_entry(self._clusters, "cluster", context.get("cluster") or "")
+            user = _get_entry(self._users, "user", context["user"]) if context.get("user") else {}
             _check_cluster(cluster)
             _check_user(user)
         except ValueError as error:
             raise KubeconfigError(f"{self._source}: context {selected}: {error}") from error
         namespace = context.get("namespace") or ""
-        return Chosen(selected, namespace, cluster, user, lambda: self._user_now(selected))
+        return KubeContext(selected, namespace, cluster, user, lambda: self._reread_user(selected))
 
-    def _user_now(self, context: str) -> Document:
+    def _reread_user(self, context: str) -> Document:
         try:
-            return Configured(*self._given).context(context).user
+            return KubeconfigFiles(*self._arguments).select_context(context).user
         except KubeconfigError:
             return {}
 
 
-def service_account(environ: Mapping[str, str], files: Path = SERVICE_ACCOUNT) -> Chosen | None:
+def service_account_context(environ: Mapping[str, str], files: Path = SERVICE_ACCOUNT) -> KubeContext | None:
     """Builds a context from the pod's service account; None outside of pods that have it."""
     host, port = environ.get("KUBERNETES_SERVICE_HOST"), environ.get("KUBERNETES_SERVICE_PORT") or "443"
     token = files / "token"
@@ -99,12 +99,12 @@ def service_account(environ: Mapping[str, str], files: Path = SERVICE_ACCOUNT) -
         return None
     server = f"https://{f'[{host}]' if ':' in host else host}:{port}"
     user = {"tokenFile": str(token)}
-    return Chosen(
+    return KubeContext(
         name="of the service account",
         namespace="",
         cluster={"server": server, "certificate-authority": str(files / "ca.crt")},
         user=user,
-        user_now=lambda: user,
+        reread_user=lambda: user,
     )
 
 
@@ -113,7 +113,7 @@ def _index_by_name(document: Document, kind: str) -> dict[str, Document]:
     return {entry.get("name") or "": entry.get(kind) or {} for entry in document[f"{kind}s"]}
 
 
-def _read(file: Path | None, environ: Mapping[str, str]) -> tuple[str, Document]:
+def _read_and_merge(file: Path | None, environ: Mapping[str, str]) -> tuple[str, Document]:
     """Returns a description of the configuration's source, and the merged files."""
     listed = [Path(name) for name in environ.get("KUBECONFIG", "").split(os.pathsep) if name]
     files = [file] if file else listed or [DEFAULT_FILE.expanduser()]
@@ -125,14 +125,16 @@ def _read(file: Path | None, environ: Mapping[str, str]) -> tuple[str, Document]
         )
     merged: Document = {"clusters": [], "users": [], "contexts": [], "current-context": ""}
     for path in existing:
-        document = _document(path.expanduser())
-        for kind in _PATHS:
-            merged[f"{kind}s"] += _new(kind, merged[f"{kind}s"], document.get(f"{kind}s") or [], path)
+        document = _read_document(path.expanduser())
+        for kind in _PATH_FIELDS:
+            merged[f"{kind}s"] += _select_new_entries(
+                kind, merged[f"{kind}s"], document.get(f"{kind}s") or [], path
+            )
         merged["current-context"] = merged["current-context"] or document.get("current-context") or ""
     return ", ".join(str(path) for path in existing), merged
 
 
-def _document(file: Path) -> Document:
+def _read_document(file: Path) -> Document:
     try:
         document: Document = next(iter(read_file(file)), {})
         schema.check_types(document, schema.FILE)
@@ -143,7 +145,9 @@ def _document(file: Path) -> Document:
     return document
 
 
-def _new(kind: str, known: list[Document], entries: list[Document], file: Path) -> list[Document]:
+def _select_new_entries(
+    kind: str, known: list[Document], entries: list[Document], file: Path
+) -> list[Document]:
     """Returns the entries whose names are not known yet (the first file wins), with their paths made
     absolute.
     """
@@ -152,7 +156,7 @@ def _new(kind: str, known: list[Document], entries: list[Document], file: Path) 
     fresh = [entry for entry in entries if entry.get("name") not in taken]
     for entry in fresh:
         inner = entry.get(kind) or {}
-        for field in _PATHS[kind]:
+        for field in _PATH_FIELDS[kind]:
             if inner.get(field):
                 inner[field] = str(folder / inner[field])
         if kind == "user" and (plugin := inner.get("exec")) and "/" in (plugin.get("command") or ""):
@@ -160,7 +164,7 @@ def _new(kind: str, known: list[Document], entries: list[Document], file: Path) 
     return fresh
 
 
-def _entry(entries: Mapping[str, Document], kind: str, name: str) -> Document:
+def _get_entry(entries: Mapping[str, Document], kind: str, name: str) -> Document:
     if name not in entries:
         raise ValueError(f"its {kind} {name!r} is not defined; fix it with `kubectl config set-context`")
     return entries[name]

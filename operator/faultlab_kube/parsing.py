@@ -129,7 +129,7 @@ class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[mi
     """libyaml's parser if PyYAML was built with it: it is about ten times faster."""
 
 
-def _scalar(loader: Any, node: yaml.Node) -> Any:
+def _construct_scalar(loader: Any, node: yaml.Node) -> Any:
     text = loader.construct_scalar(node)
     if ":" in text:
         return text  # YAML 1.1 reads 12:30 as a number in base 60; kubectl does not.
@@ -155,7 +155,7 @@ _Loader.add_multi_constructor("", _refuse_tag)
 for _tag in ("timestamp", "value", "merge"):
     _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _Loader.construct_yaml_str)
 for _tag in ("int", "float", "bool"):
-    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _scalar)
+    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _construct_scalar)
 
 
 def _parse_yaml(text: str, source: str) -> list[Any]:
@@ -168,14 +168,14 @@ def _parse_yaml(text: str, source: str) -> list[Any]:
     except RecursionError as error:  # a long chain of merge keys
         raise InputError(f"{source}: {_TOO_DEEP}") from error
     except _TagError as error:
-        raise UnknownTag(f"{source} is not YAML: {_syntax_error(error, text)}", error.tag) from error
+        raise UnknownTag(f"{source} is not YAML: {_describe_syntax_error(error, text)}", error.tag) from error
     except yaml.MarkedYAMLError as error:
         if "nesting depth" in str(error.problem):  # libyaml looks ahead, and may hit its own limit first
             raise InputError(f"{source}: {_TOO_DEEP}") from error
-        raise InputError(f"{source} is not YAML: {_syntax_error(error, text)}") from error
+        raise InputError(f"{source} is not YAML: {_describe_syntax_error(error, text)}") from error
 
 
-def _syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
+def _describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
     problem = ", ".join(filter(None, (error.context, error.problem)))
     problem = _QUOTED_NAME.sub(r"\1", problem)
     if (mark := error.problem_mark) is None:

@@ -76,7 +76,7 @@ def _run(command: list[str], environment: dict[str, str], *, interactive: bool) 
     """Runs the plugin's command, and returns its standard output. Raises CredentialsError if it fails."""
     tail = bytearray()
     read_end, write_end = os.pipe()
-    relay = threading.Thread(target=_relay, args=(read_end, tail), name="plugin-stderr", daemon=True)
+    relay = threading.Thread(target=_relay_stderr, args=(read_end, tail), name="plugin-stderr", daemon=True)
     relay.start()
     try:
         # Piped input is meant for us (`apply -f -`), so the plugin must not consume it.
@@ -103,7 +103,7 @@ def _run(command: list[str], environment: dict[str, str], *, interactive: bool) 
     return output
 
 
-def _relay(descriptor: int, tail: bytearray) -> None:
+def _relay_stderr(descriptor: int, tail: bytearray) -> None:
     """Copies the plugin's standard error to ours as it arrives, and keeps its last bytes in `tail`.
 
     The user needs a login URL or a prompt while the plugin waits.

@@ -29,7 +29,7 @@ def path(
     return "/".join(parts)
 
 
-def deletion(uid: str | None = None, grace_seconds: int | None = None) -> Document:
+def delete_options(uid: str | None = None, grace_seconds: int | None = None) -> Document:
     """Returns the request body that deletes an object, and its children in the background.
 
     With `uid`, only the object that has this uid is deleted.
@@ -42,7 +42,7 @@ def deletion(uid: str | None = None, grace_seconds: int | None = None) -> Docume
     return options
 
 
-def refusal(body: str) -> Document:
+def parse_status(body: str) -> Document:
     """Parses the Status document in the body of an error response.
 
     If the body is not JSON, as from a proxy or from a pod behind one, the result only has a message.

@@ -16,15 +16,15 @@ import pytest
 
 _LIBRARIES = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")
 _LOCATION = "KUBE_CONFIG_DEFAULT_LOCATION"
-_OTHER_CLUSTERS = ("KUBERNETES_SERVICE_", "KUBERNETES_MASTER", "HELM_KUBE", "HELM_NAMESPACE")
+_OVERRIDING_VARIABLES = ("KUBERNETES_SERVICE_", "KUBERNETES_MASTER", "HELM_KUBE", "HELM_NAMESPACE")
 """Prefixes of variables that outrank KUBECONFIG for some client."""
 
 
 @contextmanager
-def redirected(kubeconfig: Path) -> Iterator[None]:
+def redirect_clients(kubeconfig: Path) -> Iterator[None]:
     """Makes every client that loads the default configuration get this kubeconfig, during the block."""
     user_kubeconfig = os.environ.get("KUBECONFIG", "~/.kube/config")
-    saved = {slot: getattr(*slot) for slot in _remembered()}
+    saved = {slot: getattr(*slot) for slot in _find_cached_settings()}
     _warn_of_earlier_logins()
     with pytest.MonkeyPatch.context() as patch:
         _redirect_environment(patch, kubeconfig)
@@ -36,12 +36,12 @@ def redirected(kubeconfig: Path) -> Iterator[None]:
             yield
         finally:
             # Libraries that were imported meanwhile must forget this world as well.
-            for owner, name in _remembered():
+            for owner, name in _find_cached_settings():
                 setattr(owner, name, saved.get((owner, name), user_kubeconfig if name == _LOCATION else None))
 
 
 def _redirect_environment(patch: pytest.MonkeyPatch, kubeconfig: Path) -> None:
-    for name in [name for name in os.environ if name.startswith(_OTHER_CLUSTERS)]:
+    for name in [name for name in os.environ if name.startswith(_OVERRIDING_VARIABLES)]:
         patch.delenv(name)
     patch.setenv("KUBECONFIG", str(kubeconfig))
     patch.setenv("KUBECACHEDIR", str(kubeconfig.with_name("cache")))  # kubectl would fill ~/.kube/cache.
@@ -51,7 +51,7 @@ def _redirect_environment(patch: pytest.MonkeyPatch, kubeconfig: Path) -> None:
             patch.setenv(name, f"{direct},127.0.0.1" if direct else "127.0.0.1")
 
 
-def _remembered() -> Iterator[tuple[Any, str]]:
+def _find_cached_settings() -> Iterator[tuple[Any, str]]:
     """Yields each attribute in which a client library remembers a cluster, as an object and a name."""
     for library in _LIBRARIES:
         for module, class_name, name in (
@@ -67,7 +67,7 @@ def _remembered() -> Iterator[tuple[Any, str]]:
 
 
 def _warn_of_earlier_logins() -> None:
-    for owner, name in _remembered():
+    for owner, name in _find_cached_settings():
         host = getattr(getattr(owner, name), "host", "http://localhost")
         if host != "http://localhost":  # The libraries' placeholder.
             warnings.warn(

@@ -13,10 +13,10 @@ from typing import Any, TypeVar
 
 from faultlab_cli.cluster.kube import STRICT, Document, Kube, Resource
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import IDENTITY, check_fields, read_manifests
+from faultlab_cli.manifest_files import IDENTITY_FIELDS, check_fields, read_manifests
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_kube import parsing, wire
-from faultlab_pytest.errors import FaultlabError, WaitFailed, plain_errors
+from faultlab_pytest.errors import FaultlabError, WaitFailed, translate_errors
 from faultlab_pytest.readiness import has_condition, is_ready
 
 T = TypeVar("T")
@@ -26,12 +26,12 @@ _POLL_S = 0.05
 _MAX_WARNINGS = 8
 
 
-def locate(path: str | Path | None, beside: Path) -> Path | None:
+def locate(path: str | Path | None, test_folder: Path) -> Path | None:
     """Resolves a relative path beside the test's file if it exists there, else in the working directory."""
     if path is None:
         return None
     expanded = Path(path).expanduser()
-    return beside / expanded if (beside / expanded).exists() else expanded
+    return test_folder / expanded if (test_folder / expanded).exists() else expanded
 
 
 class Cluster:
@@ -43,16 +43,16 @@ class Cluster:
 
     def __init__(self, kube: Kube, beside: Path) -> None:
         self._kube = kube
-        self._beside = beside
-        self._server = kube.chosen.cluster["server"] if kube.chosen else None
-        logging.getLogger("httpx").addFilter(self._is_not_ours)
+        self._test_folder = beside
+        self._server = kube.kube_context.cluster["server"] if kube.kube_context else None
+        logging.getLogger("httpx").addFilter(self._is_foreign_record)
 
     def close(self) -> None:
         """Closes the connections. The fixtures call this at the end of a test."""
-        logging.getLogger("httpx").removeFilter(self._is_not_ours)
+        logging.getLogger("httpx").removeFilter(self._is_foreign_record)
         self._kube.close()
 
-    def _is_not_ours(self, record: logging.LogRecord) -> bool:
+    def _is_foreign_record(self, record: logging.LogRecord) -> bool:
         """Filters our own requests out of httpx's log, where polling would bury the operator's log."""
         return not self._server or self._server not in record.getMessage()
 
@@ -63,7 +63,7 @@ class Cluster:
     def namespace(self) -> str:
         return self._kube.namespace
 
-    @plain_errors
+    @translate_errors
     def apply(self, *manifests: Manifest, namespace: str | None = None) -> builtins.list[Document]:
         """Applies files, folders, YAML texts or dicts in order, server-side, and returns the objects.
 
@@ -72,35 +72,35 @@ class Cluster:
         """
         documents: builtins.list[Document] = []
         for manifest in manifests:
-            documents += self._documents(manifest)
+            documents += self._read_documents(manifest)
         applied = []
         for document in documents:
-            result, _ = self._discovering(self._kube.apply, document, namespace)
+            result, _ = self._retry_with_discovery(self._kube.apply, document, namespace)
             if result["kind"] == "CustomResourceDefinition":
                 result = self.wait(f"customresourcedefinition/{result['metadata']['name']}")
             applied.append(result)
         return applied
 
-    @plain_errors
+    @translate_errors
     def get(self, name: str, *, namespace: str | None = None) -> Document | None:
         """Returns the object `KIND/NAME`, or None if there is none."""
         return self._kube.find(self._path(name, namespace))
 
-    @plain_errors
+    @translate_errors
     def list(self, kind: str, selector: str = "", *, namespace: str | None = None) -> builtins.list[Document]:
         """Returns the objects of a kind, optionally only those with labels: `list("pods", "app=web")`."""
         resource = self._resource(kind)
         body = self._kube.get(resource.path(namespace or self.namespace), params={"labelSelector": selector})
         return [{"apiVersion": resource.api_version, "kind": resource.kind, **obj} for obj in body["items"]]
 
-    @plain_errors
+    @translate_errors
     def patch(self, name: str, changes: Mapping[str, Any], *, namespace: str | None = None) -> Document:
         """Changes an object by a merge patch, and returns it."""
         options = {"params": STRICT, "headers": {"Content-Type": wire.MERGE}, "json": dict(changes)}
         patched: Document = self._kube.request("PATCH", self._path(name, namespace), **options).json()
         return patched
 
-    @plain_errors
+    @translate_errors
     def delete(
         self, name: str, *, wait: bool = True, timeout_s: float = TIMEOUT_S, namespace: str | None = None
     ) -> None:
@@ -117,7 +117,7 @@ class Cluster:
                 namespace,
             )
 
-    @plain_errors
+    @translate_errors
     def wait(
         self,
         name: str,
@@ -135,22 +135,22 @@ class Cluster:
         if not (until is None or isinstance(until, str) or callable(until)):
             raise FaultlabError(f"{until!r} is neither a condition nor a function; a time goes in timeout_s=")
 
-        def is_met(found: Document | None) -> bool:
-            if found is None:
+        def is_met(obj: Document | None) -> bool:
+            if obj is None:
                 return False
             if until is None:
-                return is_ready(found)
-            return has_condition(found, until) if isinstance(until, str) else bool(until(found))
+                return is_ready(obj)
+            return has_condition(obj, until) if isinstance(until, str) else bool(until(obj))
 
         goal = f"to be {until or 'ready'}" if not callable(until) else "to meet the test's condition"
         return self._await(name, goal, is_met, timeout_s, namespace) or {}
 
-    @plain_errors
+    @translate_errors
     def wait_gone(self, name: str, *, timeout_s: float = TIMEOUT_S, namespace: str | None = None) -> None:
         """Waits until there is no such object. Raises WaitFailed."""
         self._await(name, "to be gone", lambda obj: obj is None, timeout_s, namespace)
 
-    @plain_errors
+    @translate_errors
     def logs(self, pod: str, *, container: str | None = None, namespace: str | None = None) -> str:
         """Returns what a pod's container has printed."""
         path = self._path(f"pod/{pod.removeprefix('pod/')}", namespace)
@@ -164,36 +164,36 @@ class Cluster:
 
         Pod addresses must not be dialled from outside.
         """
-        from faultlab_cli.cluster.remote import Forwarder, api_server  # Imports aiohttp, which is slow.
+        from faultlab_cli.cluster.remote import Forwarder, build_api_server  # Imports aiohttp, which is slow.
         from faultlab_kube.remote.client import PodName
 
         target = PodName(namespace or self.namespace, pod.removeprefix("pod/"))
         if self.get(f"pod/{target.name}", namespace=namespace) is None:
             raise FaultlabError(f"there is no pod {target.name} in namespace {target.namespace}")
         with (
-            Forwarder(api_server(self._kube)) as forwarder,
+            Forwarder(build_api_server(self._kube)) as forwarder,
             forwarder.port(target, port, on_failure=print) as local,
         ):
             yield local
 
-    def _documents(self, manifest: Manifest) -> builtins.list[Document]:
+    def _read_documents(self, manifest: Manifest) -> builtins.list[Document]:
         documents: builtins.list[Any]
         if isinstance(manifest, Mapping):
             source, documents = "the manifest", [dict(manifest)]
         elif isinstance(manifest, str) and ("\n" in manifest or manifest.startswith("{")):
             source, documents = "the manifest", parsing.parse(manifest, "the manifest")
         elif isinstance(manifest, str | Path):
-            source = str(locate(manifest, self._beside))
+            source = str(locate(manifest, self._test_folder))
             documents = [*read_manifests(source)]
         else:
             raise FaultlabError(f"a manifest is a path, a YAML text or a dict, not {type(manifest).__name__}")
         if not documents or not all(isinstance(document, dict) for document in documents):
             raise FaultlabError(f"{source}: expected one or more Kubernetes objects")
         for document in documents:
-            check_fields(document, IDENTITY, source)
+            check_fields(document, IDENTITY_FIELDS, source)
         return documents
 
-    def _discovering(self, function: Callable[..., T], *arguments: Any) -> T:
+    def _retry_with_discovery(self, function: Callable[..., T], *arguments: Any) -> T:
         """Calls the function, and retries with fresh discovery, since the test may have added a CRD."""
         try:
             return function(*arguments)
@@ -202,7 +202,7 @@ class Cluster:
             return function(*arguments)
 
     def _resource(self, kind: str) -> Resource:
-        return self._discovering(self._kube.resource, kind)
+        return self._retry_with_discovery(self._kube.resource, kind)
 
     def _path(self, name: str, namespace: str | None) -> str:
         kind, _, object_name = name.partition("/")
@@ -224,7 +224,7 @@ class Cluster:
         """
         path, deadline = self._path(name, namespace), time.monotonic() + timeout_s
         while True:
-            obstacle, obj, missing = self._obstacle(), self._kube.find(path), ""
+            obstacle, obj, missing = self._find_obstacle(), self._kube.find(path), ""
             try:
                 if is_met(obj):
                     return obj
@@ -234,15 +234,19 @@ class Cluster:
                 waited = "gave up waiting" if obstacle else f"waited {timeout_s:g} s"
                 lines = [f"{waited} for {name} {goal}{missing}", obstacle]
                 raise WaitFailed(
-                    "\n".join(filter(None, [*lines, *self._warnings(namespace), _state(name, obj)]))
+                    "\n".join(
+                        filter(
+                            None, [*lines, *self._describe_warnings(namespace), _describe_state(name, obj)]
+                        )
+                    )
                 )
             time.sleep(_POLL_S)
 
-    def _obstacle(self) -> str:
+    def _find_obstacle(self) -> str:
         """Returns why further waiting is pointless, or an empty string. Subclasses override this."""
         return ""
 
-    def _warnings(self, namespace: str | None) -> Iterator[str]:
+    def _describe_warnings(self, namespace: str | None) -> Iterator[str]:
         """Yields the namespace's latest warnings, since the cause is often in a child, such as a pod."""
         with suppress(FaultlabError):
             events = [
@@ -255,16 +259,16 @@ class Cluster:
                 yield f"{event.get('type')} about {name}: {event.get('message')}"
 
 
-def _state(name: str, found: Document | None) -> str:
-    if found is None:
+def _describe_state(name: str, obj: Document | None) -> str:
+    if obj is None:
         return f"{name} does not exist."
-    status = dict(found.get("status") or {})
+    status = dict(obj.get("status") or {})
     if isinstance(status.get("conditions"), list):
         lines = []
         for condition in status["conditions"]:
             detail = condition.get("message") or condition.get("reason") or ""
             lines.append(f"{condition.get('type')}={condition.get('status')} {detail}".strip())
         status["conditions"] = lines
-    fields = {"finalizers": found["metadata"].get("finalizers"), "status": status}
+    fields = {"finalizers": obj["metadata"].get("finalizers"), "status": status}
     fields = {field: value for field, value in fields.items() if value}
     return to_yaml(fields).rstrip() if fields else f"{name} has no status."

@@ -20,7 +20,7 @@ class WaitFailed(AssertionError):
     """What a test waited for did not happen. The message shows the last state that was seen."""
 
 
-def plain_errors(function: Callable[P, R]) -> Callable[P, R]:
+def translate_errors(function: Callable[P, R]) -> Callable[P, R]:
     """Decorates a function to raise the lab's errors as FaultlabError, with a traceback that ends in the
     test.
     """

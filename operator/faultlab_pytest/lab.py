@@ -19,12 +19,12 @@ from faultlab_cli.cluster.kube import connect
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.manifest_files import read_documents
-from faultlab_cli.runs.artifacts import verdict_in
+from faultlab_cli.runs.artifacts import read_verdict
 from faultlab_cli.runs.scenario_file import load_series
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import parse_value
 from faultlab_pytest.cluster import Cluster, locate
-from faultlab_pytest.errors import FaultlabError, plain_errors
+from faultlab_pytest.errors import FaultlabError, translate_errors
 from faultlab_pytest.process import Process
 from faultlab_pytest.result import Result
 
@@ -33,11 +33,11 @@ COMMAND = (sys.executable, "-P", "-c", "from faultlab_cli.main import main; main
 WORLDS = ("embedded", "kubernetes", "simulation")
 GRACE_S = 30.0
 """The time that an interrupted run gets to delete its scenario and stop its world."""
-_ECHO_S = 0.2
+_ECHO_INTERVAL_S = 0.2
 
 
 @dataclass(frozen=True)
-class Place:
+class RunTarget:
     """Where a run takes place; the fields are options of `faultlab run`."""
 
     world: str | None = None
@@ -57,22 +57,22 @@ class Lab:
     Relative paths are looked up in `beside` before the working directory.
     """
 
-    def __init__(self, place: Place, *, scratch: Path, shared: Path, out: Path, beside: Path) -> None:
-        self._place = place
+    def __init__(self, target: RunTarget, *, scratch: Path, shared: Path, out: Path, beside: Path) -> None:
+        self._target = target
         self._scratch = scratch
         self._shared = shared
         self._out = out
-        self._beside = beside
+        self._test_folder = beside
         self._resources = ExitStack()
         self._cluster: Cluster | None = None
-        self._has_turn = False
+        self._has_cluster_lock = False
         self.results: list[Result] = []
         """This test's runs so far."""
 
     def __repr__(self) -> str:
         return "faultlab"
 
-    @plain_errors
+    @translate_errors
     def run(
         self,
         scenario: str | Path | Mapping[str, Any],
@@ -97,22 +97,22 @@ class Lab:
         """
         if world not in (None, *WORLDS):
             raise FaultlabError(f"world={world!r} is not one of {', '.join(WORLDS)}")
-        target = replace(self._place, namespace=namespace or self._place.namespace)
+        target = replace(self._target, namespace=namespace or self._target.namespace)
         if world or context or kubeconfig:
-            target = Place(world, context, locate(kubeconfig, self._beside), target.namespace)
+            target = RunTarget(world, context, locate(kubeconfig, self._test_folder), target.namespace)
         if target.is_cluster:
-            self._take_turn()
-        options = {**vars(target), "seed": seed, "locustfile": locate(locustfile, self._beside)}
-        options["client"] = locate(client, self._beside)
+            self._lock_cluster()
+        options = {**vars(target), "seed": seed, "locustfile": locate(locustfile, self._test_folder)}
+        options["client"] = locate(client, self._test_folder)
         arguments = [f"--{name}={value}" for name, value in options.items() if value is not None]
-        arguments += [f"--set={setting}" for setting in _settings(set)]
-        arguments += [f"--include={self._locate_pattern(pattern)}" for pattern in _several(include)]
-        arguments += [f"--exclude={pattern}" for pattern in _several(exclude)]
-        file = self._file_of(scenario, only)
-        source = self._source(scenario, only) or ["--", str(file)]
-        with self._folder_for(file) as folder:
-            code, errors = self._command(["run", "--no-open", f"--out={folder}", *arguments, *source])
-            document = verdict_in(folder)
+        arguments += [f"--set={setting}" for setting in _format_settings(set)]
+        arguments += [f"--include={self._locate_pattern(pattern)}" for pattern in _as_list(include)]
+        arguments += [f"--exclude={pattern}" for pattern in _as_list(exclude)]
+        file = self._prepare_file(scenario, only)
+        source = self._source_arguments(scenario, only) or ["--", str(file)]
+        with self._results_folder(file) as folder:
+            code, errors = self._run_command(["run", "--no-open", f"--out={folder}", *arguments, *source])
+            document = read_verdict(folder)
         if document is None:
             reason = errors.strip().removeprefix("faultlab: ")
             raise FaultlabError(reason or f"the run ended with exit code {code} and no verdict")
@@ -120,52 +120,52 @@ class Lab:
         return self.results[-1]
 
     @property
-    @plain_errors
+    @translate_errors
     def cluster(self) -> Cluster:
         """The Kubernetes that `run` uses by default, to deploy what a scenario needs and to inspect it.
 
         An embedded world starts on first use and lasts until the test ends.
         """
         if self._cluster is None:
-            self._cluster = self._connect(self._place)
+            self._cluster = self._connect(self._target)
         return self._cluster
 
     def close(self) -> None:
         self._resources.close()
 
-    def _connect(self, place: Place) -> Cluster:
-        if place.world == "simulation":
+    def _connect(self, target: RunTarget) -> Cluster:
+        if target.world == "simulation":
             raise FaultlabError("a simulation has no cluster: leave --faultlab-world simulation out")
-        if place.is_cluster:
-            self._take_turn()
-            kube = connect(place.kubeconfig, place.context)
-        elif place.context or place.kubeconfig:
+        if target.is_cluster:
+            self._lock_cluster()
+            kube = connect(target.kubeconfig, target.context)
+        elif target.context or target.kubeconfig:
             raise FaultlabError("--faultlab-world embedded excludes a context or kubeconfig")
         else:
             with pytest.MonkeyPatch.context() as patch:
                 patch.setenv("FAULTLAB_HOME", str(self._scratch / "world"))
-                info = self._resources.enter_context(lab.held())
+                info = self._resources.enter_context(lab.keep_running())
             kube = connect(Path(info.kubeconfig), None, origin="the embedded world")
-        kube.namespace = place.namespace or kube.namespace
-        return self._resources.enter_context(closing(Cluster(kube, self._beside)))
+        kube.namespace = target.namespace or kube.namespace
+        return self._resources.enter_context(closing(Cluster(kube, self._test_folder)))
 
     def _locate_pattern(self, pattern: str) -> Path | None:
         """Resolves a path that may have wildcards, like `locate`."""
-        if any(glob.iglob(pattern, root_dir=self._beside, recursive=True)):
-            return self._beside / pattern
-        return locate(pattern, self._beside)
+        if any(glob.iglob(pattern, root_dir=self._test_folder, recursive=True)):
+            return self._test_folder / pattern
+        return locate(pattern, self._test_folder)
 
-    def _take_turn(self) -> None:
+    def _lock_cluster(self) -> None:
         """Waits until no other xdist worker uses the cluster, as one test's faults would disturb another."""
-        if self._has_turn or sys.platform == "win32":
+        if self._has_cluster_lock or sys.platform == "win32":
             return
         import fcntl
 
         lock = self._resources.enter_context((self._shared / "faultlab-cluster.lock").open("a"))
         fcntl.flock(lock, fcntl.LOCK_EX)
-        self._has_turn = True
+        self._has_cluster_lock = True
 
-    def _source(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> list[str]:
+    def _source_arguments(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> list[str]:
         """Returns the arguments that pick a scenario from the test's own file, so that errors name its lines.
 
         The list is empty if `faultlab run --only` would refuse the file, for example because it has other
@@ -180,27 +180,27 @@ class Lab:
         return [f"--only={only}", "--", str(self._locate_scenario(scenario))]
 
     def _locate_scenario(self, scenario: str | Path) -> Path:
-        local_file = self._beside / scenario
-        return local_file if local_file.is_file() else SCENARIOS.file(Path(scenario))
+        local_file = self._test_folder / scenario
+        return local_file if local_file.is_file() else SCENARIOS.resolve_file(Path(scenario))
 
-    def _file_of(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> Path:
+    def _prepare_file(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> Path:
         """Returns a file with only the scenario to run, and writes one if necessary."""
         if isinstance(scenario, Mapping):
             document = dict(scenario)
         else:
             file = self._locate_scenario(scenario)
-            documents = {_name_of(manifest): manifest for manifest in read_documents(file)}
+            documents = {_get_name(manifest): manifest for manifest in read_documents(file)}
             if only is None and len(documents) < 2:
                 return file
             if only not in documents:
                 raise FaultlabError(f"{file} has {', '.join(documents)}: choose one Scenario with only=NAME")
             document = documents[str(only)]
-        file = self._scratch / f"{_as_file_name(_name_of(document))}.yaml"
+        file = self._scratch / f"{_as_file_name(_get_name(document))}.yaml"
         file.write_text(json.dumps(document, default=str), encoding="utf-8")
         return file
 
     @contextmanager
-    def _folder_for(self, scenario: Path) -> Iterator[Path]:
+    def _results_folder(self, scenario: Path) -> Iterator[Path]:
         """Yields a new folder, even if another worker runs the same scenario.
 
         Removes it if it stays empty.
@@ -218,7 +218,7 @@ class Lab:
             with suppress(OSError):
                 folder.rmdir()
 
-    def _command(self, arguments: Sequence[str]) -> tuple[int, str]:
+    def _run_command(self, arguments: Sequence[str]) -> tuple[int, str]:
         """Runs `faultlab`, and copies its output as it comes.
 
         Returns its exit code and its standard error.
@@ -228,7 +228,7 @@ class Lab:
         process = Process([*COMMAND, *arguments], log, errors=errors, grace_s=GRACE_S, env=env)
         with log.open(encoding="utf-8", errors="replace") as output:
             try:
-                while process.wait(_ECHO_S) is None:
+                while process.wait(_ECHO_INTERVAL_S) is None:
                     _echo(output.read())
             finally:
                 code = process.stop()
@@ -236,7 +236,7 @@ class Lab:
         return code, errors.read_text(encoding="utf-8", errors="replace")
 
 
-def _name_of(document: Any) -> str:
+def _get_name(document: Any) -> str:
     """Returns a manifest's name, or `unnamed`. The command itself reports a missing name."""
     with suppress(LookupError, TypeError):
         return str(document["metadata"]["name"])
@@ -252,11 +252,11 @@ def _echo(text: str) -> None:
     print(text.encode(encoding, "replace").decode(encoding), end="", flush=True)
 
 
-def _several(given: str | Path | Sequence[str | Path]) -> list[str]:
-    return [str(given)] if isinstance(given, str | Path) else list(map(str, given))
+def _as_list(paths: str | Path | Sequence[str | Path]) -> list[str]:
+    return [str(paths)] if isinstance(paths, str | Path) else list(map(str, paths))
 
 
-def _settings(settings: Mapping[str, Any] | Sequence[str]) -> list[str]:
+def _format_settings(settings: Mapping[str, Any] | Sequence[str]) -> list[str]:
     if isinstance(settings, Mapping):
         return [f"{field}={_as_yaml(value)}" for field, value in settings.items()]
     return [settings] if isinstance(settings, str) else list(settings)

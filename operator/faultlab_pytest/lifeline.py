@@ -16,7 +16,7 @@ from contextlib import suppress
 STOP, KILL = b"s", b"k"
 
 
-def _end(program: "subprocess.Popen[bytes]", *, kill: bool) -> None:
+def _signal_group(program: "subprocess.Popen[bytes]", *, kill: bool) -> None:
     if sys.platform == "win32":
         program.kill()
         return
@@ -24,11 +24,11 @@ def _end(program: "subprocess.Popen[bytes]", *, kill: bool) -> None:
         os.killpg(program.pid, signal.SIGKILL if kill else signal.SIGTERM)
 
 
-def _watch(program: "subprocess.Popen[bytes]", grace_s: float) -> None:
+def _watch_stdin(program: "subprocess.Popen[bytes]", grace_s: float) -> None:
     if os.read(0, 1) != KILL:
-        _end(program, kill=False)
+        _signal_group(program, kill=False)
         time.sleep(grace_s)
-    _end(program, kill=True)
+    _signal_group(program, kill=True)
 
 
 def main() -> None:
@@ -38,9 +38,9 @@ def main() -> None:
     except OSError as error:
         print(f"{command[0]}: {error.strerror}", file=sys.stderr)
         sys.exit(126)
-    threading.Thread(target=_watch, args=(program, float(grace_s)), daemon=True).start()
+    threading.Thread(target=_watch_stdin, args=(program, float(grace_s)), daemon=True).start()
     code = program.wait()
-    _end(program, kill=True)  # Children that it left behind.
+    _signal_group(program, kill=True)  # Children that it left behind.
     sys.exit(code if code >= 0 else 128 - code)
 
 

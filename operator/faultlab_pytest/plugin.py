@@ -33,12 +33,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 @pytest.fixture
 def faultlab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """Runs Faultlab scenarios: `assert faultlab.run("scenario.yaml").passed`."""
-    from faultlab_pytest.lab import Lab, Place
-    from faultlab_pytest.result import Explainer
+    from faultlab_pytest.lab import Lab, RunTarget
+    from faultlab_pytest.result import FailureExplainer
 
     config, invocation_dir = request.config, request.config.invocation_params.dir
     kubeconfig = config.getoption("faultlab_kubeconfig")
-    target = Place(
+    target = RunTarget(
         world=config.getoption("faultlab_world"),
         context=config.getoption("faultlab_context"),
         kubeconfig=invocation_dir / Path(kubeconfig).expanduser() if kubeconfig else None,
@@ -52,7 +52,7 @@ def faultlab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
         out=invocation_dir / Path(config.getoption("faultlab_out")).expanduser(),
         beside=request.path.parent,
     )
-    explainer = Explainer(lab.results)
+    explainer = FailureExplainer(lab.results)
     config.pluginmanager.register(explainer)
     try:
         yield lab

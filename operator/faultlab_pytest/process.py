@@ -82,11 +82,11 @@ class Process:
         """Sends SIGKILL, to simulate a crash. Returns the exit code."""
         return self._end(lifeline.KILL)
 
-    def _end(self, order: bytes) -> int:
+    def _end(self, message: bytes) -> int:
         """Sends STOP or KILL to the lifeline, waits for the program to end, and returns its exit code."""
         self._ended_on_purpose = True
         pipe = self._lifeline.stdin
         if pipe is not None and not pipe.closed:
             with pipe, suppress(OSError):  # It may have exited already.
-                pipe.write(order)
+                pipe.write(message)
         return self._lifeline.wait()

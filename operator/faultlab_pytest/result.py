@@ -87,7 +87,7 @@ class Result:
         for check in document.checks:
             if (
                 check.result == "fail"
-                and (proof := list(_proof(check.evidence)))
+                and (proof := list(_format_proof(check.evidence)))
                 and proof not in shown_proofs
             ):
                 shown_proofs.append(proof)
@@ -96,7 +96,7 @@ class Result:
         yield f"Report: {self.report}"
 
 
-def _proof(evidence: Any) -> Iterator[str]:
+def _format_proof(evidence: Any) -> Iterator[str]:
     """Yields a line for each request, operation or event in a check's evidence."""
     from faultlab_operator.judge.steady.evidence import build_evidence_tables  # Slow to import.
 
@@ -111,10 +111,10 @@ def _proof(evidence: Any) -> Iterator[str]:
             if len(entries) > MAX_LINES:  # A window of operations ends with the one that cannot be ordered.
                 shown = [*entries[: MAX_LINES // 2], None, *entries[-MAX_LINES // 2 :]]
             for entry in shown:
-                yield _entry(entry) if entry else f"... {len(entries) - MAX_LINES} more in the report"
+                yield _format_entry(entry) if entry else f"... {len(entries) - MAX_LINES} more in the report"
 
 
-def _entry(entry: Mapping[str, Any]) -> str:
+def _format_entry(entry: Mapping[str, Any]) -> str:
     from faultlab_operator.report.evidence import (
         describe_operation,  # Slow to import, and only a failure needs it.
     )
@@ -133,7 +133,7 @@ def _entry(entry: Mapping[str, Any]) -> str:
     return json.dumps(entry, ensure_ascii=False)
 
 
-class Explainer:
+class FailureExplainer:
     """A pytest plugin that lives for one test, and adds the test's runs to the exception that fails it.
 
     A note on the exception reaches the terminal, JUnit files and xdist's controller alike, and lets `passed`

@@ -13,9 +13,9 @@ from faultlab_embedded import world as embedded
 from faultlab_embedded.images.settings import ImageSettings
 from faultlab_embedded.images.versions import normalize
 from faultlab_embedded.node.images import make_environment_image
-from faultlab_pytest.clients import redirected
+from faultlab_pytest.clients import redirect_clients
 from faultlab_pytest.cluster import Cluster
-from faultlab_pytest.errors import FaultlabError, plain_errors
+from faultlab_pytest.errors import FaultlabError, translate_errors
 from faultlab_pytest.process import Process
 
 GRACE_S = 10.0
@@ -32,7 +32,7 @@ class KubernetesWorld(Cluster):
         self._folder = folder
         self._processes: list[Process] = []
 
-    @plain_errors
+    @translate_errors
     def start(
         self, command: str | Sequence[str | os.PathLike[str]], *, env: Mapping[str, str] | None = None
     ) -> Process:
@@ -49,7 +49,7 @@ class KubernetesWorld(Cluster):
         self._processes.append(Process(words, log, grace_s=GRACE_S, env=variables))
         return self._processes[-1]
 
-    def _obstacle(self) -> str:
+    def _find_obstacle(self) -> str:
         for process in self._processes:
             if process.crashed:
                 last = process.output.splitlines()[-_LAST_LINES:]
@@ -79,7 +79,7 @@ def open_world(
         yield _open(stack, folder.absolute(), [images] if isinstance(images, str) else images, beside)
 
 
-@plain_errors
+@translate_errors
 def _open(stack: ExitStack, folder: Path, images: Sequence[str], beside: Path) -> KubernetesWorld:
     home = folder / "world"
     patterns = (normalize(name if ":" in name.rpartition("/")[2] else f"{name}:*") for name in images)
@@ -87,16 +87,16 @@ def _open(stack: ExitStack, folder: Path, images: Sequence[str], beside: Path) -
         tuple(map(make_environment_image, patterns)), ImageSettings.from_environment()
     )
     embedded.up(home, images=table, persist=False)
-    kubeconfig = _for_default_namespace(Path(stack.enter_context(embedded.hold(home)).kubeconfig))
+    kubeconfig = _use_default_namespace(Path(stack.enter_context(embedded.hold(home)).kubeconfig))
     kube = connect(kubeconfig, None, origin="the test's world")
-    stack.enter_context(redirected(kubeconfig))
+    stack.enter_context(redirect_clients(kubeconfig))
     world = KubernetesWorld(kube, kubeconfig, folder, beside)
     stack.callback(world.close)
     world.wait("serviceaccount/default")
     return world
 
 
-def _for_default_namespace(kubeconfig: Path) -> Path:
+def _use_default_namespace(kubeconfig: Path) -> Path:
     """Rewrites the kubeconfig to use `default`, because the lab's namespace does not exist in this world."""
     document = yaml.safe_load(kubeconfig.read_text())
     document["contexts"][0]["context"]["namespace"] = "default"

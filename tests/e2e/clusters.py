@@ -5,7 +5,7 @@ from typing import Any
 
 from faultlab.checker import check
 from faultlab.history import Event, read_events
-from faultlab_cli.cluster.kube import pod_proxy
+from faultlab_cli.cluster.kube import pod_proxy_path
 
 from tests.e2e.lab import Lab
 from tests.support.polling import wait_until
@@ -162,4 +162,4 @@ def assert_nothing_was_lost(lab: Lab, namespace: str, folder: Path, acknowledged
 
 
 def _load(namespace: str, path: str) -> str:
-    return pod_proxy(namespace, f"{NAME}-load", LOAD_PORT, path)
+    return pod_proxy_path(namespace, f"{NAME}-load", LOAD_PORT, path)

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli.cluster.kube import Kube, Resource, pod_proxy
+from faultlab_cli.cluster.kube import Kube, Resource, pod_proxy_path
 from faultlab_cli.errors import CliError
 
 from tests.support import ROOT
@@ -167,7 +167,7 @@ class Lab(ABC):
     def member(self, name: str, namespace: str = NAMESPACE) -> dict[str, Any] | None:
         """A member's own /status, or None where it does not answer."""
         try:
-            answer: dict[str, Any] = self.kube().get(pod_proxy(namespace, name, 7002, "/status"))
+            answer: dict[str, Any] = self.kube().get(pod_proxy_path(namespace, name, 7002, "/status"))
         except CliError:
             return None
         return answer

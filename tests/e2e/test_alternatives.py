@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli.alternatives.variants import Request, alternatives_of
+from faultlab_cli.alternatives.variants import RunRequest, build_alternatives
 from faultlab_cli.library import SCENARIOS
 from faultlab_operator.judge.declared import find_check_for_anomaly
 
@@ -17,8 +17,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(RUN_TIMEOUT
 ALTERNATIVES = [
     pytest.param(name, index, id=f"{name}-{index + 1}")
     for name in SCENARIOS.names()
-    if "alternatives:" in SCENARIOS.text(name)
-    for index in range(len(yaml.safe_load(SCENARIOS.text(name))["spec"]["alternatives"]))
+    if "alternatives:" in SCENARIOS.read_text(name)
+    for index in range(len(yaml.safe_load(SCENARIOS.read_text(name))["spec"]["alternatives"]))
 ]
 
 
@@ -31,9 +31,9 @@ def _violations(verdict: dict[str, Any], anomaly: str) -> list[bool]:
 
 @pytest.mark.parametrize(("name", "index"), ALTERNATIVES)
 def test_an_alternative_keeps_its_promise(world_lab: Lab, tmp_path: Path, name: str, index: int) -> None:
-    request = Request(Path(name))
+    request = RunRequest(Path(name))
     (scenario,) = request.load()
-    document = alternatives_of(scenario, request)[index].document
+    document = build_alternatives(scenario, request)[index].document
     file = tmp_path / f"{document['metadata']['name']}.yaml"
     file.write_text(yaml.safe_dump(document))
 

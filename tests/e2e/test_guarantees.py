@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli.cluster.kube import pod_proxy
+from faultlab_cli.cluster.kube import pod_proxy_path
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS
 
@@ -88,7 +88,7 @@ class Cluster:
         return self.lab.effects(self.pods[member])
 
     def hours_ahead(self, member: str = "demo-0") -> int:
-        date = self.kube.request("GET", pod_proxy(NAMESPACE, member, 7002, "/status")).headers["Date"]
+        date = self.kube.request("GET", pod_proxy_path(NAMESPACE, member, 7002, "/status")).headers["Date"]
         return round((parsedate_to_datetime(date).timestamp() - time.time()) / 3600)
 
     def assert_heals_in_time(self) -> None:

@@ -40,7 +40,7 @@ def test_a_lesson_is_played_live_with_each_answer(
     settings = (lesson.resolve(), lesson.get_comparison_settings())
     for values in settings:
         skip_if_scenario_cannot_run(Path(lesson.build_live_run(values).scenario))
-    runs = [live.run_in(world_lab.kube(), namespace, lesson, each) for each in settings]
+    runs = [live.run_in_cluster(world_lab.kube(), namespace, lesson, each) for each in settings]
     assert play.side_by_side(lesson, *runs).problems == ()
     for both in (runs, runs[::-1]):
         outcome = play.outcome(lesson, both[0])
@@ -51,7 +51,7 @@ def test_a_lesson_is_played_live_with_each_answer(
             monkeypatch.setattr(sys, "stdin", io.StringIO(f"{predicted + 1}\n{observed + 1}\n"))
             dialogue, remaining = Dialogue(), iter(both)
             with dialogue.console.capture() as captured:
-                sitting.take(lesson, both[0].settings, lambda _, runs=remaining: next(runs), dialogue)  # type: ignore[misc]
+                sitting.take_lesson(lesson, both[0].settings, lambda _, runs=remaining: next(runs), dialogue)  # type: ignore[misc]
             text = " ".join(captured.get().split())
             assert " ".join(outcome.predictions[predicted].paragraphs) in text
             assert outcome.too_simple in text

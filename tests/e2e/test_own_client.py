@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from faultlab_cli.own_client.new import starter_files
+from faultlab_cli.own_client.new import render_starter_files
 
 from tests.e2e.embedded_lab import EmbeddedLab
 from tests.e2e.lab import Lab
@@ -48,7 +48,7 @@ def test_a_redis_without_persistence_loses_what_a_client_added(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
     """The client is in a ConfigMap, and has a login."""
-    files = starter_files("set")
+    files = render_starter_files("set")
     code = {"client.py": files["client.py"] + LEADER}
     metadata = {"name": "mine", "labels": {"faultlab.dev/load": "enabled"}}
     world_lab.put(

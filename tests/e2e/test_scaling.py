@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli.cluster.kube import pod_proxy
+from faultlab_cli.cluster.kube import pod_proxy_path
 
 from tests.e2e.clusters import (
     API,
@@ -65,7 +65,7 @@ def _hand_over(lab: Lab, namespace: str, to: str) -> None:
     leader = status(lab, namespace)["leader"]
     kube.request(
         "POST",
-        pod_proxy(namespace, leader, 7002, "/transfer"),
+        pod_proxy_path(namespace, leader, 7002, "/transfer"),
         headers={"X-Faultlab-Key": proof},
         json={"to": to},
     )
@@ -75,7 +75,7 @@ def _hand_over(lab: Lab, namespace: str, to: str) -> None:
 def _member_events(lab: Lab, namespace: str, member: str, changes: int) -> list[dict[str, Any]]:
     """What a member tells of its life, up to the configuration of that number."""
     seen = []
-    with lab.kube().stream(pod_proxy(namespace, member, 7002, "/events"), timeout=10) as answer:
+    with lab.kube().stream(pod_proxy_path(namespace, member, 7002, "/events"), timeout=10) as answer:
         for line in answer.iter_lines():
             if line.startswith("data:"):
                 seen.append(json.loads(line[5:]))

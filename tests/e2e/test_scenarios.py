@@ -13,7 +13,7 @@ import pytest
 
 from faultlab.history.operations import pair_events
 from faultlab.history.reading import read_events
-from faultlab_cli.images import images_of
+from faultlab_cli.images import list_scenario_images
 from faultlab_operator.systems.locks.resource import LockComparisonSpec
 
 from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
@@ -108,7 +108,7 @@ def _names_its_programs(verdict: dict[str, Any]) -> None:
     reported = {each for programs in verdict["programs"].values() for each in programs.split(", ")}
     assert reported or not verdict["leaderAfter"]
     servers = [each for each in verdict["settings"]["systems"] if each["metadata"]["name"] not in CLIENTS]
-    for image in images_of({"spec": {**verdict["settings"], "systems": servers}}):
+    for image in list_scenario_images({"spec": {**verdict["settings"], "systems": servers}}):
         if verdict["settings"].get("load", {}).get("client"):
             assert image in reported
         if pinned := re.search(r"\b(redis|etcd):v?([\d.]+)", image):

@@ -19,9 +19,9 @@ from typing import Any, NamedTuple
 
 import httpx
 
-from faultlab_cli.cluster.transport import http_client
+from faultlab_cli.cluster.transport import create_http_client
 from faultlab_cli.lab_manifests import IMAGE
-from faultlab_kube.kubeconfig import Configured
+from faultlab_kube.kubeconfig import KubeconfigFiles
 
 Object = dict[str, Any]
 FILE = Path(__file__).with_name("kubelet.json")
@@ -227,7 +227,7 @@ def _at_rest(stage: Stage) -> Callable[[Object], bool]:
 
 
 def record(context: str) -> None:
-    with http_client(Configured().context(context)) as http, started(http) as pods:
+    with create_http_client(KubeconfigFiles().select_context(context)) as http, started(http) as pods:
         reports = {stage.name: pods.reach(stage, _at_rest(stage)) for stage in STAGES}
     lines = [f"{json.dumps(name)}: {json.dumps(each, sort_keys=True)}" for name, each in reports.items()]
     FILE.write_text("{\n" + ",\n".join(lines) + "\n}\n")

@@ -2,8 +2,8 @@
 
 import pytest
 
-from faultlab_cli.cluster.transport import http_client
-from faultlab_kube.kubeconfig import Configured
+from faultlab_cli.cluster.transport import create_http_client
+from faultlab_kube.kubeconfig import KubeconfigFiles
 
 from tests.parity.kubelet import assert_as_recorded
 
@@ -11,5 +11,7 @@ pytestmark = [pytest.mark.kind, pytest.mark.shares_cluster, pytest.mark.timeout(
 
 
 def test_kind_reports_pods_as_recorded(request: pytest.FixtureRequest) -> None:
-    with http_client(Configured().context(request.config.getoption("--kube-context"))) as http:
+    with create_http_client(
+        KubeconfigFiles().select_context(request.config.getoption("--kube-context"))
+    ) as http:
         assert_as_recorded(http)

@@ -15,14 +15,14 @@ import httpx
 import pytest
 from aiohttp import web
 
-from faultlab_cli.cluster.transport import http_client
+from faultlab_cli.cluster.transport import create_http_client
 from faultlab_embedded.apiserver import credentials
 from faultlab_embedded.apiserver.app import SHUTDOWN_TIMEOUT_S, build_app
 from faultlab_embedded.apiserver.settings import ApiServerSettings
 from faultlab_embedded.controllers.manager import ControllerManager
 from faultlab_embedded.store.errors import BadRequest, ServiceUnavailable
 from faultlab_embedded.store.open import open_registry
-from faultlab_kube.kubeconfig import Configured
+from faultlab_kube.kubeconfig import KubeconfigFiles
 
 from tests.parity.player import Side
 from tests.support.real_api import CRDS, STARTS_WITHIN_S, TOKEN, RealApi, find_programs
@@ -166,7 +166,7 @@ def own_server_side(folder: Path, crds: Sequence[Object]) -> Iterator[Side]:
 def cluster_side(context: str, crds: Sequence[Object], namespaces: Sequence[str]) -> Iterator[Side]:
     """The cluster of a kubeconfig's context, for one session at a time. The CRDs, and the namespaces of the
     list as it is at the end, are deleted and waited for."""
-    with http_client(Configured().context(context)) as http:
+    with create_http_client(KubeconfigFiles().select_context(context)) as http:
         http.timeout = httpx.Timeout(TIMEOUT_S)
         side = Side("real", http, ("--context", context), shared=True)
         made: list[str] = []

@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 import yaml
 
-from faultlab_cli.reference.fields import flow
+from faultlab_cli.reference.fields import to_flow_yaml
 from reference.markdown import anchor, blocks, code, prose, table, text
 
 CHART: Final = Path(__file__).parents[2] / "charts" / "faultlab"
@@ -60,7 +60,7 @@ def _row(value: Value, schema: dict[str, Any]) -> tuple[str, str, str]:
         schema = schema.get("properties", {}).get(name, {})
     about = text(value.description)
     if "enum" in schema:
-        about += f"<br>One of {', '.join(code(flow(each)) for each in schema['enum'])}."
+        about += f"<br>One of {', '.join(code(to_flow_yaml(each)) for each in schema['enum'])}."
     # A value at the top has its heading's anchor.
     mark = anchor(*value.path) if len(value.path) > 1 else ""
-    return mark + code(".".join(value.path)), code(flow(value.default)), about
+    return mark + code(".".join(value.path)), code(to_flow_yaml(value.default)), about

@@ -2,27 +2,27 @@
 
 import re
 
-from faultlab_cli.reference.checks import GROUPS, Explained, explained
+from faultlab_cli.reference.checks import GROUPS, CheckReference, explain_checks
 from reference.markdown import anchor, blocks, code, prose, slug, table, text
 
 
 def page() -> str:
     sections = []
     for group in GROUPS:
-        members = [each for each in explained().values() if each.group == group]
+        members = [each for each in explain_checks().values() if each.group == group]
         heads = ("check", "anomaly", "question")
         sections += [f"## {group}", table(heads, map(_row, members)), *map(_section, members)]
     return blocks(prose("checks"), *sections)
 
 
-def _row(each: Explained) -> tuple[str, str, str]:
+def _row(each: CheckReference) -> tuple[str, str, str]:
     check = each.check
     systems = f" ({', '.join(each.systems)})" if each.systems else ""
     link = f"[{code(check.name)}](#{slug(check.name)})"
     return link, code(check.anomaly) if check.anomaly else "", text(check.question) + systems
 
 
-def _section(each: Explained) -> str:
+def _section(each: CheckReference) -> str:
     """The heading's own anchor is the check's."""
     targets = {
         **{name: f"scenarios.md#{slug(name)}" for name in (*each.scenarios, *each.anomaly_scenarios)},
@@ -34,7 +34,7 @@ def _section(each: Explained) -> str:
 
     facts = [
         f"- **{label}:** {text(line) if label == 'Anomaly' else re.sub('`([^`]+)`', linked, text(line))}"
-        for label, line in each.facts()
+        for label, line in each.list_facts()
     ]
     return blocks(
         anchor(each.check.anomaly) if each.check.anomaly not in (None, each.check.name) else "",

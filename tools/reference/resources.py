@@ -5,8 +5,16 @@ from functools import cache
 from typing import Any, Final
 
 from faultlab_cli.library import FAULTS as FAULT_LIBRARY
-from faultlab_cli.reference.checks import explained, library
-from faultlab_cli.reference.fields import OPEN, SCENARIO, Field, Kind, documents, flow, kinds
+from faultlab_cli.reference.checks import explain_checks, read_library
+from faultlab_cli.reference.fields import (
+    PRESERVE_UNKNOWN_FIELDS,
+    SCENARIO,
+    Field,
+    Kind,
+    load_kinds,
+    parse_documents,
+    to_flow_yaml,
+)
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.systems import SYSTEMS
 from reference.markdown import anchor, blocks, code, prose, slug, table, text, yaml_block
@@ -18,7 +26,7 @@ _LOAD: Final = "LoadTest"
 def pages() -> dict[str, str]:
     return {
         "resources/README.md": _index(),
-        **{f"resources/{_file(kind)}": _page(kind) for kind in kinds().values()},
+        **{f"resources/{_file(kind)}": _page(kind) for kind in load_kinds().values()},
     }
 
 
@@ -35,7 +43,7 @@ def _index() -> str:
     for heading, names in {"Runs": (SCENARIO, _LOAD), "Faults": FAULTS, "Systems": SYSTEMS}.items():
         rows = [
             (_link(kind), ", ".join(map(code, kind.short_names)), text(kind.root.description))
-            for kind in (kinds()[name] for name in names)
+            for kind in (load_kinds()[name] for name in names)
         ]
         sections += [f"## {heading}", table(("kind", "short name", "description"), rows)]
     return blocks("# Resources", *sections, prose("resources"))
@@ -59,7 +67,7 @@ def _page(kind: Kind) -> str:
 
 
 def _own_checks(kind: Kind) -> str:
-    own = [name for name, each in explained().items() if kind.name in each.systems]
+    own = [name for name, each in explain_checks().items() if kind.name in each.systems]
     links = ", ".join(f"[{code(name)}](../checks.md#{slug(name)})" for name in own)
     return f"## Checks\n\nBesides the [general checks](../checks.md), it has {links}." if own else ""
 
@@ -74,7 +82,7 @@ def _sections(field: Field) -> Iterator[str]:
     if field.type != "object":
         own = " ".join(field.layers[-1].get("description", "").split())
         yield "Each entry" + (f": {text(own)}" if own and own != field.description else " has these fields:")
-    if field.layers[-1].get(OPEN):
+    if field.layers[-1].get(PRESERVE_UNKNOWN_FIELDS):
         yield (
             f"**The fields depend on the kind:** {_kinds_around(field)}. The table has only those that the "
             "scenario itself reads."
@@ -118,8 +126,8 @@ def _about(field: Field) -> str:
     lines = [text(field.description)]
     if field.values and {*field.values} <= {*_check_names()}:
         lines.append("The names are in [Checks and anomalies](../checks.md).")
-    elif field.values and {*field.values} & kinds().keys():
-        links = (_link(kinds()[name]) if name in kinds() else code(name) for name in field.values)
+    elif field.values and {*field.values} & load_kinds().keys():
+        links = (_link(load_kinds()[name]) if name in load_kinds() else code(name) for name in field.values)
         lines.append(f"One of {', '.join(links)}.")
     elif field.values:
         lines.append(f"One of {', '.join(map(code, field.values))}.")
@@ -133,7 +141,9 @@ def _about(field: Field) -> str:
 
 @cache
 def _check_names() -> list[str]:
-    return [name for each in explained().values() for name in (each.check.name, each.check.anomaly) if name]
+    return [
+        name for each in explain_checks().values() for name in (each.check.name, each.check.anomaly) if name
+    ]
 
 
 def _rules(field: Field) -> str:
@@ -146,7 +156,9 @@ def _example(kind: Kind) -> str:
         return _fault_example(kind)
     found = [(name, manifest) for name, manifest in _in_scenarios() if manifest["kind"] == kind.name]
     # Of middling length: the shortest shows nothing, and the longest is a special case.
-    name, manifest = sorted(found, key=lambda each: len(flow(each[1].get("spec", {}))))[len(found) // 2]
+    name, manifest = sorted(found, key=lambda each: len(to_flow_yaml(each[1].get("spec", {}))))[
+        len(found) // 2
+    ]
     whole = {"apiVersion": kind.api_version, "kind": kind.name, "metadata": manifest["metadata"]}
     place = "`spec` is its [`load`](scenario.md#spec-load)"
     if kind.name != _LOAD:
@@ -160,7 +172,7 @@ def _example(kind: Kind) -> str:
 
 def _in_scenarios() -> Iterator[tuple[str, Document]]:
     """The library's systems, and its loads on the first kind of them, each with its scenario's name."""
-    for name, scenarios in library().items():
+    for name, scenarios in read_library().items():
         for spec in (scenario["spec"] for scenario in scenarios):
             yield from ((name, manifest) for manifest in spec.get("systems", ()))
             if "load" in spec and spec["load"]["system"]["kind"] == next(iter(SYSTEMS)):
@@ -169,14 +181,14 @@ def _in_scenarios() -> Iterator[tuple[str, Document]]:
 
 def _fault_example(kind: Kind) -> str:
     own = {name: manifest for name, manifest in _library_faults().items() if manifest["kind"] == kind.name}
-    first = min(own, key=lambda name: len(flow(own[name]["spec"])))
+    first = min(own, key=lambda name: len(to_flow_yaml(own[name]["spec"])))
     rows = []
     for name, manifest in own.items():
         spec = {key: value for key, value in manifest["spec"].items() if key != "selector"}
-        rows.append((code(name), f"{text(FAULT_LIBRARY.line(name))}<br>{code(flow(spec))}"))
+        rows.append((code(name), f"{text(FAULT_LIBRARY.read_summary(name))}<br>{code(to_flow_yaml(spec))}"))
     return blocks(
         "## Example",
-        text(FAULT_LIBRARY.line(first)),
+        text(FAULT_LIBRARY.read_summary(first)),
         yaml_block(own[first]),
         "In a scenario's [`timeline`](scenario.md#spec-timeline), write only `kind` and `spec`, and leave "
         "`selector` out to aim at the system under load. `faultlab faults show NAME` prints these examples:",
@@ -186,4 +198,4 @@ def _fault_example(kind: Kind) -> str:
 
 @cache
 def _library_faults() -> dict[str, Document]:
-    return {name: documents(FAULT_LIBRARY.text(name))[0] for name in FAULT_LIBRARY.names()}
+    return {name: parse_documents(FAULT_LIBRARY.read_text(name))[0] for name in FAULT_LIBRARY.names()}

@@ -6,22 +6,22 @@ from typing import Any
 
 from faultlab_cli.chapters import CHAPTERS, OTHER, chapter_of
 from faultlab_cli.library import SCENARIOS
-from faultlab_cli.reference.checks import library
-from faultlab_cli.reference.fields import kinds
+from faultlab_cli.reference.checks import read_library
+from faultlab_cli.reference.fields import load_kinds
 from reference.markdown import blocks, code, prose, slug, text
 
 
 def page() -> str:
     sections = []
     for chapter in (*CHAPTERS, OTHER):
-        if names := [name for name in library() if chapter_of(name) == chapter]:
+        if names := [name for name in read_library() if chapter_of(name) == chapter]:
             sections += [f"## {chapter}", *map(_section, names)]
     return blocks(prose("scenarios"), *sections)
 
 
 def _section(name: str) -> str:
     """The heading's own anchor is the scenario's."""
-    scenarios = library()[name]
+    scenarios = read_library()[name]
     specs = [scenario["spec"] for scenario in scenarios]
     faults = _kinds(entry["fault"] for spec in specs for entry in spec.get("timeline", ()))
     if any("nemesis" in spec for spec in specs):
@@ -35,7 +35,7 @@ def _section(name: str) -> str:
         "Must show": _checks(expect, "anomaly"),
     }
     lines = [f"- **{label}:** {', '.join(items)}" for label, items in facts.items() if items]
-    summary = SCENARIOS.line(name)
+    summary = SCENARIOS.read_summary(name)
     summary = summary.removesuffix(":") + "." if summary.endswith(":") else summary
     lines += [_alternative(each) for spec in specs for each in spec.get("alternatives", ())]
     descriptions = [text(spec.get("description", "")) for spec in specs]
@@ -52,7 +52,7 @@ def _alternative(alternative: dict[str, Any]) -> str:
 
 def _kinds(manifests: Iterable[dict[str, Any]]) -> list[str]:
     names = dict.fromkeys(manifest["kind"] for manifest in manifests)
-    return [f"[{name}](resources/{name.lower()}.md)" for name in names if name in kinds()]
+    return [f"[{name}](resources/{name.lower()}.md)" for name in names if name in load_kinds()]
 
 
 def _checks(expect: Iterable[dict[str, Any]], field: str) -> list[str]:

@@ -20,7 +20,7 @@ import yaml
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
-from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, INDEX, Anchors, html_path
+from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, INDEX, AnchorGenerator, html_path
 
 NAVIGATION = "navigation.yaml"
 MERMAID = PurePosixPath("assets/mermaid.js")
@@ -155,12 +155,12 @@ class Staging:
         """`file` is what the links are relative to; `source` is the folder, if the page is its index."""
         source = source or file
         tokens = _PARSER.parse(text)
-        ids, anchors = self._anchors.setdefault(source, set()), Anchors()
+        ids, anchors = self._anchors.setdefault(source, set()), AnchorGenerator()
         for before, token in zip([None, *tokens], tokens, strict=False):
             if token.type in ("inline", "html_block"):
                 ids.update(EXPLICIT_ANCHOR.findall(token.content))
             if before and before.type == "heading_open":
-                before.attrs["id"] = anchor = anchors.of(_plain(token))
+                before.attrs["id"] = anchor = anchors.next_anchor(_plain(token))
                 ids.add(anchor)
             for child in token.children or ():
                 for attribute in {"href", "src"} & child.attrs.keys():

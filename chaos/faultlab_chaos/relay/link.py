@@ -151,7 +151,7 @@ class RequestDelay:
     """Delays a request, and its cancellation by the same time, as a slow network would.
 
     Many servers skip a request whose cancellation arrives with it. So if the rule ends early, the two still
-    keep their distance, up to `PATIENCE_S`.
+    keep their distance, up to `MAX_HOLDBACK_S`.
     """
 
     def __init__(self, link: Link, plan: Plan, alarm: Alarm) -> None:

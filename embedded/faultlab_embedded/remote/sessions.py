@@ -7,7 +7,7 @@ import json
 from collections.abc import AsyncIterator, Awaitable, Mapping
 from typing import Any, Protocol
 
-from faultlab_kube.remote.channels import Channel, Wire
+from faultlab_kube.remote.channels import Channel, ClientConnection
 from faultlab_kube.remote.race import race
 
 KEEP_ALIVE_S = 2.0
@@ -49,7 +49,7 @@ class Program(Protocol):
         ...
 
 
-async def run_session(wire: Wire, program: Program) -> None:
+async def run_session(wire: ClientConnection, program: Program) -> None:
     """Relays the streams between a client and a program until either ends, then closes the program.
 
     If the client disconnected first, the program is hung up.
@@ -67,7 +67,7 @@ async def run_session(wire: Wire, program: Program) -> None:
             program.close()
 
 
-async def _forward_output(wire: Wire, program: Program) -> None:
+async def _forward_output(wire: ClientConnection, program: Program) -> None:
     """Sends the program's output to the client, followed by its exit status."""
     async with asyncio.TaskGroup() as streams:
         for channel, chunks in program.outputs().items():
@@ -75,12 +75,12 @@ async def _forward_output(wire: Wire, program: Program) -> None:
     await wire.finish(build_exit_status(await program.exited))
 
 
-async def _pump(wire: Wire, channel: Channel, chunks: AsyncIterator[bytes]) -> None:
+async def _pump(wire: ClientConnection, channel: Channel, chunks: AsyncIterator[bytes]) -> None:
     async for chunk in chunks:
         await wire.send(channel, chunk)
 
 
-async def _forward_input(wire: Wire, program: Program) -> None:
+async def _forward_input(wire: ClientConnection, program: Program) -> None:
     """Passes the client's input and resize messages to the program, until the client disconnects."""
     while (incoming := await wire.receive()) is not None:
         if incoming.channel == Channel.STDIN:
@@ -92,7 +92,7 @@ async def _forward_input(wire: Wire, program: Program) -> None:
             program.resize(*size)
 
 
-async def _keep_alive(wire: Wire) -> None:
+async def _keep_alive(wire: ClientConnection) -> None:
     """Pings the client, to notice a disconnect even while the program is not reading its input."""
     while True:
         await asyncio.sleep(KEEP_ALIVE_S)

@@ -11,7 +11,9 @@ from faultlab_cli.errors import CliError
 from faultlab_operator.overrides import Document, get_list_entries
 
 
-def expect_of(alternative: Document, varied: Document, written: Document, unless: str = "") -> Document:
+def rewrite_expectations(
+    alternative: Document, varied: Document, original: Document, further_settings: str = ""
+) -> Document:
     """Rewrites `spec.expect` of `varied`, which is the scenario `original` with the alternative's settings.
 
     Anomalies that the alternative prevents become forbidden. An anomaly that it shows replaces the check that
@@ -24,43 +26,46 @@ def expect_of(alternative: Document, varied: Document, written: Document, unless
     prevents, shows = alternative.get("prevents") or (), alternative.get("shows") or ()
     if unknown := [name for name in (*prevents, *shows) if name not in list_anomaly_names()]:
         raise CliError(f"{unknown[0]} is no anomaly: write one of {', '.join(sorted(list_anomaly_names()))}")
-    waived, removed_components = alternative.get("waives") or (), list(_parts(written) - _parts(varied))
+    waived, removed_components = (
+        alternative.get("waives") or (),
+        list(_list_component_names(original) - _list_component_names(varied)),
+    )
     spec = varied.setdefault("spec", {})
     expect = [
         entry
-        for entry in _expectations(spec)
+        for entry in _get_expectations(spec)
         if entry.get("check") not in waived and entry.get("of") not in removed_components
     ]
-    if not unless:
+    if not further_settings:
         for anomaly in prevents:
             _forbid(expect, anomaly)
     side_effects, ruled_out = [], []
     for anomaly in shows:
-        if not _having(expect, "anomaly", anomaly):
+        if not _find_entries(expect, "anomaly", anomaly):
             side_effects.append(anomaly)
-            if _checks_against(expect, anomaly):
+            if _find_violated_checks(expect, anomaly):
                 ruled_out.append(anomaly)
             _expect_anomaly(expect, anomaly)
-        for entry in _having(expect, "anomaly", anomaly):
+        for entry in _find_entries(expect, "anomaly", anomaly):
             entry.pop("preventedBy", None)
-            if unless:
-                entry["preventedBy"] = unless
+            if further_settings:
+                entry["preventedBy"] = further_settings
     spec["expect"] = expect
     return {"alternative": alternative.get("title"), "sideEffects": side_effects, "ruledOut": ruled_out}
 
 
 def _forbid(expect: list[Document], anomaly: str) -> None:
     """Changes `expect` so that a run with this anomaly fails."""
-    entries = _having(expect, "anomaly", anomaly)
+    entries = _find_entries(expect, "anomaly", anomaly)
     for entry in entries:
         entry["forbidden"] = True
-    if not entries and not _checks_against(expect, anomaly):
+    if not entries and not _find_violated_checks(expect, anomaly):
         expect.append({"anomaly": anomaly, "forbidden": True})
 
 
 def _expect_anomaly(expect: list[Document], anomaly: str) -> None:
     """Adds the anomaly to `expect`, in place of the checks that it violates if there are any."""
-    checks = _checks_against(expect, anomaly)
+    checks = _find_violated_checks(expect, anomaly)
     if not checks:
         expect.append({"anomaly": anomaly})
     # The anomaly keeps the check's bounds and its `of`.
@@ -69,18 +74,18 @@ def _expect_anomaly(expect: list[Document], anomaly: str) -> None:
         entry["anomaly"] = anomaly
 
 
-def _checks_against(expect: list[Document], anomaly: str) -> list[Document]:
+def _find_violated_checks(expect: list[Document], anomaly: str) -> list[Document]:
     """Returns the entries for the check that this anomaly violates."""
     from faultlab_operator.judge.declared import find_check_for_anomaly
 
-    return _having(expect, "check", find_check_for_anomaly(anomaly))
+    return _find_entries(expect, "check", find_check_for_anomaly(anomaly))
 
 
-def _having(expect: list[Document], field: str, value: str) -> list[Document]:
+def _find_entries(expect: list[Document], field: str, value: str) -> list[Document]:
     return [entry for entry in expect if entry.get(field) == value]
 
 
-def _expectations(spec: Document) -> list[Document]:
+def _get_expectations(spec: Document) -> list[Document]:
     """Returns `spec.expect`, or the default expectations of a service if the scenario has none."""
     from faultlab_operator.scenario.expectation import default_expectations
 
@@ -90,7 +95,7 @@ def _expectations(spec: Document) -> list[Document]:
     return [expectation.wire() for expectation in default_expectations(has_faults=has_faults)]
 
 
-def _parts(scenario: Document) -> set[str]:
+def _list_component_names(scenario: Document) -> set[str]:
     """Returns the names that an expectation's `of` can have, such as the backends of a comparison."""
     from faultlab_operator.systems import SYSTEMS
 

@@ -8,24 +8,24 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
-from faultlab_cli.alternatives.variants import Request, Variant, alternatives_of
+from faultlab_cli.alternatives.variants import RunRequest, Variant, build_alternatives
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Manifest
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
-from faultlab_cli.runs.comparison import PAGE, compare_lessons
+from faultlab_cli.runs.comparison import PAGE_FILE, compare_summaries
 from faultlab_cli.runs.outcome import Outcome
-from faultlab_cli.runs.runner import Run
-from faultlab_cli.runs.series import describe_worst, worst
+from faultlab_cli.runs.runner import ScenarioRunner
+from faultlab_cli.runs.series import describe_worst, worst_exit_code
 from faultlab_cli.terminal.documents import Output
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.running import check_alternatives
 
-_LONGEST_FOLDER_NAME = 40
+_MAX_FOLDER_NAME_LENGTH = 40
 
 
-def all_variants(
-    manifest: Manifest, requested: Variant, request: Request, destination: Destination
+def build_variants(
+    manifest: Manifest, requested: Variant, request: RunRequest, destination: Destination
 ) -> list[Variant]:
     """Returns a valid scenario as it was requested, followed by its alternatives.
 
@@ -36,7 +36,7 @@ def all_variants(
         advice = "Write them in spec.alternatives, or leave --alternatives out."
         advice = scenario["spec"].get("unpreventable") or advice
         raise CliError(f"{scenario['metadata']['name']} has no alternatives. {advice}")
-    alternatives = alternatives_of(scenario, request)
+    alternatives = build_alternatives(scenario, request)
     check_alternatives(manifest, alternatives, destination)
     variants = [requested, *alternatives]
     for variant in variants:
@@ -45,8 +45,12 @@ def all_variants(
     return variants
 
 
-def run_each(
-    variants: Sequence[Variant], run: Run, conclude: Callable[[Outcome], int], out: Path, console: Console
+def run_variants(
+    variants: Sequence[Variant],
+    run: ScenarioRunner,
+    conclude: Callable[[Outcome], int],
+    out: Path,
+    console: Console,
 ) -> dict[int, int | CliError]:
     """Runs each variant into its own folder below `out`.
 
@@ -59,7 +63,9 @@ def run_each(
     for index, variant in enumerate(variants):
         console.print(Text(f"\nRun {index + 1} of {len(variants)}: {variant.title}", style="bold"))
         try:
-            results[index] = conclude(run(variant.document, folder_of(index, variant, out), ci.NONE))
+            results[index] = conclude(
+                run(variant.document, variant_folder(index, variant, out), ci.NO_REPORTS)
+            )
         except CliError as error:
             if index == 0:
                 raise
@@ -68,14 +74,14 @@ def run_each(
     return results
 
 
-def folder_of(index: int, variant: Variant, out: Path) -> Path:
+def variant_folder(index: int, variant: Variant, out: Path) -> Path:
     """Returns the folder for a variant's results, such as `OUT/2-wait-for-a-quorum`."""
     words = re.findall(r"[a-z0-9]+", variant.title.lower())
-    name = textwrap.shorten(" ".join([str(index + 1), *words]), _LONGEST_FOLDER_NAME, placeholder="")
+    name = textwrap.shorten(" ".join([str(index + 1), *words]), _MAX_FOLDER_NAME_LENGTH, placeholder="")
     return out / name.replace(" ", "-")
 
 
-def compare_all(
+def compare_variants(
     variants: Sequence[Variant],
     results: dict[int, int | CliError],
     out: Path,
@@ -93,8 +99,10 @@ def compare_all(
             failures.append((variant.title, str(result)))
             codes.append(result.code)
         else:
-            judged.append((variant.title, folder_of(index, variant, out)))
+            judged.append((variant.title, variant_folder(index, variant, out)))
             codes.append(result)
-    compare_lessons(judged, out / PAGE, console, without_verdict=failures, open_page=open_page, output=output)
+    compare_summaries(
+        judged, out / PAGE_FILE, console, without_verdict=failures, open_page=open_page, output=output
+    )
     console.print(Text(f"\n{describe_worst(codes, 'run', simulated=simulated)}", "bold"))
-    return worst(codes)
+    return worst_exit_code(codes)

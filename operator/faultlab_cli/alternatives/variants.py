@@ -7,11 +7,11 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
-from faultlab_cli.alternatives.expectations import expect_of
+from faultlab_cli.alternatives.expectations import rewrite_expectations
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS, SUFFIXES
 from faultlab_cli.manifest_files import Manifest, read_file
-from faultlab_cli.runs.overrides import vary
+from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_series
 from faultlab_operator.overrides import MAX_PREVENTED_BY_LENGTH, NEUTRAL_FIELDS, Document, get_list_entries
 
@@ -19,10 +19,10 @@ AS_WRITTEN: Final = "As written"
 
 
 @dataclass(frozen=True)
-class Request:
+class RunRequest:
     """What `faultlab run` was asked to run."""
 
-    given: Path
+    file_or_name: Path
     """A scenario file, or the name of a scenario in the library."""
     only: str | None = None
     settings: tuple[str, ...] = ()
@@ -32,22 +32,22 @@ class Request:
     include: tuple[str, ...] = ()
     exclude: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
-    tell: Callable[[str], object] = lambda _: None
+    notify: Callable[[str], object] = lambda _: None
     """Receives warnings, and the lines that list the files sent with the Locust file or the client."""
     client: Path | None = None
 
     def read(self) -> list[Manifest]:
         """Returns all documents of the file without validating them. Raises CliError."""
-        return read_file(SCENARIOS.file(self.given))
+        return read_file(SCENARIOS.resolve_file(self.file_or_name))
 
     def load(self) -> list[Document]:
         """Returns the selected scenarios of the file, without the settings applied. Raises CliError."""
-        return load_series(SCENARIOS.file(self.given), self.only)
+        return load_series(SCENARIOS.resolve_file(self.file_or_name), self.only)
 
     @property
     def source(self) -> list[str]:
         """The arguments that name the scenario."""
-        path = str(self.given)
+        path = str(self.file_or_name)
         arguments = [f"./{path}" if path.startswith("-") else path]
         if self.only is not None:
             arguments += ["--only", self.only]
@@ -73,31 +73,33 @@ class Variant:
         return self.alternative or AS_WRITTEN
 
 
-def as_requested(scenario: Document, request: Request) -> Variant:
+def apply_request(scenario: Document, request: RunRequest) -> Variant:
     """Returns the scenario with the request's settings applied. Raises CliError.
 
     Settings that include all those of an alternative count as that alternative, so a command copied from a
     verdict must deliver what the verdict promised. Further settings may change the outcome, and the run then
     passes either way.
     """
-    alternative = _chosen(scenario, request.settings)
-    document = vary(scenario, request.settings)
+    alternative = _match_alternative(scenario, request.settings)
+    document = apply_settings(scenario, request.settings)
     if alternative is None:
-        return Variant(_finished(document, request))
+        return Variant(_finalize(document, request))
     further_settings = tuple(setting for setting in request.settings if setting not in alternative["set"])
     causes = [
-        setting for setting in further_settings if _field(setting).partition(".")[0] not in NEUTRAL_FIELDS
+        setting
+        for setting in further_settings
+        if _field_of_setting(setting).partition(".")[0] not in NEUTRAL_FIELDS
     ]
-    alternative_fields = expect_of(
-        alternative, document, scenario, unless=", ".join(causes)[:MAX_PREVENTED_BY_LENGTH]
+    alternative_fields = rewrite_expectations(
+        alternative, document, scenario, further_settings=", ".join(causes)[:MAX_PREVENTED_BY_LENGTH]
     )
     return Variant(
-        _finished(document, replace(request, settings=further_settings), alternative_fields),
+        _finalize(document, replace(request, settings=further_settings), alternative_fields),
         alternative.get("title"),
     )
 
 
-def alternatives_of(scenario: Document, request: Request) -> list[Variant]:
+def build_alternatives(scenario: Document, request: RunRequest) -> list[Variant]:
     """Returns a variant for each alternative of a valid scenario. Raises CliError.
 
     Each variant expects the outcome that its alternative promises.
@@ -105,35 +107,35 @@ def alternatives_of(scenario: Document, request: Request) -> list[Variant]:
     variants = []
     for alternative in get_list_entries(scenario["spec"], "alternatives"):
         try:
-            variants.append(Variant(_alternative(scenario, alternative, request), alternative["title"]))
+            variants.append(Variant(_build_alternative(scenario, alternative, request), alternative["title"]))
         except CliError as error:
             raise CliError(f"the alternative {alternative['title']!r} cannot run: {error}") from error
     return variants
 
 
-def _alternative(scenario: Document, alternative: Document, request: Request) -> Document:
+def _build_alternative(scenario: Document, alternative: Document, request: RunRequest) -> Document:
     """Returns an alternative's manifest: another scenario that it names, or this one with its settings."""
     from faultlab_operator.judge.lesson.remedies import merge_settings
 
     if alternative.get("scenario"):
-        other = _other(alternative["scenario"], request)
+        other = _find_other_scenario(alternative["scenario"], request)
         document = copy.deepcopy(other.load()[0])
-        expect_of(alternative, document, document)
-        return _finished(document, other)
-    document = vary(scenario, merge_settings(request.settings, alternative["set"]))
-    return _finished(document, request, expect_of(alternative, document, scenario))
+        rewrite_expectations(alternative, document, document)
+        return _finalize(document, other)
+    document = apply_settings(scenario, merge_settings(request.settings, alternative["set"]))
+    return _finalize(document, request, rewrite_expectations(alternative, document, scenario))
 
 
-def _field(setting: str) -> str:
+def _field_of_setting(setting: str) -> str:
     return setting.partition("=")[0]
 
 
-def _chosen(scenario: Document, settings: Sequence[str]) -> Document | None:
+def _match_alternative(scenario: Document, settings: Sequence[str]) -> Document | None:
     """Returns the alternative whose settings are all among `settings`, or None.
 
     If several match, returns the one with the most settings.
     """
-    in_effect = {_field(setting): setting for setting in settings}
+    in_effect = {_field_of_setting(setting): setting for setting in settings}
     if any(field.partition(".")[0] in ("expect", "alternatives") for field in in_effect):
         return None  # The user has said what to expect.
     matches = [
@@ -144,20 +146,22 @@ def _chosen(scenario: Document, settings: Sequence[str]) -> Document | None:
     return max(matches, key=lambda alternative: len(alternative["set"]), default=None)
 
 
-def _other(name: str, request: Request) -> Request:
+def _find_other_scenario(name: str, request: RunRequest) -> RunRequest:
     """Finds the scenario that an alternative names: in the same file, beside it, or in the library."""
-    file = SCENARIOS.file(request.given)
+    file = SCENARIOS.resolve_file(request.file_or_name)
     # A pipe is empty by now.
     if file.is_file() and any(scenario["metadata"]["name"] == name for scenario in load_series(file, None)):
-        return Request(request.given, only=name, options=request.options)
-    if file == request.given:
+        return RunRequest(request.file_or_name, only=name, options=request.options)
+    if file == request.file_or_name:
         for suffix in SUFFIXES:
             if (sibling := file.parent / f"{name}{suffix}").is_file():
-                return Request(sibling, options=request.options)
-    return Request(Path(name), options=request.options)
+                return RunRequest(sibling, options=request.options)
+    return RunRequest(Path(name), options=request.options)
 
 
-def _finished(document: Document, request: Request, about_alternative: Document | None = None) -> Document:
+def _finalize(
+    document: Document, request: RunRequest, alternative_fields: Document | None = None
+) -> Document:
     """Adds the user's client, Secrets and Locust file to the scenario, and returns the result.
 
     Also sets `spec.invocation`, from which the verdict builds the commands that it suggests.
@@ -168,7 +172,7 @@ def _finished(document: Document, request: Request, about_alternative: Document 
         if request.locustfile is not None:
             raise CliError("--locustfile is for a service, and --client for a store: leave one out")
         document = with_client(
-            document, request.client, include=request.include, exclude=request.exclude, tell=request.tell
+            document, request.client, include=request.include, exclude=request.exclude, notify=request.notify
         )
     if request.secrets:
         from faultlab_cli.runs.secrets import with_secrets
@@ -178,31 +182,37 @@ def _finished(document: Document, request: Request, about_alternative: Document 
         from faultlab_cli.runs.locustfile import with_locustfile
 
         document = with_locustfile(
-            document, request.locustfile, include=request.include, exclude=request.exclude, tell=request.tell
+            document,
+            request.locustfile,
+            include=request.include,
+            exclude=request.exclude,
+            notify=request.notify,
         )
     spec = document.get("spec") or {}
     spec.pop("invocation", None)  # A report's manifest has that of its own run.
     sources = {}
     for alternative in get_list_entries(spec, "alternatives"):
-        if (name := alternative.get("scenario")) and (source := _other(name, request).source) != [name]:
+        if (name := alternative.get("scenario")) and (
+            source := _find_other_scenario(name, request).source
+        ) != [name]:
             sources[name] = source
     invocation = {
         "source": request.source if request.source != [document["metadata"]["name"]] else [],
         "options": list(request.options),
         "set": list(request.settings),
         "sources": sources,
-        **(about_alternative or {}),
+        **(alternative_fields or {}),
     }
     invocation = {field: value for field, value in invocation.items() if value}
     if spec.get("alternatives") and invocation:
-        if _fits([request.source, request.options, request.settings, *sources.values()]):
+        if _fit_in_invocation([request.source, request.options, request.settings, *sources.values()]):
             spec["invocation"] = invocation
         else:
             del spec["alternatives"]  # No advice is better than a command that lacks an argument.
     return document
 
 
-def _fits(argument_lists: Sequence[Sequence[str]]) -> bool:
+def _fit_in_invocation(argument_lists: Sequence[Sequence[str]]) -> bool:
     """Returns whether the API server would accept these lists of arguments in `spec.invocation`."""
     from faultlab_operator.scenario.alternatives.limits import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS
 

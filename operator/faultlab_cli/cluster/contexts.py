@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 EMBEDDED_ORIGIN = "the embedded world"
 
 
-def chosen(world: World | None, kubeconfig: Path | None, context: str | None) -> World:
+def choose_world(world: World | None, kubeconfig: Path | None, context: str | None) -> World:
     """Returns the world that the options select, by default the embedded world.
 
     Raises CliError if the options select both the embedded world and a cluster.
@@ -48,20 +48,20 @@ def is_simulation(
     return True
 
 
-def cluster(world: RunWorld | None) -> World | None:
+def to_cluster_world(world: RunWorld | None) -> World | None:
     """Converts a `RunWorld` other than the simulation to the corresponding `World`."""
     return None if world is None else World(world.value)
 
 
 @contextlib.contextmanager
-def held(
+def use_cluster(
     world: World | None, kubeconfig: Path | None, context: str | None, console: "Console"
 ) -> Iterator["Kube"]:
     """Yields a client for the cluster to run in.
 
     Starts the embedded world if it is selected and not running, and keeps it alive until the context ends.
     """
-    if chosen(world, kubeconfig, context) is World.kubernetes:
+    if choose_world(world, kubeconfig, context) is World.kubernetes:
         from faultlab_cli.cluster.kube import connect
 
         yield connect(kubeconfig, context)
@@ -70,39 +70,41 @@ def held(
 
     with console.status("Starting the embedded world"):
         stack = contextlib.ExitStack()
-        info = stack.enter_context(lab.held())
+        info = stack.enter_context(lab.keep_running())
     with stack:
-        kube = _embedded(info.kubeconfig)
-        kube.ends_with_us = lambda: not getattr(lab.running(), "persist", False)
+        kube = _connect_embedded(info.kubeconfig)
+        kube.is_temporary = lambda: not getattr(lab.find_running(), "persist", False)
         yield kube
 
 
-def existing(world: World | None, kubeconfig: Path | None, context: str | None, *, code: int = 1) -> "Kube":
+def connect_existing(
+    world: World | None, kubeconfig: Path | None, context: str | None, *, code: int = 1
+) -> "Kube":
     """Connects to the selected cluster. Raises CliError if that is the embedded world and it is not running.
 
     A command whose exit code 1 is a finding passes another `code` for that error.
     """
-    if chosen(world, kubeconfig, context) is World.kubernetes:
+    if choose_world(world, kubeconfig, context) is World.kubernetes:
         from faultlab_cli.cluster.kube import connect
 
         return connect(kubeconfig, context)
     from faultlab_cli import lab
 
-    info = lab.running()
+    info = lab.find_running()
     if info is None:
         raise CliError(
             "the embedded world is not running; `faultlab up` starts it, "
             "--world kubernetes uses the cluster of your current kube context",
             code=code,
         )
-    return _embedded(info.kubeconfig)
+    return _connect_embedded(info.kubeconfig)
 
 
-def _embedded(kubeconfig: str) -> "Kube":
+def _connect_embedded(kubeconfig: str) -> "Kube":
     from faultlab_cli import lab
     from faultlab_cli.cluster.kube import connect
 
     kube = connect(Path(kubeconfig), None, origin=EMBEDDED_ORIGIN)
     kube.options = ""  # The embedded world is the default.
-    kube.has_ended = lambda: lab.running() is None
+    kube.has_ended = lambda: lab.find_running() is None
     return kube

@@ -7,7 +7,7 @@ import difflib
 import re
 from typing import Any, Final
 
-from faultlab_cli.validation.suggestions import MAX_LISTED, closest
+from faultlab_cli.validation.suggestions import MAX_LISTED, find_closest
 
 _NOISE: Final = re.compile(
     r", <nil>: Invalid value: null: some validation rules were not checked[^\]]*(?=\])"
@@ -16,12 +16,12 @@ _NOISE: Final = re.compile(
 _UNSUPPORTED: Final = re.compile(
     r'Unsupported value: ("[^"]*"|[^:]*): supported values: ("[^"]*"(?:, "[^"]*")*)'
 )
-_SEVERAL: Final = re.compile(r" is invalid: \[(.*)\]$")
+_ERROR_LIST: Final = re.compile(r" is invalid: \[(.*)\]$")
 _NEXT_ERROR: Final = re.compile(
     r", (?=[\w<][^\s,]*: (?:(?:Invalid|Required|Unsupported|Duplicate) value|Forbidden|Too long|Too many))"
 )
 _KIND: Final = re.compile(r'Kind=(\w+)|(\w+) in version "|^(\w+) \S+ is refused')
-_UNKNOWN: Final = re.compile(
+_UNKNOWN_FIELD: Final = re.compile(
     r'unknown field "([^"]+)"|(?:^|[ :])\.([\w.\[\]]+): field not declared in schema'
 )
 _WRONG_TYPE: Final = re.compile(
@@ -29,7 +29,7 @@ _WRONG_TYPE: Final = re.compile(
 )
 """The rest of the line is the value, as Go prints its own structures."""
 _NOT_TYPED: Final = re.compile(r"failed to create typed patch object \([^/;]*/([^;]*); [^)]*Kind=(\w+)\)")
-_TO_WRITE: Final = {
+_TYPE_HINTS: Final = {
     "numeric": "a number, without quotes or a unit",
     "string": "a string, in quotes",
     "boolean": "true or false, without quotes",
@@ -38,54 +38,56 @@ _TO_WRITE: Final = {
 }
 
 
-def with_fields(message: str) -> str:
+def add_field_hints(message: str) -> str:
     """Returns the server's message in readable form, with hints for unknown fields of the lab's kinds."""
-    message = _UNSUPPORTED.sub(_unsupported, _NOISE.sub("", message))
-    message = _SEVERAL.sub(_one_per_line, message)
-    kind, unknown = _KIND.search(message), _UNKNOWN.findall(message)
+    message = _UNSUPPORTED.sub(_shorten_unsupported, _NOISE.sub("", message))
+    message = _ERROR_LIST.sub(_split_error_list, message)
+    kind, unknown = _KIND.search(message), _UNKNOWN_FIELD.findall(message)
     if kind is None:
         return message
     name = str(kind[kind.lastindex or 0])
-    message, wrong_types = _WRONG_TYPE.subn(lambda match: _what_to_write(name, match[1], match[2]), message)
+    message, wrong_types = _WRONG_TYPE.subn(
+        lambda match: _describe_expected_type(name, match[1], match[2]), message
+    )
     if wrong_types:
         message = _NOT_TYPED.sub(r'\2 "\1" is invalid', message)
-    suggestions = [_instead(name, strict or applied) for strict, applied in unknown]
+    suggestions = [_suggest_field(name, strict or applied) for strict, applied in unknown]
     return "; ".join([message, *(suggestion for suggestion in dict.fromkeys(suggestions) if suggestion)])
 
 
-def _unsupported(found: re.Match[str]) -> str:
+def _shorten_unsupported(match: re.Match[str]) -> str:
     """Replaces a long list of supported values with the closest one."""
-    choices = re.findall(r'"([^"]*)"', found[2])
-    if suggestion := closest(found[1].strip('"'), choices):
-        return f"Unsupported value: {found[1]}: did you mean {suggestion}?"
+    choices = re.findall(r'"([^"]*)"', match[2])
+    if suggestion := find_closest(match[1].strip('"'), choices):
+        return f"Unsupported value: {match[1]}: did you mean {suggestion}?"
     if len(choices) <= MAX_LISTED:
-        return found[0]
-    return f"Unsupported value: {found[1]}: `faultlab explain` lists the {len(choices)} choices"
+        return match[0]
+    return f"Unsupported value: {match[1]}: `faultlab explain` lists the {len(choices)} choices"
 
 
-def _one_per_line(found: re.Match[str]) -> str:
-    errors = _NEXT_ERROR.split(found[1])
-    return "\n  ".join([" is invalid:", *errors]) if len(errors) > 1 else found[0]
+def _split_error_list(match: re.Match[str]) -> str:
+    errors = _NEXT_ERROR.split(match[1])
+    return "\n  ".join([" is invalid:", *errors]) if len(errors) > 1 else match[0]
 
 
-def _what_to_write(kind: str, path: str, expected: str) -> str:
-    schema = _schema_at(kind, _steps(path))
+def _describe_expected_type(kind: str, path: str, expected: str) -> str:
+    schema = _schema_at(kind, _split_path(path))
     field_names = sorted(schema.get("properties", {}))
     if expected != "map" or not field_names:
-        return f"{path}: write {_TO_WRITE[expected]}"
+        return f"{path}: write {_TYPE_HINTS[expected]}"
     example = ", ".join(f"{name}: ..." for name in schema.get("required") or field_names[:1])
     fields = f" (its fields are {', '.join(field_names)})" if 1 < len(field_names) <= MAX_LISTED else ""
     return f"{path}: write an object, such as {{{example}}}{fields}"
 
 
-def _steps(path: str) -> list[str]:
+def _split_path(path: str) -> list[str]:
     """Splits a field path at its dots. A list index becomes the step `[]`."""
     return re.sub(r"\[[^\]]*\]", ".[]", path).split(".")
 
 
-def _instead(kind: str, path: str) -> str:
+def _suggest_field(kind: str, path: str) -> str:
     """Returns a hint for the unknown field at `path`: similar names, or the valid names. It may be empty."""
-    *parents, unknown_name = _steps(path)
+    *parents, unknown_name = _split_path(path)
     field_names = sorted(_schema_at(kind, parents).get("properties", {}))
     parent_path = ".".join(parents).replace(".[]", "[]") or kind
     similar = difflib.get_close_matches(unknown_name, field_names, n=2)
@@ -96,9 +98,9 @@ def _instead(kind: str, path: str) -> str:
 
 def _schema_at(kind: str, path: list[str]) -> dict[str, Any]:
     """Returns the schema of the field at `path`, or an empty dict for an unknown kind or path."""
-    from faultlab_cli.reference.fields import kinds  # deferred to keep start-up fast
+    from faultlab_cli.reference.fields import load_kinds  # deferred to keep start-up fast
 
-    schema: dict[str, Any] = kinds()[kind].root.schema if kind in kinds() else {}
+    schema: dict[str, Any] = load_kinds()[kind].root.schema if kind in load_kinds() else {}
     for name in path:
         schema = schema.get("items", {}) if name == "[]" else schema.get("properties", {}).get(name, {})
     return schema

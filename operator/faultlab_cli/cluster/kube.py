@@ -17,11 +17,11 @@ from urllib.parse import quote
 import httpx
 
 from faultlab_cli.cluster import refusals
-from faultlab_cli.cluster.transport import http_client
+from faultlab_cli.cluster.transport import create_http_client
 from faultlab_cli.errors import CliError
 from faultlab_kube import wire
 from faultlab_kube.credentials import CredentialsError
-from faultlab_kube.kubeconfig import Chosen, Configured, KubeconfigError
+from faultlab_kube.kubeconfig import KubeconfigError, KubeconfigFiles, KubeContext
 
 Document = dict[str, Any]
 FIELD_MANAGER = "faultlab-cli"
@@ -46,7 +46,7 @@ class ApiError(CliError):
     """
 
     def __init__(self, http_status: int, status: Document, origin: str = "this cluster") -> None:
-        super().__init__(refusals.refused(http_status, status, origin))
+        super().__init__(refusals.explain_refusal(http_status, status, origin))
         self.http_status = http_status
         self.reason = status.get("reason", "")
 
@@ -99,9 +99,9 @@ class Kube:
         self.namespace = namespace
         self.origin = origin
         self.has_ended = has_ended
-        self.ends_with_us: Callable[[], bool] = lambda: False
+        self.is_temporary: Callable[[], bool] = lambda: False
         """Returns whether the cluster exists only for this command, and stops when the command ends."""
-        self.chosen: Chosen | None = None
+        self.kube_context: KubeContext | None = None
         """The kubeconfig context that this client was opened with."""
         self.kubectl = "kubectl"
         """The kubectl prefix for suggested commands, so that they reach this cluster."""
@@ -119,7 +119,7 @@ class Kube:
         """
         request = self._build(method, path, options)
         with self._translate_errors():
-            return self._accepted(self._send(request))
+            return self._raise_for_status(self._send(request))
 
     def get(self, path: str, **options: Any) -> Any:
         """Sends a GET request and returns the decoded JSON body."""
@@ -169,18 +169,18 @@ class Kube:
         A successor with the same name, such as a StatefulSet creates, counts as another object.
         """
         try:
-            body = self.request("DELETE", path, json=wire.deletion()).json()
+            body = self.request("DELETE", path, json=wire.delete_options()).json()
         except ApiError as error:
             if error.http_status == 404:
                 return False
             raise
         uid = body.get("metadata", {}).get("uid") or body.get("details", {}).get("uid")
         deadline = time.monotonic() + wait_s
-        while time.monotonic() < deadline and self.holds(path, uid):
+        while time.monotonic() < deadline and self.has_object(path, uid):
             time.sleep(0.1)
         return True
 
-    def holds(self, path: str, uid: str | None) -> bool:
+    def has_object(self, path: str, uid: str | None) -> bool:
         """Returns whether the object at the path still exists and has this uid. None matches any uid."""
         found = self.find(path)
         return found is not None and uid in (None, found["metadata"].get("uid"))
@@ -195,7 +195,7 @@ class Kube:
         with self._translate_errors():
             response = self._send(request, stream=True)
             try:
-                yield self._accepted(response)
+                yield self._raise_for_status(response)
             finally:
                 response.close()
 
@@ -212,10 +212,10 @@ class Kube:
         except CredentialsError as error:
             raise CliError(f"the credentials of {self.origin} cannot be used: {error}") from error
 
-    def _accepted(self, response: httpx.Response) -> httpx.Response:
+    def _raise_for_status(self, response: httpx.Response) -> httpx.Response:
         if response.is_error:
             response.read()
-            raise ApiError(response.status_code, wire.refusal(response.text), self.origin)
+            raise ApiError(response.status_code, wire.parse_status(response.text), self.origin)
         return response
 
     @contextmanager
@@ -224,7 +224,7 @@ class Kube:
             yield
         except httpx.TransportError as error:
             url = str(self._client.base_url).rstrip("/")
-            raise Unreachable(refusals.unreachable(url, self.origin, error)) from error
+            raise Unreachable(refusals.explain_unreachable(url, self.origin, error)) from error
 
     def resource(self, name: str) -> Resource:
         """Returns the resource that a user calls `name`. Raises CliError, with suggestions, if there is none.
@@ -233,15 +233,17 @@ class Kube:
         """
         short_name, _, group = name.lower().partition(".")
         known = set()
-        for resource in self._discovered():
+        for resource in self._discover_resources():
             if short_name in resource.names and (not group or resource.group == group):
                 return resource
             known.add(resource.plural)
-        raise CliError(f"there is no resource {name!r} here; {_instead(short_name, known)}")
+        raise CliError(f"there is no resource {name!r} here; {_suggest_resources(short_name, known)}")
 
     def resources(self, name: str) -> list[Resource]:
         """Returns all resources of the category `name`, or else the one resource that a user calls `name`."""
-        of_category = [resource for resource in self._discovered() if name.lower() in resource.categories]
+        of_category = [
+            resource for resource in self._discover_resources() if name.lower() in resource.categories
+        ]
         return of_category or [self.resource(name)]
 
     def resource_of(self, document: Document) -> Resource:
@@ -251,25 +253,25 @@ class Kube:
         if not api_version or not kind or not isinstance(metadata, dict) or not metadata.get("name"):
             raise CliError("a manifest needs apiVersion, kind and metadata.name")
         group, _, version = str(api_version).rpartition("/")
-        for resource in self._group(group, version):
+        for resource in self._get_group_resources(group, version):
             if resource.kind == kind:
                 return resource
-        raise CliError(self._unknown_kind(str(api_version), str(kind)))
+        raise CliError(self._describe_unknown_kind(str(api_version), str(kind)))
 
     def forget_kinds(self) -> None:
         """Drops the cached discovery, so that kinds whose CRDs came later are found."""
         self._groups.clear()
 
-    def _unknown_kind(self, api_version: str, kind: str) -> str:
+    def _describe_unknown_kind(self, api_version: str, kind: str) -> str:
         """Returns the message for an unknown kind.
 
         It distinguishes a typo from CRDs that are not installed.
         """
         group = api_version.rpartition("/")[0]
-        known = list(self._discovered())
+        known = list(self._discover_resources())
         in_group = [resource for resource in known if resource.group == group]
         if group == OWN_GROUP and not in_group:
-            return refusals.not_installed(self.origin, f"{api_version} {kind}")
+            return refusals.explain_not_installed(self.origin, f"{api_version} {kind}")
         message = f"{self.origin} does not know {api_version} {kind}"
         by_name: dict[str, Resource] = {}
         for resource in (*known, *in_group):  # The manifest's own group comes last, so its names win.
@@ -282,24 +284,24 @@ class Kube:
             return f"{message}; the installed CRDs are {', '.join(installed_kinds)}"
         return message
 
-    def _discovered(self) -> Iterator[Resource]:
+    def _discover_resources(self) -> Iterator[Resource]:
         """Yields all resources in their preferred versions.
 
         A group that does not respond is skipped, because one broken extension API must not hide the rest.
         """
-        yield from self._group(*CORE)
+        yield from self._get_group_resources(*CORE)
         groups = self.get("/apis").get("groups", [])
         for group in sorted(groups, key=lambda api_group: api_group["name"] != OWN_GROUP):
-            yield from self._group(group["name"], group["preferredVersion"]["version"])
+            yield from self._get_group_resources(group["name"], group["preferredVersion"]["version"])
 
-    def _group(self, group: str, version: str) -> list[Resource]:
+    def _get_group_resources(self, group: str, version: str) -> list[Resource]:
         known = self._groups.get((group, version))
         if known is None:
-            found = self._discovery(f"/apis/{group}/{version}" if group else f"/api/{version}")
-            known = self._groups[group, version] = _resources(found, group, version)
+            found = self._fetch_discovery(f"/apis/{group}/{version}" if group else f"/api/{version}")
+            known = self._groups[group, version] = _parse_resources(found, group, version)
         return known
 
-    def _discovery(self, path: str) -> Document:
+    def _fetch_discovery(self, path: str) -> Document:
         """Returns an API group's discovery document, or an empty dict if it is missing or unavailable."""
         try:
             found: Document = self.get(path)
@@ -316,12 +318,12 @@ def connect(kubeconfig: Path | None, context: str | None, *, origin: str = "") -
     The client's default namespace is that of the context, or else `faultlab`.
     """
     try:
-        kube_context = Configured(kubeconfig).context(context)
+        kube_context = KubeconfigFiles(kubeconfig).select_context(context)
     except KubeconfigError as error:
         raise CliError(str(error)) from error
     namespace = kube_context.namespace or DEFAULT_NAMESPACE
-    kube = Kube(http_client(kube_context), namespace, origin or f"context {kube_context.name}")
-    kube.chosen = kube_context
+    kube = Kube(create_http_client(kube_context), namespace, origin or f"context {kube_context.name}")
+    kube.kube_context = kube_context
     flags = (("kubeconfig", kubeconfig), ("context", context))
     options = "".join(f" --{name} {shlex.quote(str(value))}" for name, value in flags if value)
     kube.kubectl, kube.options = f"kubectl{options}", options or " --world kubernetes"
@@ -338,21 +340,21 @@ def check_name(name: str) -> str:
     return name
 
 
-def pod_proxy(namespace: str, pod: str, port: int, path: str) -> str:
+def pod_proxy_path(namespace: str, pod: str, port: int, path: str) -> str:
     """Returns the API server path that proxies to `path` on a pod's HTTP port."""
     return f"/api/v1/namespaces/{namespace}/pods/{pod}:{port}/proxy/{path.lstrip('/')}"
 
 
-def _instead(wanted: str, known: set[str]) -> str:
+def _suggest_resources(name: str, known: set[str]) -> str:
     """Returns a hint for an unknown resource name: all known names if they are few, or else similar ones."""
     if len(known) <= MAX_LISTED:
         return f"there are {', '.join(sorted(known))}"
-    similar = difflib.get_close_matches(wanted, known)
+    similar = difflib.get_close_matches(name, known)
     suggestion = f"did you mean {' or '.join(similar)}? " if similar else ""
     return f"{suggestion}`kubectl api-resources` lists all {len(known)}"
 
 
-def _resources(discovery: Document, group: str, version: str) -> list[Resource]:
+def _parse_resources(discovery: Document, group: str, version: str) -> list[Resource]:
     resources: list[Resource] = []
     for api_resource in discovery.get("resources", []):
         plural = api_resource["name"]

@@ -16,10 +16,10 @@ import httpx
 
 from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
 from faultlab_cli.cluster.kube import ApiError, Document, Kube, Unreachable
+from faultlab_cli.cluster.operator_route import CLI_HEADERS as CLI_HEADERS
 from faultlab_cli.cluster.operator_route import PORT as PORT
-from faultlab_cli.cluster.operator_route import PROGRAM as PROGRAM
 from faultlab_cli.cluster.operator_route import OperatorRoute
-from faultlab_cli.cluster.refusals import INSTALL
+from faultlab_cli.cluster.refusals import INSTALL_ADVICE
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
 
@@ -28,8 +28,8 @@ NAME = "faultlab-operator"
 KEY_SECRET = "faultlab-agent"
 SELECTOR = f"app.kubernetes.io/name={NAME}"
 REQUEST_TIMEOUT_S = 5.0
-PAUSE_S = 0.25
-FIRST_PAUSES_S = 0.05
+RETRY_INTERVAL_S = 0.25
+INITIAL_RETRY_INTERVAL_S = 0.05
 """The interval at the beginning of a wait: the operator of a new embedded world is about to be ready."""
 READY_TIMEOUT_S = 180.0
 """How long to wait for an operator that is starting. On a busy machine it can need over a minute."""
@@ -39,11 +39,13 @@ FETCH_SILENCE_S = 60.0
 """How long a download may make no progress. It is longer than a rollout takes to replace the operator."""
 FETCH_TIMEOUT = httpx.Timeout(10.0, connect=5.0)
 RANGE_NOT_SATISFIABLE = 416
-HOPELESS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "CreateContainerConfigError"})
+PERMANENT_WAITING_REASONS = frozenset(
+    {"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "CreateContainerConfigError"}
+)
 """The reasons for which a container waits that do not go away by themselves."""
 
 
-class OperatorAway(CliError):
+class OperatorUnavailable(CliError):
     """No operator responds at the moment. The message says what its pods are doing.
 
     Another attempt may succeed. If none does, `OperatorPod.await_ready` suggests a remedy.
@@ -54,26 +56,26 @@ class OperatorAway(CliError):
 class _Observation:
     """The current state of the operator's pods."""
 
-    ready: str | None
+    ready_pod: str | None
     """The name of a pod that can take requests, or None."""
     state: str = ""
     """Describes the problem if no operator is available."""
     advice: str = ""
     """The suggested remedy."""
-    hopeless: bool = False
+    is_permanent: bool = False
     """Whether waiting will not solve the problem."""
     namespaces: tuple[str, ...] = field(default=())
     """The namespaces that the operator serves; empty means all."""
 
 
-class _Part:
+class _PartialDownload:
     """A partially downloaded file next to its destination, and the version (ETag) that it belongs to."""
 
     def __init__(self, target: Path) -> None:
         self.file = target.with_name(f".{target.name}.part")
-        self.drop()
+        self.discard()
 
-    def drop(self) -> None:
+    def discard(self) -> None:
         self._tag = ""
         self.file.unlink(missing_ok=True)
 
@@ -90,11 +92,11 @@ class _Part:
             request_headers |= {"Range": f"bytes={size}-", "If-Range": self._tag}
         return request_headers
 
-    def take(self, response: httpx.Response) -> None:
+    def write_response(self, response: httpx.Response) -> None:
         """Appends the response's body to the file. Starts over unless it continues the same version."""
         tag = str(response.headers.get("ETag", ""))
         if response.status_code != httpx.codes.PARTIAL_CONTENT or tag != self._tag:
-            self.drop()
+            self.discard()
         self._tag = tag
         with self.file.open("ab") as file:
             for chunk in response.iter_bytes():
@@ -134,7 +136,7 @@ class OperatorPod:
         """
         route = self._find_route()
         with self._translate_errors(route):
-            response = route.client.request("GET", route.path(path), headers=PROGRAM, timeout=timeout_s)
+            response = route.client.request("GET", route.path(path), headers=CLI_HEADERS, timeout=timeout_s)
             route.problem = ""
             return response
 
@@ -150,7 +152,7 @@ class OperatorPod:
         with (
             self._translate_errors(route),
             route.client.stream(
-                route.path(path), headers={**PROGRAM, **headers}, timeout=timeout
+                route.path(path), headers={**CLI_HEADERS, **headers}, timeout=timeout
             ) as response,
         ):
             route.problem = ""
@@ -166,16 +168,16 @@ class OperatorPod:
         reported = ""
         while True:
             observation = self._observe()
-            if observation.ready:
-                self._pod = observation.ready
+            if observation.ready_pod:
+                self._pod = observation.ready_pod
                 return observation.namespaces
             waited_s = time.monotonic() - started_at
-            if observation.hopeless or waited_s > READY_TIMEOUT_S:
+            if observation.is_permanent or waited_s > READY_TIMEOUT_S:
                 raise CliError(f"{observation.state}{observation.advice}")
             if waited_s > ANNOUNCE_WAIT_AFTER_S and observation.state != reported:
                 reported = observation.state
                 notify(f"Waiting: {reported}")
-            time.sleep(PAUSE_S if waited_s > ANNOUNCE_WAIT_AFTER_S else FIRST_PAUSES_S)
+            time.sleep(RETRY_INTERVAL_S if waited_s > ANNOUNCE_WAIT_AFTER_S else INITIAL_RETRY_INTERVAL_S)
 
     def read_token(self) -> str | None:
         """Returns the page's token, or None if the user may not read the Secret that it derives from."""
@@ -190,7 +192,7 @@ class OperatorPod:
 
         A download that breaks off is resumed. Raises CliError after FETCH_SILENCE_S without progress.
         """
-        download = _Part(target)
+        download = _PartialDownload(target)
         headers = {TOKEN_HEADER: token} if token else {}
         last_contact = time.monotonic()
         while True:
@@ -199,20 +201,20 @@ class OperatorPod:
                 with self.stream(
                     path, headers=headers | download.headers(), timeout=FETCH_TIMEOUT
                 ) as response:
-                    download.take(response)
+                    download.write_response(response)
                 download.file.rename(target)
                 return
-            except (OperatorAway, Unreachable, ApiError) as error:
+            except (OperatorUnavailable, Unreachable, ApiError) as error:
                 if isinstance(error, ApiError) and error.http_status == RANGE_NOT_SATISFIABLE:
-                    download.drop()
-                elif isinstance(error, ApiError) and not _is_passing(error):
+                    download.discard()
+                elif isinstance(error, ApiError) and not _is_transient(error):
                     raise
                 if download.size() > size_before:
                     last_contact = time.monotonic()
                 if time.monotonic() - last_contact > FETCH_SILENCE_S:
                     raise CliError(f"{target.name} could not be fetched: {error}") from error
             self._pod = None
-            time.sleep(PAUSE_S)
+            time.sleep(RETRY_INTERVAL_S)
 
     def _find_route(self) -> OperatorRoute:
         """Returns a route to a ready operator pod. Raises OperatorUnavailable if there is no such pod.
@@ -221,9 +223,9 @@ class OperatorPod:
         """
         if self._pod is None:
             observation = self._observe()
-            if observation.ready is None:
-                raise OperatorAway(observation.state)
-            self._pod = observation.ready
+            if observation.ready_pod is None:
+                raise OperatorUnavailable(observation.state)
+            self._pod = observation.ready_pod
         if self._route is None or self._route.pod != self._pod or self._route.problem:
             self.close()
             self._route = OperatorRoute(self._kube, self.lab_namespace, self._pod)
@@ -235,12 +237,14 @@ class OperatorPod:
         try:
             yield
         except (ApiError, Unreachable) as error:
-            if isinstance(error, ApiError) and not _is_passing(error):
+            if isinstance(error, ApiError) and not _is_transient(error):
                 raise
             self._pod = None
             if isinstance(error, Unreachable) and not (route.is_forwarded or route.problem):
                 raise  # The API server itself may be down.
-            raise OperatorAway(f"the operator does not answer: {route.describe_failure(error)}") from error
+            raise OperatorUnavailable(
+                f"the operator does not answer: {route.describe_failure(error)}"
+            ) from error
 
     def _observe(self) -> _Observation:
         """Lists the operator's pods, and returns a ready one or else what is wrong with them."""
@@ -248,10 +252,12 @@ class OperatorPod:
         live_pods = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
         for pod in live_pods:
             if _is_ready(pod):
-                return _Observation(pod["metadata"]["name"], namespaces=_served(pod))
+                return _Observation(pod["metadata"]["name"], namespaces=_get_served_namespaces(pod))
         if pods:
-            states = ", ".join(_state(pod, self._kube.kubectl) for pod in pods)
-            is_permanent = bool(live_pods) and all(_waiting(pod)[0] in HOPELESS for pod in live_pods)
+            states = ", ".join(_describe_pod(pod, self._kube.kubectl) for pod in pods)
+            is_permanent = bool(live_pods) and all(
+                _get_waiting_reason(pod)[0] in PERMANENT_WAITING_REASONS for pod in live_pods
+            )
             text = f"no operator is ready in namespace {self.lab_namespace}: {states}"
             advice = (
                 f"; `{self._kube.kubectl} describe pods -n {self.lab_namespace} -l {SELECTOR}` shows details"
@@ -265,12 +271,12 @@ class OperatorPod:
         """
         problem = f"no operator runs in namespace {self.lab_namespace} of {self._kube.origin}"
         path = f"/apis/apps/v1/namespaces/{self.lab_namespace}/deployments/{NAME}"
-        deployment = _or_none(lambda: self._kube.find(path))
+        deployment = _try_request(lambda: self._kube.find(path))
         if deployment is not None:
             if deployment.get("spec", {}).get("replicas") == 0:
                 scale = f"{self._kube.kubectl} scale deploy/{NAME} -n {self.lab_namespace} --replicas=1"
                 return _Observation(
-                    None, f"{problem}: its Deployment is scaled to 0", f"; `{scale}`", hopeless=True
+                    None, f"{problem}: its Deployment is scaled to 0", f"; `{scale}`", is_permanent=True
                 )
             causes = [
                 str(condition.get("message"))
@@ -280,19 +286,19 @@ class OperatorPod:
             return _Observation(
                 None, f"{problem}: {'; '.join(causes) or 'its Deployment has not created a pod yet'}"
             )
-        other_pods = _or_none(lambda: self._list_pods("/api/v1/pods")) or []
+        other_pods = _try_request(lambda: self._list_pods("/api/v1/pods")) or []
         if other_pods:
             namespaces = ", ".join(sorted({pod["metadata"]["namespace"] for pod in other_pods}))
             return _Observation(
-                None, problem, f"; there is one in {namespaces}: --lab-namespace NAME", hopeless=True
+                None, problem, f"; there is one in {namespaces}: --lab-namespace NAME", is_permanent=True
             )
-        return _Observation(None, problem, f". {INSTALL}", hopeless=True)
+        return _Observation(None, problem, f". {INSTALL_ADVICE}", is_permanent=True)
 
     def _list_pods(self, path: str) -> list[Document]:
         return self._kube.items(path, params={"labelSelector": SELECTOR})
 
 
-def _is_passing(error: ApiError) -> bool:
+def _is_transient(error: ApiError) -> bool:
     """Returns whether the error means that the pod is gone, unreachable or not ready.
 
     That excludes the operator's own refusals, and missing permissions.
@@ -307,7 +313,7 @@ def _is_ready(pod: Document) -> bool:
     return status.get("phase") == "Running" and ready
 
 
-def _served(pod: Document) -> tuple[str, ...]:
+def _get_served_namespaces(pod: Document) -> tuple[str, ...]:
     for container in pod["spec"].get("containers", []):
         for variable in container.get("env", []):
             if variable["name"] == "FAULTLAB_NAMESPACES":
@@ -315,16 +321,16 @@ def _served(pod: Document) -> tuple[str, ...]:
     return ()
 
 
-def _state(pod: Document, kubectl: str) -> str:
+def _describe_pod(pod: Document, kubectl: str) -> str:
     """Describes a pod that is not ready, as in `faultlab-operator-x is Pending (ImagePullBackOff: ...)`."""
     status, name = pod.get("status", {}), pod["metadata"]["name"]
     if "deletionTimestamp" in pod["metadata"]:
         return f"{name} is ending"
     phase = status.get("phase", "Pending")
-    reason, message = _waiting(pod)
+    reason, message = _get_waiting_reason(pod)
     if reason == "CrashLoopBackOff":
         logs = f"{kubectl} logs {name} -n {pod['metadata'].get('namespace')} --previous"
-        return f"{name} has crashed (restarts: {_restarts(pod)}; `{logs}` says why)"
+        return f"{name} has crashed (restarts: {_count_restarts(pod)}; `{logs}` says why)"
     if not reason:
         for condition in status.get("conditions", []):
             is_informative = condition.get("message") and condition.get("reason") != "ContainersNotReady"
@@ -336,7 +342,7 @@ def _state(pod: Document, kubectl: str) -> str:
     return f"{name} is {phase} ({reason}{': ' + message if message else ''})"
 
 
-def _waiting(pod: Document) -> tuple[str, str]:
+def _get_waiting_reason(pod: Document) -> tuple[str, str]:
     """Returns the reason and the message of the first waiting container, or two empty strings."""
     status = pod.get("status", {})
     for container in [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]:
@@ -345,12 +351,12 @@ def _waiting(pod: Document) -> tuple[str, str]:
     return "", ""
 
 
-def _restarts(pod: Document) -> int:
+def _count_restarts(pod: Document) -> int:
     statuses = pod.get("status", {}).get("containerStatuses", [])
     return sum(int(container.get("restartCount", 0)) for container in statuses)
 
 
-def _or_none(request: Callable[[], T]) -> T | None:
+def _try_request(request: Callable[[], T]) -> T | None:
     """Makes an optional request that only improves a message. Returns None if the server refuses it."""
     try:
         return request()

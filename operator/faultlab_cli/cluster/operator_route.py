@@ -10,11 +10,11 @@ from typing import Final
 
 import httpx
 
-from faultlab_cli.cluster.kube import ApiError, Kube, Unreachable, pod_proxy
+from faultlab_cli.cluster.kube import ApiError, Kube, Unreachable, pod_proxy_path
 from faultlab_cli.errors import CliError
 
 PORT: Final = 8080
-PROGRAM: Final = {"Sec-Faultlab": "cli"}
+CLI_HEADERS: Final = {"Sec-Faultlab": "cli"}
 """Marks a request as not from a browser, so the operator skips checking the host name, which through
 pods/proxy is the API server's. No page can make a browser send such a header."""
 PROXY_TIMEOUT_S: Final = 2.0
@@ -36,7 +36,7 @@ class OperatorRoute:
         self._resources = ExitStack()
         self._forward_error = ""
         # Without a kubeconfig, there are no credentials for a port-forward.
-        if kube.chosen is not None and not self._answers(PROXY_TIMEOUT_S):
+        if kube.kube_context is not None and not self._is_reachable(PROXY_TIMEOUT_S):
             self._try_port_forward()
 
     @property
@@ -44,7 +44,7 @@ class OperatorRoute:
         return self.client is not self._kube
 
     def path(self, path: str) -> str:
-        return path if self.is_forwarded else pod_proxy(self._namespace, self.pod, PORT, path)
+        return path if self.is_forwarded else pod_proxy_path(self._namespace, self.pod, PORT, path)
 
     def describe_failure(self, error: CliError) -> str:
         """Explains a failed request.
@@ -60,13 +60,13 @@ class OperatorRoute:
         atexit.unregister(self.close)
         self._resources.close()
 
-    def _answers(self, timeout_s: float) -> bool:
+    def _is_reachable(self, timeout_s: float) -> bool:
         """Returns whether the operator responds on the current route.
 
         A refusal counts as a response: the next request gets the same refusal, and reports it.
         """
         try:
-            self.client.request("GET", self.path(_HEALTH_PATH), headers=PROGRAM, timeout=timeout_s)
+            self.client.request("GET", self.path(_HEALTH_PATH), headers=CLI_HEADERS, timeout=timeout_s)
         except Unreachable:
             return False
         except ApiError as error:
@@ -79,17 +79,17 @@ class OperatorRoute:
         Otherwise requests keep going to the proxy, since the operator may only have been slow.
         """
         # These import aiohttp, which is slow.
-        from faultlab_cli.cluster.remote import Forwarder, api_server
+        from faultlab_cli.cluster.remote import Forwarder, build_api_server
         from faultlab_kube.remote.client import PodName
 
         atexit.register(self.close)
-        forwarder = self._resources.enter_context(Forwarder(api_server(self._kube)))
+        forwarder = self._resources.enter_context(Forwarder(build_api_server(self._kube)))
         pod = PodName(self._namespace, self.pod)
         port = self._resources.enter_context(forwarder.port(pod, PORT, on_failure=self._note_forward_error))
         client = httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False)
         self._resources.callback(client.close)
         self.client = Kube(client, self._kube.namespace, self._kube.origin)
-        if self._answers(FORWARD_TIMEOUT_S):
+        if self._is_reachable(FORWARD_TIMEOUT_S):
             return
         self.close()
         self.client = self._kube

@@ -13,7 +13,7 @@ from faultlab_cli.errors import CliError
 from faultlab_embedded.world import WorldInfo
 
 
-def page_in(world: WorldInfo, notify: Callable[[str], None] | None = None) -> str:
+def get_embedded_page_url(world: WorldInfo, notify: Callable[[str], None] | None = None) -> str:
     """Returns the URL of the embedded world's web UI.
 
     If `notify` is given, first waits until the operator is ready, and reports progress to `notify`.
@@ -21,20 +21,20 @@ def page_in(world: WorldInfo, notify: Callable[[str], None] | None = None) -> st
     kube = connect(Path(world.kubeconfig), None)
     if notify is not None:
         OperatorPod(kube).await_ready(notify)
-    return _with_token(OperatorPod(kube), f"{world.pages_url}/")
+    return _add_token(OperatorPod(kube), f"{world.pages_url}/")
 
 
-def page_of(operator: OperatorPod) -> str | None:
+def get_page_url(operator: OperatorPod) -> str | None:
     """Returns the URL of the web UI as the operator reports it, or None if the operator does not know it or
     is too old.
     """
     with contextlib.suppress(CliError, msgspec.DecodeError):
         page = msgspec.json.decode(operator.get("/v1/lab").content, type=Lab).page
-        return _with_token(operator, page) if page else None
+        return _add_token(operator, page) if page else None
     return None
 
 
-def _with_token(operator: OperatorPod, page: str) -> str:
+def _add_token(operator: OperatorPod, page: str) -> str:
     """Appends the token to the URL. Returns the URL unchanged if the user may not read the key."""
     token = operator.read_token()
     return f"{page}#token={token}" if token else page

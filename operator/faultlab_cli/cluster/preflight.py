@@ -23,7 +23,7 @@ def prepare(kube: Kube, operator: OperatorPod, namespace: str, notify: Callable[
     except ApiError as error:
         if error.http_status != 404:
             raise
-        raise CliError(refusals.not_installed(kube.origin, "scenarios.faultlab.dev")) from error
+        raise CliError(refusals.explain_not_installed(kube.origin, "scenarios.faultlab.dev")) from error
     served = operator.await_ready(notify)
     if served and namespace not in served:
         raise CliError(
@@ -45,7 +45,7 @@ def _ensure_namespace(kube: Kube, namespace: str) -> None:
             return
         raise
     if found is None:
-        kube.request("POST", "/api/v1/namespaces", json=_namespace(namespace))
+        kube.request("POST", "/api/v1/namespaces", json=_build_namespace(namespace))
         return
     metadata = found["metadata"]
     if "deletionTimestamp" in metadata:
@@ -57,6 +57,6 @@ def _ensure_namespace(kube: Kube, namespace: str) -> None:
         )
 
 
-def _namespace(name: str) -> Document:
+def _build_namespace(name: str) -> Document:
     metadata = {"name": name, "labels": NAMESPACE_LABELS}
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}

@@ -5,9 +5,9 @@ from typing import Any
 
 import httpx
 
-from faultlab_cli.cluster.fields import with_fields
+from faultlab_cli.cluster.fields import add_field_hints
 
-INSTALL = (
+INSTALL_ADVICE = (
     "`make kind-up` creates a cluster with the lab in it, or install the lab into this one: "
     "`helm install faultlab charts/faultlab -n faultlab-system --create-namespace`"
 )
@@ -17,7 +17,7 @@ FORBIDDEN = re.compile(
 )
 
 
-def unreachable(url: str, origin: str, error: httpx.TransportError) -> str:
+def explain_unreachable(url: str, origin: str, error: httpx.TransportError) -> str:
     """Explains why the API server of `origin` (a context, or the embedded world) did not respond."""
     cause = str(error) or type(error).__name__
     if "certificate is not valid for" in cause:
@@ -28,12 +28,12 @@ def unreachable(url: str, origin: str, error: httpx.TransportError) -> str:
     if "CERTIFICATE_VERIFY_FAILED" in cause:
         return (
             f"the API server at {url} has a certificate that {origin} does not trust: the cluster was "
-            f"recreated, or this is a different one; {_renewal(origin)}"
+            f"recreated, or this is a different one; {_explain_renewal(origin)}"
         )
     return f"the API server at {url} ({origin}) does not answer: {cause}; is that cluster running?"
 
 
-def _renewal(origin: str) -> str:
+def _explain_renewal(origin: str) -> str:
     """Explains how to renew credentials; kind's command needs the cluster's name."""
     kind = re.fullmatch(r"context kind-(\S+)", origin)
     if kind:
@@ -41,7 +41,7 @@ def _renewal(origin: str) -> str:
     return "get new credentials for it, or choose another context with --context"
 
 
-def refused(http_status: int, status: dict[str, Any], origin: str) -> str:
+def explain_refusal(http_status: int, status: dict[str, Any], origin: str) -> str:
     """Returns the message for a refused request: the server's own, or a clearer one for credentials and
     permissions.
     """
@@ -49,18 +49,18 @@ def refused(http_status: int, status: dict[str, Any], origin: str) -> str:
     if http_status == 401:
         return (
             f"the API server refuses the credentials of {origin} ({message}): they are wrong or expired; "
-            f"{_renewal(origin)}"
+            f"{_explain_renewal(origin)}"
         )
     if http_status == 403 and (match := FORBIDDEN.search(message)):
-        return _forbidden(match, origin)
+        return _explain_forbidden(match, origin)
     if http_status in (403, 502, 504) and not status.get("reason"):
         # Kubernetes did not send this response. A gateway's text, such as "forbidden", explains nothing by
         # itself.
         return f"a request to {origin} failed with HTTP {http_status}: {message}"
-    return with_fields(message)
+    return add_field_hints(message)
 
 
-def _forbidden(match: re.Match[str], origin: str) -> str:
+def _explain_forbidden(match: re.Match[str], origin: str) -> str:
     resource = match["resource"] + (f".{match['group']}" if match["group"] else "")
     namespace = match["namespace"]
     where = f"in namespace {namespace}" if namespace else "in the whole cluster"
@@ -71,6 +71,6 @@ def _forbidden(match: re.Match[str], origin: str) -> str:
     )
 
 
-def not_installed(origin: str, what: str) -> str:
+def explain_not_installed(origin: str, what: str) -> str:
     """Explains that the cluster lacks one of the lab's kinds."""
-    return f"{origin} does not know {what}: Faultlab's CRDs are not installed there. {INSTALL}"
+    return f"{origin} does not know {what}: Faultlab's CRDs are not installed there. {INSTALL_ADVICE}"

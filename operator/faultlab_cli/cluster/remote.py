@@ -7,23 +7,30 @@ from collections.abc import Callable, Iterator, Mapping
 from types import TracebackType
 
 from faultlab_cli.cluster.kube import Kube
-from faultlab_cli.cluster.transport import tls
+from faultlab_cli.cluster.transport import create_tls_context
 from faultlab_cli.errors import CliError
-from faultlab_kube.credentials import Credential, CredentialsError, authorization, impersonation
+from faultlab_kube.credentials import (
+    Credential,
+    CredentialsError,
+    create_credential_provider,
+    impersonation_headers,
+)
 from faultlab_kube.remote.client import ApiServer, PodName, RemoteError, listen
 
 
-def api_server(kube: Kube) -> ApiServer:
+def build_api_server(kube: Kube) -> ApiServer:
     """Returns the address and credentials of the client's cluster, for exec and port-forward connections."""
-    kube_context = kube.chosen
+    kube_context = kube.kube_context
     if kube_context is None:
         raise CliError(f"{kube.origin} has no kubeconfig to open connections with")
     url = kube_context.cluster["server"]
-    context = tls(kube_context) if url.startswith("https") else None
+    context = create_tls_context(kube_context) if url.startswith("https") else None
 
     error_prefix = f"the credentials of {kube.origin} cannot be used"
     try:
-        credential = authorization(kube_context.user, kube_context.user_now, context, kube_context.cluster)
+        credential = create_credential_provider(
+            kube_context.user, kube_context.reread_user, context, kube_context.cluster
+        )
         # A plugin may prompt, so it first runs before `exec` takes over the terminal.
         last_credential = credential()
     except CredentialsError as error:
@@ -39,7 +46,12 @@ def api_server(kube: Kube) -> ApiServer:
 
     proxy = kube_context.cluster.get("proxy-url") or None
     return ApiServer(
-        url, log_in, context, proxy, impersonation(kube_context.user), renew=lambda: log_in(last_credential)
+        url,
+        log_in,
+        context,
+        proxy,
+        impersonation_headers(kube_context.user),
+        renew=lambda: log_in(last_credential),
     )
 
 

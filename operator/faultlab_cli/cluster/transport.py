@@ -8,22 +8,22 @@ import httpx
 
 from faultlab_cli.errors import CliError
 from faultlab_kube.credentials import (
-    Authorization,
+    CredentialProvider,
     CredentialsError,
-    authorization,
-    encryption,
-    impersonation,
+    create_credential_provider,
+    create_ssl_context,
+    impersonation_headers,
 )
-from faultlab_kube.kubeconfig import Chosen
+from faultlab_kube.kubeconfig import KubeContext
 
 TIMEOUT = httpx.Timeout(10.0, connect=5.0)
 LOOPBACK = ("127.0.0.1", "localhost", "::1")
 
 
-class _Authorized(httpx.Auth):
+class _RefreshingAuth(httpx.Auth):
     """Adds credentials, and retries once with refreshed ones after a refusal."""
 
-    def __init__(self, credential: Authorization) -> None:
+    def __init__(self, credential: CredentialProvider) -> None:
         self._credential = credential
 
     def auth_flow(self, request: httpx.Request) -> Generator[httpx.Request, httpx.Response, None]:
@@ -38,43 +38,51 @@ class _Authorized(httpx.Auth):
                 yield request
 
 
-def http_client(chosen: Chosen) -> httpx.Client:
+def create_http_client(kube_context: KubeContext) -> httpx.Client:
     """Creates an HTTP client for the context's cluster. Raises CliError for unusable credentials.
 
     A credentials plugin only runs with the first request, which raises CredentialsError if the plugin fails.
     """
-    context = tls(chosen)
+    context = create_tls_context(kube_context)
     try:
         return httpx.Client(
-            base_url=chosen.cluster["server"],
+            base_url=kube_context.cluster["server"],
             verify=context,
-            auth=_Authorized(authorization(chosen.user, chosen.user_now, context, chosen.cluster)),
-            headers=[(name.encode(), value.encode()) for name, value in impersonation(chosen.user)],
+            auth=_RefreshingAuth(
+                create_credential_provider(
+                    kube_context.user, kube_context.reread_user, context, kube_context.cluster
+                )
+            ),
+            headers=[
+                (name.encode(), value.encode()) for name, value in impersonation_headers(kube_context.user)
+            ],
             timeout=TIMEOUT,
-            trust_env=_trusts_environment(chosen),
-            proxy=chosen.cluster.get("proxy-url") or None,
+            trust_env=_trusts_environment(kube_context),
+            proxy=kube_context.cluster.get("proxy-url") or None,
         )
     except (httpx.InvalidURL, ImportError) as error:  # ImportError: a SOCKS proxy needs another package
-        raise CliError(f"the server or proxy of context {chosen.name} cannot be used: {error}") from error
+        raise CliError(
+            f"the server or proxy of context {kube_context.name} cannot be used: {error}"
+        ) from error
     except (CredentialsError, ValueError) as error:
-        raise CliError(f"the credentials of context {chosen.name} cannot be used: {error}") from error
+        raise CliError(f"the credentials of context {kube_context.name} cannot be used: {error}") from error
 
 
-def tls(chosen: Chosen) -> ssl.SSLContext:
+def create_tls_context(kube_context: KubeContext) -> ssl.SSLContext:
     """Configures TLS with the trusted CAs and the client certificate. Raises CliError."""
 
     def create_default_context() -> ssl.SSLContext:
-        return httpx.create_ssl_context(trust_env=_trusts_environment(chosen))
+        return httpx.create_ssl_context(trust_env=_trusts_environment(kube_context))
 
     try:
-        return encryption(chosen.cluster, chosen.user, create_default_context)
+        return create_ssl_context(kube_context.cluster, kube_context.user, create_default_context)
     except (OSError, ValueError) as error:
-        raise CliError(f"the credentials of context {chosen.name} cannot be used: {error}") from error
+        raise CliError(f"the credentials of context {kube_context.name} cannot be used: {error}") from error
 
 
-def _trusts_environment(chosen: Chosen) -> bool:
+def _trusts_environment(kube_context: KubeContext) -> bool:
     """Returns whether environment variables may set the proxy and the CAs.
 
     For a loopback server they may not.
     """
-    return urlsplit(chosen.cluster["server"]).hostname not in LOOPBACK
+    return urlsplit(kube_context.cluster["server"]).hostname not in LOOPBACK

@@ -10,7 +10,7 @@ from typing import Annotated
 import typer
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import PLAIN
+from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.options import (
     DEFAULT_LAB_NAMESPACE,
     Context,
@@ -22,10 +22,12 @@ from faultlab_cli.options import (
 )
 from faultlab_cli.terminal.escaping import escape_controls
 
-app = typer.Typer(help="Write and try a client for any store or queue.", no_args_is_help=True, **PLAIN)
+app = typer.Typer(
+    help="Write and try a client for any store or queue.", no_args_is_help=True, **TYPER_SETTINGS
+)
 
 
-def _known(workload: str) -> str:
+def _check_workload(workload: str) -> str:
     from faultlab.contract.own_client import CLIENT_WORKLOADS
 
     if workload not in CLIENT_WORKLOADS:
@@ -43,7 +45,7 @@ def new(
     """Write a commented client.py and scenario.yaml, which test a Redis until you change them."""
     from faultlab_cli.own_client.new import write_starter
 
-    client, scenario = (shlex.quote(str(path)) for path in write_starter(_known(workload), folder))
+    client, scenario = (shlex.quote(str(path)) for path in write_starter(_check_workload(workload), folder))
     typer.echo(f"Wrote {client} and {scenario}. Put your driver and your store into them, and then:\n")
     typer.echo(f"    faultlab client check {scenario} --client {client}")
     typer.echo(f"    faultlab run {scenario} --client {client}")
@@ -107,11 +109,11 @@ def check(
         if settings or include or secrets or (file and client):
             raise CliError("--set, --include, --secret and a second file need a scenario: name it first")
         file = file or client or Path(DEFAULT_FILE)
-        chosen_workload = client_check.workload_of(file) if workload is None else _known(workload)
-        works = client_check.try_here(
+        chosen_workload = client_check.guess_workload(file) if workload is None else _check_workload(workload)
+        works = client_check.try_locally(
             file,
             chosen_workload,
-            client_check.members_of(members or ()),
+            client_check.parse_members(members or ()),
             timeout_s,
             lambda line: typer.echo(escape_controls(line)),
         )
@@ -123,26 +125,26 @@ def check(
 
     from dataclasses import replace
 
-    from faultlab_cli.alternatives.variants import Request, as_requested
-    from faultlab_cli.runs.ci import Papers
+    from faultlab_cli.alternatives.variants import RunRequest, apply_request
+    from faultlab_cli.runs.ci import CiReports
     from faultlab_cli.runs.last_screen import print_last_screen
-    from faultlab_cli.runs.runner import Place, world_for
+    from faultlab_cli.runs.runner import RunTarget, open_world
     from faultlab_cli.terminal.console import PipedConsole
     from faultlab_cli.terminal.documents import Output
 
-    console, target = PipedConsole(), Place(world, namespace, None, context, kubeconfig, lab_namespace)
-    request = Request(
+    console, target = PipedConsole(), RunTarget(world, namespace, None, context, kubeconfig, lab_namespace)
+    request = RunRequest(
         file,
         settings=tuple(settings or ()),
         include=tuple(include or ()),
         secrets=tuple(secrets or ()),
-        tell=partial(console.print, soft_wrap=True, highlight=False),
+        notify=partial(console.print, soft_wrap=True, highlight=False),
     )
     original = request.load()[0]
-    if client is None and not client_check.has_its_client(original):
+    if client is None and not client_check.has_client(original):
         client = file.parent / DEFAULT_FILE
-    scenario = client_check.without_faults(as_requested(original, replace(request, client=client)).document)
-    with world_for([scenario], target, console, open_page=False) as run:
-        outcome = run(scenario, out, Papers(None, None, Output.table))
+    scenario = client_check.remove_faults(apply_request(original, replace(request, client=client)).document)
+    with open_world([scenario], target, console, open_page=False) as run:
+        outcome = run(scenario, out, CiReports(None, None, Output.table))
     print_last_screen(console, outcome, verbose=True)  # Its tables show which methods of the client work.
     raise typer.Exit(outcome.exit_code)

@@ -5,15 +5,15 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import PLAIN
+from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_cli.terminal.escaping import escape_controls
 
 if TYPE_CHECKING:
     from faultlab_cli.convert.chaos_mesh import Conversion, Converter
-    from faultlab_cli.witness.sources import Found
+    from faultlab_cli.witness.sources import FoundManifest
 
-app = typer.Typer(no_args_is_help=True, **PLAIN)
+app = typer.Typer(no_args_is_help=True, **TYPER_SETTINGS)
 
 
 @app.callback()
@@ -44,21 +44,21 @@ def chaos_mesh(
     Exits 0 if everything was converted, 1 if a manifest or step has no equivalent, and 2 for invalid input.
     """
     from faultlab_cli.convert.chaos_mesh import Converter
-    from faultlab_cli.witness.sources import Skipped, read_sources
+    from faultlab_cli.witness.sources import SkippedFile, read_sources
 
-    sources: list[Found | Skipped] = []
+    sources: list[FoundManifest | SkippedFile] = []
     for file in files:
         sources.extend(read_sources(file))
-    converter, complete = Converter(_system_reference(system)), True
+    converter, complete = Converter(_parse_system_reference(system)), True
     results: list[dict[str, Any]] = []
     identities: set[tuple[str, str | None, str]] = set()
     for source in sources:
-        if isinstance(source, Skipped):
+        if isinstance(source, SkippedFile):
             complete = complete and not source.has_experiments
             typer.echo(escape_controls(str(source)), err=True)
             continue
-        title = _title(source)
-        conversion = _converted(converter, source, title)
+        title = _format_title(source)
+        conversion = _convert_manifest(converter, source, title)
         for identity in map(_identity, conversion.manifests):
             if identity in identities:
                 conversion.notes.append(
@@ -69,7 +69,7 @@ def chaos_mesh(
         complete = complete and conversion.complete
         for note in conversion.notes:
             typer.echo(escape_controls(f"{title}: {note}"), err=True)
-    if all(isinstance(source, Skipped) for source in sources):
+    if all(isinstance(source, SkippedFile) for source in sources):
         raise CliError(f"found no manifest in {', '.join(files)}")
     typer.echo("---\n".join(map(to_yaml, results)), nl=False)
     if results and system is None:
@@ -79,7 +79,7 @@ def chaos_mesh(
     raise typer.Exit(0 if complete else 1)
 
 
-def _converted(converter: "Converter", found: "Found", title: str) -> "Conversion":
+def _convert_manifest(converter: "Converter", found: "FoundManifest", title: str) -> "Conversion":
     """Converts one manifest. Raises CliError if it is invalid.
 
     If the manifest has no equivalent, returns an empty conversion with the reason.
@@ -95,7 +95,7 @@ def _converted(converter: "Converter", found: "Found", title: str) -> "Conversio
         raise CliError(f"{found.source}: {title}: {error}") from error
 
 
-def _title(found: "Found") -> str:
+def _format_title(found: "FoundManifest") -> str:
     """Returns what messages call a manifest, such as `PodChaos kill-web`."""
     metadata = found.document.get("metadata") or {}
     name = metadata.get("name") or metadata.get("generateName") or f"in {found.source}"
@@ -107,7 +107,7 @@ def _identity(fault: dict[str, Any]) -> tuple[str, str | None, str]:
     return fault["kind"], fault["metadata"].get("namespace"), fault["metadata"]["name"]
 
 
-def _system_reference(text: str | None) -> dict[str, str] | None:
+def _parse_system_reference(text: str | None) -> dict[str, str] | None:
     from faultlab_operator.systems import SYSTEMS
 
     if text is None:

@@ -8,12 +8,12 @@ from faultlab_cli.docs import pages, showing, topics
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
 
-MAX_OTHERS: Final = 4
+MAX_SEE_ALSO: Final = 4
 """How many further matches are listed after the one that is shown."""
 
 
 def _complete(incomplete: str) -> list[str]:
-    return topics.completions(incomplete, pages.pages(pages.folder()))
+    return topics.complete_topic(incomplete, pages.read_pages(pages.manual_folder()))
 
 
 def docs(
@@ -45,36 +45,36 @@ def docs(
         raise CliError("--text and --serve exclude each other: leave one out")
     if port and not serve:
         raise CliError("--port applies only to --serve: add it, or leave --port out")
-    anchor, *others = _places(" ".join(topic or ()))
+    anchor, *others = _find_anchors(" ".join(topic or ()))
     has_site = showing.has_site(anchor)
     if serve:
         if not has_site:
-            raise CliError(showing.NOT_BUILT)
-        showing.serve(anchor, port, browser.browser_at_hand())
+            raise CliError(showing.NOT_BUILT_MESSAGE)
+        showing.serve(anchor, port, browser.can_open_browser())
         return
-    in_browser = has_site and not text and browser.browser_at_hand()
+    in_browser = has_site and not text and browser.can_open_browser()
     if in_browser and showing.needs_server(anchor):
         showing.serve(anchor, 0, open_browser=True)
     elif in_browser:
         showing.open_site(anchor)
-        typer.echo(f"{showing.address(anchor)}\nIf the browser cannot read it, add --serve.")
+        typer.echo(f"{showing.build_url(anchor)}\nIf the browser cannot read it, add --serve.")
     else:
         showing.print_markdown(anchor)
-        location = showing.address(anchor) if has_site else pages.folder() / anchor.page.path
+        location = showing.build_url(anchor) if has_site else pages.manual_folder() / anchor.page.path
         typer.echo(f"\nFrom {location}", err=True)
     if others:
-        typer.echo(f"See also: {', '.join(other.name for other in others[:MAX_OTHERS])}", err=True)
+        typer.echo(f"See also: {', '.join(other.name for other in others[:MAX_SEE_ALSO])}", err=True)
 
 
-def _places(topic: str) -> list[topics.Place]:
+def _find_anchors(topic: str) -> list[topics.Anchor]:
     """Returns where the manual covers the topic, best match first. Raises CliError if it does not."""
-    manual = pages.pages(pages.folder())
+    manual = pages.read_pages(pages.manual_folder())
     if not topic.strip():
-        return [topics.home(manual)]
-    if len(topic) > topics.MAX_TOPIC:
-        raise CliError(f"a topic has at most {topics.MAX_TOPIC} characters; this one has {len(topic)}")
+        return [topics.find_home(manual)]
+    if len(topic) > topics.MAX_TOPIC_LENGTH:
+        raise CliError(f"a topic has at most {topics.MAX_TOPIC_LENGTH} characters; this one has {len(topic)}")
     if found := topics.find(topic, manual):
         return found
-    similar = topics.suggestions(topic, manual)
+    similar = topics.suggest_topics(topic, manual)
     advice = f"did you mean {' or '.join(similar)}?" if similar else "`faultlab docs` shows what it has"
     raise CliError(f"the manual does not mention {topic!r}; {advice}", code=1)

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from faultlab_cli.options import output_option
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 if TYPE_CHECKING:
     from faultlab_embedded.world import WorldInfo
@@ -20,11 +20,11 @@ def up(output: OutputOfWorld = Output.table) -> None:
     from faultlab_cli.lab import start
 
     info = start(persist=True)
-    from faultlab_cli.cluster.page import page_in
+    from faultlab_cli.cluster.page import get_embedded_page_url
 
-    page = page_in(info, lambda message: typer.echo(message, err=True))
+    page = get_embedded_page_url(info, lambda message: typer.echo(message, err=True))
     if output is not Output.table:
-        show(_document(info), output)
+        print_document(_build_status_document(info), output)
         return
     typer.echo("The embedded world is up.")
     typer.echo(f"  page     {page}")
@@ -45,31 +45,31 @@ def down(
 
 def status(output: OutputOfWorld = Output.table) -> None:
     """Show whether the embedded world is running, and its addresses. Exits with 1 if it is not running."""
-    from faultlab_cli.lab import running
+    from faultlab_cli.lab import find_running
 
-    info = running()
+    info = find_running()
     if output is not Output.table:
-        show(_document(info), output)
+        print_document(_build_status_document(info), output)
         raise typer.Exit(0 if info else 1)
     if info is None:
         typer.echo("The embedded world is not running; `faultlab up` starts it.")
         raise typer.Exit(1)
-    from faultlab_cli.cluster.page import page_in
+    from faultlab_cli.cluster.page import get_embedded_page_url
 
     typer.echo(f"The embedded world has been up since {info.started_at} (process {info.pid}).")
-    typer.echo(f"  page     {page_in(info)}")
+    typer.echo(f"  page     {get_embedded_page_url(info)}")
     typer.echo(f"  API      {info.api_url}")
     typer.echo(f"  kubectl  export KUBECONFIG={info.kubeconfig}")
 
 
-def _document(info: "WorldInfo | None") -> dict[str, Any]:
+def _build_status_document(info: "WorldInfo | None") -> dict[str, Any]:
     if info is None:
         return {"running": False}
-    from faultlab_cli.cluster.page import page_in
+    from faultlab_cli.cluster.page import get_embedded_page_url
 
     return {
         "running": True,
-        "page": page_in(info),
+        "page": get_embedded_page_url(info),
         "api": info.api_url,
         "kubeconfig": info.kubeconfig,
         "pid": info.pid,

@@ -44,17 +44,17 @@ def exercise(
     if name is None:
         if file or once or hint or solution:
             raise CliError("these options apply to one exercise: name it; `faultlab exercise` lists them")
-        listing.print_exercises(catalogue(), progress.done("exercises"))
+        listing.print_exercises(catalogue(), progress.read_done("exercises"))
         return
     if name not in exercises:
         similar = difflib.get_close_matches(name, exercises, n=2)
         advice = f"did you mean {' or '.join(similar)}?" if similar else "`faultlab exercise` lists them"
         raise CliError(f"there is no exercise {name!r}; {advice}")
-    session = exercising.Session(exercises[name], file or Path(f"{name}.py"))
+    session = exercising.ExerciseSession(exercises[name], file or Path(f"{name}.py"))
     if hint or solution:
         for _ in range(min(hint or 0, len(exercises[name].hints))):
             session.print_hint()
         if solution:
             session.print_solution()
-    elif not session.work(once=once):
+    elif not session.run(once=once):
         raise typer.Exit(1)

@@ -11,11 +11,11 @@ import typer
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.reference import paths
-from faultlab_cli.reference.fields import Field, kinds
-from faultlab_cli.reference.schemas import json_schema
+from faultlab_cli.reference.fields import Field, load_kinds
+from faultlab_cli.reference.schemas import build_json_schema
 
 _WIDTH: Final = 100
-_LISTS_OF_CHECKS: Final = ("checks", "check", "anomalies", "anomaly")
+_CHECK_LIST_NAMES: Final = ("checks", "check", "anomalies", "anomaly")
 
 
 def explain(
@@ -42,103 +42,101 @@ def explain(
     Scenario.spec.timeline.fault.NetworkFault.spec.delay, or just NetworkFault.spec.delay.
     """
     if schema:
-        typer.echo(_schema(name))
+        typer.echo(_format_schema(name))
     elif name is None:
-        typer.echo("\n".join(_kinds()))
-    elif name.lower() in _LISTS_OF_CHECKS:
-        typer.echo("\n".join(_checks()))
-    elif not paths.kind_named(name.partition(".")[0]) and (check := paths.check_named(name)):
-        typer.echo("\n".join(_check(check)))
+        typer.echo("\n".join(_describe_kinds()))
+    elif name.lower() in _CHECK_LIST_NAMES:
+        typer.echo("\n".join(_describe_checks()))
+    elif not paths.find_kind(name.partition(".")[0]) and (check := paths.find_check_name(name)):
+        typer.echo("\n".join(_describe_check(check)))
     else:
-        typer.echo("\n".join(_field(paths.resolve(name), recursive=recursive)))
+        typer.echo("\n".join(_describe_field(paths.resolve(name), recursive=recursive)))
 
 
-def _schema(name: str | None) -> str:
+def _format_schema(name: str | None) -> str:
     if name is None:
-        return json.dumps(json_schema(list(kinds().values())), indent=1)
-    if paths.check_named(name) or (field := paths.resolve(name)).path:
+        return json.dumps(build_json_schema(list(load_kinds().values())), indent=1)
+    if paths.find_check_name(name) or (field := paths.resolve(name)).path:
         raise CliError("a schema describes whole manifests: write a kind, such as Scenario, or no name")
-    return json.dumps(json_schema([field.kind]), indent=1)
+    return json.dumps(build_json_schema([field.kind]), indent=1)
 
 
-def _wrapped(text: str, indent: int, label: str = "") -> str:
+def _wrap(text: str, indent: int, label: str = "") -> str:
     first = label.ljust(indent)
     return textwrap.fill(
         text, _WIDTH, initial_indent=first, subsequent_indent=" " * indent, break_on_hyphens=False
     )
 
 
-def _kinds() -> Iterator[str]:
+def _describe_kinds() -> Iterator[str]:
     yield f"{'KIND':20}{'SHORT':10}DESCRIPTION"
-    for kind in kinds().values():
-        yield _wrapped(kind.root.description, 30, f"{kind.name:20}{','.join(kind.short_names)} ")
+    for kind in load_kinds().values():
+        yield _wrap(kind.root.description, 30, f"{kind.name:20}{','.join(kind.short_names)} ")
     yield "\n`faultlab explain Scenario.spec` shows fields, and `faultlab explain checks` the checks."
 
 
-def _checks() -> Iterator[str]:
-    from faultlab_cli.reference.checks import GROUPS, explained
+def _describe_checks() -> Iterator[str]:
+    from faultlab_cli.reference.checks import GROUPS, explain_checks
 
-    width = max(map(len, explained())) + 4
+    width = max(map(len, explain_checks())) + 4
     for group in GROUPS:
         yield group
-        for name, explanation in explained().items():
+        for name, explanation in explain_checks().items():
             if explanation.group == group:
                 anomaly = f" Anomaly: {explanation.check.anomaly}." if explanation.check.anomaly else ""
-                yield _wrapped(explanation.check.question + anomaly, width, f"  {name}")
+                yield _wrap(explanation.check.question + anomaly, width, f"  {name}")
         yield ""
     yield "`faultlab explain NAME` says more about one."
 
 
-def _check(name: str) -> Iterator[str]:
-    from faultlab_cli.reference.checks import by_name
+def _describe_check(name: str) -> Iterator[str]:
+    from faultlab_cli.reference.checks import find_check
 
-    explanation = by_name(name)
+    explanation = find_check(name)
     if name != explanation.check.name:
         yield f"ANOMALY: {name}"
-        yield _wrapped(
-            f"A scenario that expects it passes only if the check {explanation.check.name} fails.", 4
-        )
+        yield _wrap(f"A scenario that expects it passes only if the check {explanation.check.name} fails.", 4)
         yield ""
     yield f"CHECK: {explanation.check.name}"
-    yield _wrapped(f"{explanation.check.question} {explanation.check.details}", 4)
+    yield _wrap(f"{explanation.check.question} {explanation.check.details}", 4)
     yield ""
-    for label, text in explanation.facts():
-        yield _wrapped(text.replace("`", ""), 19, f"{label}:")
+    for label, text in explanation.list_facts():
+        yield _wrap(text.replace("`", ""), 19, f"{label}:")
 
 
-def _field(field: Field, *, recursive: bool) -> Iterator[str]:
+def _describe_field(field: Field, *, recursive: bool) -> Iterator[str]:
     yield f"KIND:     {field.kind.name}"
     yield f"VERSION:  {field.kind.api_version}"
     if field.path:
-        yield f"FIELD:    {'.'.join(field.path)} {_signature(field)}"
+        yield f"FIELD:    {'.'.join(field.path)} {_format_type(field)}"
     yield "\nDESCRIPTION:"
-    yield from _about(field)
+    yield from _describe_values(field)
     if field.nested_kinds:
         yield "\nKINDS:"
-        yield _wrapped(", ".join(kind.name for kind in field.nested_kinds), 4)
+        yield _wrap(", ".join(kind.name for kind in field.nested_kinds), 4)
         yield f"    For the fields of one: faultlab explain {field.nested_kinds[0].name}.spec"
     if field.children:
         yield "\nFIELDS:"
     if recursive:
         for descendant in field.walk():
             indent = "  " * (len(descendant.path) - len(field.path))
-            yield f"{indent}{descendant.name} {_signature(descendant)}"
+            yield f"{indent}{descendant.name} {_format_type(descendant)}"
         return
     for child in field.children.values():
-        yield f"  {child.name} {_signature(child)}"
-        yield from _about(child)
+        yield f"  {child.name} {_format_type(child)}"
+        yield from _describe_values(child)
         yield ""
     if field.rules:
         yield ("" if field.children else "\n") + "RULES (a manifest that breaks one gets this message):"
-        yield from (_wrapped(rule, 4, "  - ") for rule in field.rules)
+        yield from (_wrap(rule, 4, "  - ") for rule in field.rules)
 
 
-def _signature(field: Field) -> str:
+def _format_type(field: Field) -> str:
     return f"<{field.type}>" + (" -required-" if field.required else "")
 
 
-def _about(field: Field) -> Iterator[str]:
+def _describe_values(field: Field) -> Iterator[str]:
     """Yields the lines with a field's description, default, allowed values and limits."""
-    yield _wrapped(field.description, 4)
+    yield _wrap(field.description, 4)
     facts = {"Default": field.default, "One of": ", ".join(field.values), "Limits": "; ".join(field.limits)}
-    yield from (_wrapped(f"{label}: {text}", 4) for label, text in facts.items() if text)
+    yield from (_wrap(f"{label}: {text}", 4) for label, text in facts.items() if text)

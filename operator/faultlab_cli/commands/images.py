@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from faultlab_cli.lazy_commands import PLAIN
+from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.options import output_option
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 if TYPE_CHECKING:
     from faultlab_embedded.images.build import Build
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 app = typer.Typer(
     help="Manage the programs and Python folders that the embedded world runs for images.",
     no_args_is_help=True,
-    **PLAIN,
+    **TYPER_SETTINGS,
 )
 
 OutputOfList = Annotated[Output, output_option("a list of programs with `name`, `images` and `builds`")]
@@ -71,7 +71,7 @@ def add(
         raise CliError(f"{name} is the lab's own image: choose another name")
     if not all("=" in build_arg for build_arg in build_args or ()):
         raise CliError("write --build-arg NAME=VALUE")
-    with images.resolving() as resolver:
+    with images.open_resolver() as resolver:
         from faultlab_embedded.images.folders import indexes
         from faultlab_embedded.images.folders.registry import Folder, validate_name
 
@@ -88,7 +88,7 @@ def add(
         resolver.folders.add(name, folder)
         stage = built.stage
         typer.echo(f"{name} stands for {built.to_image().description}")
-    masker = images.masker_for(folder.build_args | stage.variables)
+    masker = images.build_masker(folder.build_args | stage.variables)
     words = (*stage.entrypoint, *stage.command)
     # Word by word first, since quoting for the shell disguises the quotes inside `sh -c SCRIPT`.
     command = masker.mask(shlex.join(map(masker.mask, words))) or "the container's command"
@@ -99,22 +99,22 @@ def add(
 @app.command()
 def remove(name: Annotated[str, typer.Argument(metavar="IMAGE", help="A name given to `add`.")]) -> None:
     """Undo `add`. The folder and running pods are not touched; `prune` frees the packages."""
-    from faultlab_cli.images import resolving
+    from faultlab_cli.images import open_resolver
 
-    with resolving() as resolver:
+    with open_resolver() as resolver:
         typer.echo(f"{name} no longer stands for {resolver.folders.remove(name).path}")
 
 
 @app.command("list")
 def list_images(output: OutputOfList = Output.table) -> None:
     """List the known images, and the versions that are installed or cached."""
-    from faultlab_cli.images import resolving
+    from faultlab_cli.images import open_resolver
     from faultlab_embedded.images.cache import measure_size_bytes
     from faultlab_embedded.images.installed import find_in_wheel
     from faultlab_embedded.images.versions import format_version
 
     programs: list[dict[str, Any]] = []
-    with resolving() as resolver:
+    with open_resolver() as resolver:
         for program in resolver.programs:
             builds = [
                 {
@@ -127,7 +127,7 @@ def list_images(output: OutputOfList = Output.table) -> None:
             ]
             programs.append({"name": program.name, "images": list(program.images), "builds": builds})
         for name, folder in resolver.folders.read().items():
-            built = _present(resolver, name)
+            built = _find_built_folder(resolver, name)
             build = {
                 "version": f"python {format_version(built.python.build.version)}" if built else "-",
                 "source": "folder",
@@ -138,7 +138,7 @@ def list_images(output: OutputOfList = Output.table) -> None:
     if output is Output.table:
         _print_table(programs)
     else:
-        show(programs, output)
+        print_document(programs, output)
 
 
 @app.command()
@@ -163,12 +163,12 @@ def pull(
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=True, highlight=False)
-    with images.resolving() as resolver:
+    with images.open_resolver() as resolver:
         lab_images = [name for name in names or () if name.partition(":")[0] == "faultlab/faultlab"]
         for name in names or ():
             if name not in lab_images and not resolver.folders.find(name):
                 resolver.find_program(name)  # Rejects a misspelled name before any download.
-        for name in names or images.library_images(with_findings=everything):
+        for name in names or images.list_library_images(with_findings=everything):
             if name in lab_images:
                 typer.echo(f"{name}: this Python environment; there is nothing to fetch")
                 continue
@@ -192,18 +192,20 @@ def prune(
     ] = False,
 ) -> None:
     """Remove from the cache what no running pod, none of the lab's scenarios and no added folder uses."""
-    from faultlab_cli.images import MIB, library_images, resolving
+    from faultlab_cli.images import MIB, list_library_images, open_resolver
     from faultlab_embedded.images.cache import measure_size_bytes
     from faultlab_embedded.images.versions import format_version
 
     freed = 0
-    with resolving() as resolver:
-        scenario_images = [] if everything else library_images(with_findings=True)
+    with open_resolver() as resolver:
+        scenario_images = [] if everything else list_library_images(with_findings=True)
         scenario_builds: list[Build] = []
         for image in map(resolver.resolve_offline, scenario_images):
             if image:
                 scenario_builds.extend(image.builds)
-        folder_images = [] if everything else [_present(resolver, name) for name in resolver.folders.read()]
+        folder_images = (
+            [] if everything else [_find_built_folder(resolver, name) for name in resolver.folders.read()]
+        )
         folder_entries: list[Path] = []
         for built in folder_images:
             if built:
@@ -230,7 +232,7 @@ def prune(
     typer.echo(f"Freed {freed / MIB:.0f} MiB")
 
 
-def _present(resolver: "Resolver", name: str) -> "BuiltImage | None":
+def _find_built_folder(resolver: "Resolver", name: str) -> "BuiltImage | None":
     """Returns an added folder's image; None if it is not installed, or the folder is gone or broken."""
     from faultlab_embedded.images.errors import ImageError
     from faultlab_embedded.images.folders.builder import find_built

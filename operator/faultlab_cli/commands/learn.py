@@ -9,7 +9,7 @@ import typer
 
 from faultlab.course.errors import CourseError
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 MAX_SEED: Final = 2**32 - 1
 
@@ -61,16 +61,16 @@ def learn(
         if lesson is not None and _is_topic(lesson):
             _search(lesson, has_options=bool(settings or seed is not None or live))
         elif lesson is not None:
-            _take(lesson, _pairs(settings or []), seed, live=live)
+            _take_lesson(lesson, _parse_settings(settings or []), seed, live=live)
         elif reset:
             _reset()
         else:
-            _list(output)
+            _list_course(output)
     except CourseError as error:
         raise CliError(str(error)) from error
 
 
-def _pairs(settings: list[str]) -> dict[str, str]:
+def _parse_settings(settings: list[str]) -> dict[str, str]:
     pairs = {}
     for setting in settings:
         name, equals, value = setting.partition("=")
@@ -87,12 +87,12 @@ def _reset() -> None:
     typer.echo("No lesson or exercise is marked as done any more.")
 
 
-def _list(output: Output) -> None:
+def _list_course(output: Output) -> None:
     from faultlab.course import play
     from faultlab.course.exercises import catalogue
     from faultlab_cli.learn import listing, progress
 
-    contents, done, solved = play.contents(), progress.done("lessons"), progress.done("exercises")
+    contents, done, solved = play.contents(), progress.read_done("lessons"), progress.read_done("exercises")
     if output is Output.table:
         listing.print_course(contents, done, catalogue(), solved)
         return
@@ -102,7 +102,7 @@ def _list(output: Output) -> None:
         "exercises": [{"name": exercise.name, "title": exercise.title} for exercise in catalogue()],
         "done": {"lessons": sorted(done), "exercises": sorted(solved)},
     }
-    show(document, output)
+    print_document(document, output)
 
 
 def _is_topic(name: str) -> bool:
@@ -118,11 +118,11 @@ def _search(topic: str, *, has_options: bool) -> None:
 
     if topic in [exercise.name for exercise in exercises.catalogue()]:  # The list of lessons has them too.
         raise CliError(f"{topic} is an exercise: faultlab exercise {topic}")
-    lessons = search.lessons_on(topic)
+    lessons = search.find_lessons(topic)
     if not lessons or has_options:
         raise catalogue.unknown_lesson_error(topic)
     listing.print_matches(
-        lessons, progress.done("lessons"), search.exercises_on(topic), progress.done("exercises")
+        lessons, progress.read_done("lessons"), search.find_exercises(topic), progress.read_done("exercises")
     )
 
 
@@ -134,19 +134,19 @@ def _check_scenario(file: str, scenario: str) -> None:
     from faultlab_cli.library import SCENARIOS
 
     try:
-        SCENARIOS.text(scenario)
+        SCENARIOS.read_text(scenario)
     except CliError as error:
         raise CliError(f"{Path(file).name}: ending.scenario: {error}") from error
 
 
-def _take(name: str, given: dict[str, str], seed: int | None, *, live: bool) -> None:
+def _take_lesson(name: str, overrides: dict[str, str], seed: int | None, *, live: bool) -> None:
     from faultlab.course import catalogue, play
     from faultlab_cli.learn import listing, progress, runs, sitting
-    from faultlab_cli.learn.dialogue import Dialogue, Left
+    from faultlab_cli.learn.dialogue import Dialogue, StudentQuit
 
     is_file = name.endswith(".toml")
     lesson = catalogue.read(Path(name)) if is_file else catalogue.load(name)
-    settings = lesson.resolve(given)
+    settings = lesson.resolve(overrides)
     if live:
         lesson.build_live_run(settings)  # refuses now, and not after the prediction
     if seed is not None and (live or lesson.simulated is None):
@@ -158,22 +158,22 @@ def _take(name: str, given: dict[str, str], seed: int | None, *, live: bool) -> 
     if is_file and lesson.simulated is not None:
         # Only a run finds every wrong field, and an author should hear of them before any question.
         for run_settings in (settings, lesson.get_comparison_settings(settings)):
-            runs.run_of(lesson, run_settings, chosen_seed)
+            runs.run_lesson(lesson, run_settings, chosen_seed)
 
     dialogue = Dialogue()
     try:
-        sitting.take(
+        sitting.take_lesson(
             lesson,
             settings,
-            lambda run_settings: runs.run_of(lesson, run_settings, chosen_seed, live=live),
+            lambda run_settings: runs.run_lesson(lesson, run_settings, chosen_seed, live=live),
             dialogue,
         )
-    except Left:
-        dialogue.say("You left before the end, so the lesson is not marked as done.")
+    except StudentQuit:
+        dialogue.print_paragraphs("You left before the end, so the lesson is not marked as done.")
         return
     if is_file:
         return
     progress.mark_done("lessons", name)
     sitting.offer_variations(lesson, dialogue)
-    if next_name := listing.next_lesson(play.contents(), progress.done("lessons"), after=name):
-        dialogue.offer(f"Next: {catalogue.load(next_name).title}", f"faultlab learn {next_name}")
+    if next_name := listing.next_lesson(play.contents(), progress.read_done("lessons"), after=name):
+        dialogue.suggest_command(f"Next: {catalogue.load(next_name).title}", f"faultlab learn {next_name}")

@@ -10,10 +10,10 @@ from typer.core import TyperGroup
 
 from faultlab_cli import completion
 from faultlab_cli.chapters import CHAPTERS, OTHER, chapter_of
-from faultlab_cli.concepts import Concept, concepts, key_of, page, words_of
+from faultlab_cli.concepts import Concept, concepts_page_path, normalize_term, read_concepts, split_words
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import PLAIN
-from faultlab_cli.library import FAULTS, SCENARIOS, Shelf
+from faultlab_cli.lazy_commands import TYPER_SETTINGS
+from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_cli.options import output_option
 from faultlab_cli.terminal import documents
 from faultlab_cli.terminal.documents import Output
@@ -29,7 +29,7 @@ class _SearchByDefault(TyperGroup):
         return super().resolve_command(ctx, args if args[0] in self.commands else ["search", *args])
 
 
-def _pattern(word: str) -> str:
+def _build_word_pattern(word: str) -> str:
     """Returns a regex for words that begin with `word` or are its singular, as `partition` is of
     `partitions`.
     """
@@ -39,29 +39,29 @@ def _pattern(word: str) -> str:
 
 def _mentions(text: str, words: Sequence[str]) -> bool:
     """Returns whether every one of `words` begins a word of the text."""
-    return all(re.search(_pattern(word), text, re.IGNORECASE) for word in words)
+    return all(re.search(_build_word_pattern(word), text, re.IGNORECASE) for word in words)
 
 
 def _has_phrase(text: str, phrase: str) -> bool:
     """Returns whether the text has these whole words in a row."""
-    return f" {' '.join(key_of(phrase))} " in f" {' '.join(words_of(text))} "
+    return f" {' '.join(normalize_term(phrase))} " in f" {' '.join(split_words(text))} "
 
 
-def _search(shelf: Shelf, words: Sequence[str]) -> tuple[list[dict[str, str]], list[Concept]]:
+def _search(shelf: ManifestLibrary, words: Sequence[str]) -> tuple[list[dict[str, str]], list[Concept]]:
     """Returns the manifests that match the words, and the concepts of the manual that explain them.
 
     A term of the manual only finds the scenarios that demonstrate it or use that exact term, so that `CAP`
     does not find `capacity`. Other words match the beginnings of words.
     """
     phrase = " ".join(words)
-    all_concepts = concepts() if shelf is SCENARIOS and words else []
+    all_concepts = read_concepts() if shelf is SCENARIOS and words else []
     matching_concepts = [concept for concept in all_concepts if concept.explains(phrase)]
     entries = []
     for name in shelf.names():
-        entry = {"name": name, "about": shelf.line(name)}
+        entry = {"name": name, "about": shelf.read_summary(name)}
         if shelf is SCENARIOS:
             entry["chapter"] = chapter_of(name)
-        text = " ".join([*entry.values(), shelf.text(name)])
+        text = " ".join([*entry.values(), shelf.read_text(name)])
         if matching_concepts:
             matches = any(name in concept.scenarios for concept in matching_concepts) or _has_phrase(
                 text, phrase
@@ -79,10 +79,10 @@ def _search(shelf: Shelf, words: Sequence[str]) -> tuple[list[dict[str, str]], l
     return entries, matching_concepts
 
 
-def _print_concepts(explaining: Sequence[Concept], *, err: bool) -> None:
-    for concept in explaining:
+def _print_concepts(matching_concepts: Sequence[Concept], *, err: bool) -> None:
+    for concept in matching_concepts:
         typer.echo(textwrap.fill(concept.text, _WIDTH, break_on_hyphens=False), err=err)
-        typer.echo(f'  More under "{concept.section}" in {page()}\n', err=err)
+        typer.echo(f'  More under "{concept.section}" in {concepts_page_path()}\n', err=err)
 
 
 def _print_table(entries: Sequence[dict[str, str]]) -> None:
@@ -101,14 +101,16 @@ def _print_table(entries: Sequence[dict[str, str]]) -> None:
     typer.echo("\n\n".join(sections))
 
 
-def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[str]]) -> typer.Typer:
+def _build_app(
+    shelf: ManifestLibrary, help_text: str, usage_hint: str, complete_name: Callable[[str], list[str]]
+) -> typer.Typer:
     """Builds the commands that list, search and show the manifests of one collection."""
     app = typer.Typer(
-        help=about,
+        help=help_text,
         cls=_SearchByDefault,
         invoke_without_command=True,
         subcommand_metavar="[WORD... | show NAME]",
-        **PLAIN,
+        **TYPER_SETTINGS,
     )
 
     def print_matches(words: Sequence[str], output: Output) -> None:
@@ -116,10 +118,10 @@ def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[st
         entries, matching_concepts = _search(shelf, words)
         _print_concepts(matching_concepts, err=output is not Output.table)
         if output is not Output.table:
-            documents.show(entries, output)
+            documents.print_document(entries, output)
         elif entries:
             _print_table(entries)
-            typer.echo(f"\n{use}", err=True)
+            typer.echo(f"\n{usage_hint}", err=True)
         if not entries and not matching_concepts:
             raise CliError(
                 f"no {shelf.singular} mentions {' '.join(words)!r}; `faultlab {shelf.plural}` lists all", 1
@@ -151,24 +153,27 @@ def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[st
     @app.command()
     def show(
         name: Annotated[
-            str, typer.Argument(help=f"A name that `faultlab {shelf.plural}` lists.", autocompletion=names)
+            str,
+            typer.Argument(
+                help=f"A name that `faultlab {shelf.plural}` lists.", autocompletion=complete_name
+            ),
         ],
     ) -> None:
         """Print a manifest, as a starting point for your own."""
-        typer.echo(shelf.text(name), nl=False)
+        typer.echo(shelf.read_text(name), nl=False)
 
     return app
 
 
-scenarios = _commands(
+scenarios = _build_app(
     SCENARIOS,
     "List the lab's scenarios by chapter; WORD searches them, and `show NAME` prints one to start from.",
     "`faultlab run NAME` runs one; `faultlab scenarios show NAME > mine.yaml` gives you a copy to edit.",
-    completion.scenarios,
+    completion.complete_scenarios,
 )
-faults = _commands(
+faults = _build_app(
     FAULTS,
     "List the faults that come with the lab; `show NAME` prints one to start from.",
     "`faultlab faults show NAME | faultlab apply -f -` injects one.",
-    completion.faults,
+    completion.complete_faults,
 )

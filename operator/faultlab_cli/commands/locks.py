@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-CONFLICT = 1
+DEFAULT_CONFLICT_EXIT_CODE = 1
 
 
 def lock(
@@ -38,7 +38,7 @@ def lock(
     ] = None,
     conflict_exit_code: Annotated[
         int, typer.Option("--conflict-exit-code", "-E", min=0, max=255, help="For -n and -w.")
-    ] = CONFLICT,
+    ] = DEFAULT_CONFLICT_EXIT_CODE,
 ) -> None:
     """Run a command while holding a distributed lock, and stop it if the lock is lost.
 

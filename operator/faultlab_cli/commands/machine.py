@@ -13,7 +13,7 @@ from faultlab_cli.options import (
     WorldOption,
     output_option,
 )
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 
 def doctor(
@@ -47,12 +47,12 @@ def doctor(
 
         raise typer.Exit(run_doctor(PipedConsole(markup=True), as_json, output))
 
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.doctor.faults import fetch_audit, print_audit
     from faultlab_cli.doctor.nodes import fetch_support, print_support
 
-    operator = OperatorPod(existing(world, kubeconfig, context, code=2), lab_namespace)
+    operator = OperatorPod(connect_existing(world, kubeconfig, context, code=2), lab_namespace)
     operator.await_ready(lambda text: typer.echo(text, err=True))
     if as_json:
         output = Output.json
@@ -64,6 +64,6 @@ def doctor(
 def version(output: Annotated[Output, output_option("an object with `version`")] = Output.table) -> None:
     """Print the version."""
     if output is not Output.table:
-        show({"version": __version__}, output)
+        print_document({"version": __version__}, output)
         return
     typer.echo(f"faultlab {__version__}")

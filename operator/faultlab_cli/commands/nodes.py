@@ -181,12 +181,12 @@ def nodes_under_test(
         "max_writes_per_key": max_writes_per_key,
     }
     try:
-        job = parsing.job(program, arguments or [], challenge, options)
+        job = parsing.build_job(program, arguments or [], challenge, options)
         if node_count and nodes is not None:
             typer.echo("--node-count overrides --nodes, as in Maelstrom.", err=True)
-        from faultlab_cli.maelstrom.campaign import Campaign, Echo
+        from faultlab_cli.maelstrom.campaign import Campaign, EchoOptions
 
-        campaign = Campaign(job, out, output, Echo(log_stderr, log_net_send, log_net_recv))
+        campaign = Campaign(job, out, output, EchoOptions(log_stderr, log_net_send, log_net_recv))
         raise typer.Exit(campaign.run(seed, test_count, shrink=shrink))
     except OptionError as error:
         raise CliError(str(error)) from None

@@ -7,7 +7,7 @@ import typer
 from faultlab_cli import completion
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption, output_option
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 
 def get(
@@ -15,12 +15,12 @@ def get(
         str,
         typer.Argument(
             help="Resources: raft, raft,pods, all, faultlab, ... or one object: raft/demo.",
-            autocompletion=completion.kinds,
+            autocompletion=completion.complete_kinds,
         ),
     ],
     name: Annotated[
         list[str] | None,
-        typer.Argument(help="Only the objects with these names.", autocompletion=completion.objects),
+        typer.Argument(help="Only the objects with these names.", autocompletion=completion.complete_objects),
     ] = None,
     namespace: Namespace = None,
     all_namespaces: Annotated[
@@ -38,16 +38,16 @@ def get(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Show objects."""
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
 
-    kube = existing(world, kubeconfig, context)
+    kube = connect_existing(world, kubeconfig, context)
     from faultlab_cli.resources import objects
-    from faultlab_cli.terminal.plain import Plain
+    from faultlab_cli.terminal.plain import PlainPrinter
 
     target_namespace = None if all_namespaces else namespace or kube.namespace
     words = [kind, *(name or ())]
     objects.get(
-        kube, Plain(), words, namespace=target_namespace, output=output, selector=selector, watch=watch
+        kube, PlainPrinter(), words, namespace=target_namespace, output=output, selector=selector, watch=watch
     )
 
 
@@ -63,19 +63,19 @@ def apply(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Create or change objects from manifests."""
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.resources import objects
-    from faultlab_cli.terminal.plain import Plain
-    from faultlab_cli.validation.applying import read_checked
-    from faultlab_cli.validation.destination import destination_for
+    from faultlab_cli.terminal.plain import PlainPrinter
+    from faultlab_cli.validation.applying import read_and_check
+    from faultlab_cli.validation.destination import choose_destination
 
-    destination = destination_for(world, kubeconfig, context, namespace)
-    documents = read_checked(filename, destination, warn=Plain(stderr=True).print)
-    kube = destination.kube or existing(world, kubeconfig, context)
-    notices = Plain(stderr=output is not Output.table)
+    destination = choose_destination(world, kubeconfig, context, namespace)
+    documents = read_and_check(filename, destination, warn=PlainPrinter(stderr=True).print)
+    kube = destination.kube or connect_existing(world, kubeconfig, context)
+    notices = PlainPrinter(stderr=output is not Output.table)
     applied = objects.apply(kube, notices, documents, namespace=namespace or kube.namespace)
     if output is not Output.table:
-        show(applied, output)
+        print_document(applied, output)
 
 
 def delete(
@@ -83,11 +83,12 @@ def delete(
         str | None,
         typer.Argument(
             help="A resource: scenario, raft, pod, ... or one object: raft/demo.",
-            autocompletion=completion.kinds,
+            autocompletion=completion.complete_kinds,
         ),
     ] = None,
     name: Annotated[
-        list[str] | None, typer.Argument(help="The objects' names.", autocompletion=completion.objects)
+        list[str] | None,
+        typer.Argument(help="The objects' names.", autocompletion=completion.complete_objects),
     ] = None,
     filename: Annotated[
         list[str] | None,
@@ -100,16 +101,16 @@ def delete(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Delete objects, by name or by their manifests."""
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
 
     if bool(kind) == bool(filename):
         raise CliError("specify what to delete: KIND NAME, KIND/NAME, or -f FILE")
 
-    kube = existing(world, kubeconfig, context)
+    kube = connect_existing(world, kubeconfig, context)
     from faultlab_cli.resources import objects
-    from faultlab_cli.terminal.plain import Plain
+    from faultlab_cli.terminal.plain import PlainPrinter
 
-    console, target_namespace = Plain(), namespace or kube.namespace
+    console, target_namespace = PlainPrinter(), namespace or kube.namespace
     if filename:
         objects.delete_files(kube, console, filename, namespace=target_namespace, wait_s=wait)
     else:
@@ -121,11 +122,12 @@ def describe(
         str,
         typer.Argument(
             help="A resource: scenario, raft, pod, ... or one object: raft/demo.",
-            autocompletion=completion.kinds,
+            autocompletion=completion.complete_kinds,
         ),
     ],
     name: Annotated[
-        list[str] | None, typer.Argument(help="The objects' names.", autocompletion=completion.objects)
+        list[str] | None,
+        typer.Argument(help="The objects' names.", autocompletion=completion.complete_objects),
     ] = None,
     namespace: Namespace = None,
     output: Annotated[
@@ -136,18 +138,18 @@ def describe(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Show objects with their conditions and events."""
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
 
-    kube = existing(world, kubeconfig, context)
+    kube = connect_existing(world, kubeconfig, context)
     from faultlab_cli.resources import objects
-    from faultlab_cli.terminal.plain import Plain
+    from faultlab_cli.terminal.plain import PlainPrinter
 
     words = [kind, *(name or ())]
-    objects.describe(kube, Plain(), words, namespace=namespace or kube.namespace, output=output)
+    objects.describe(kube, PlainPrinter(), words, namespace=namespace or kube.namespace, output=output)
 
 
 def logs(
-    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.pods)],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.complete_pods)],
     namespace: Namespace = None,
     container: Annotated[
         str | None, typer.Option("--container", "-c", help="The container, if the pod has several.")
@@ -164,10 +166,10 @@ def logs(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Print a pod's log."""
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.resources import objects
 
-    kube = existing(world, kubeconfig, context)
+    kube = connect_existing(world, kubeconfig, context)
     objects.logs(
         kube,
         pod,

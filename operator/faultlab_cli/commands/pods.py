@@ -28,21 +28,21 @@ def connect(
 
     For a system with another protocol, such as PostgreSQL, it says which client to use.
     """
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
 
-    kube = existing(world, kubeconfig, context)
-    from faultlab_cli.cluster.remote import Forwarder, api_server
-    from faultlab_cli.prompt import Store, converse
+    kube = connect_existing(world, kubeconfig, context)
+    from faultlab_cli.cluster.remote import Forwarder, build_api_server
+    from faultlab_cli.prompt import StoreConnection, run_prompt
     from faultlab_cli.terminal.console import PipedConsole
 
-    with Forwarder(api_server(kube)) as forwarder:
-        store = Store(kube, forwarder, namespace or kube.namespace, name.rpartition("/")[2], member)
-        code = converse(store, command or (), PipedConsole())
+    with Forwarder(build_api_server(kube)) as forwarder:
+        store = StoreConnection(kube, forwarder, namespace or kube.namespace, name.rpartition("/")[2], member)
+        code = run_prompt(store, command or (), PipedConsole())
     raise typer.Exit(code)
 
 
 def execute(
-    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.pods)],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.complete_pods)],
     command: Annotated[list[str], typer.Argument(help="The program and its arguments, after --.")],
     namespace: Namespace = None,
     container: Annotated[
@@ -55,22 +55,22 @@ def execute(
     """Run a program in a pod, in this terminal: faultlab exec demo-0 -- sh."""
     import asyncio
 
-    from faultlab_cli.cluster.contexts import existing
-    from faultlab_cli.cluster.remote import api_server
+    from faultlab_cli.cluster.contexts import connect_existing
+    from faultlab_cli.cluster.remote import build_api_server
     from faultlab_kube.remote.client import PodName, RemoteError
     from faultlab_kube.remote.console import interact
 
-    kube = existing(world, kubeconfig, context)
+    kube = connect_existing(world, kubeconfig, context)
     target = PodName(namespace or kube.namespace, pod, container)
     try:
-        code = asyncio.run(interact(api_server(kube), target, command))
+        code = asyncio.run(interact(build_api_server(kube), target, command))
     except RemoteError as error:
         raise CliError(str(error)) from error
     raise typer.Exit(code)
 
 
 def port_forward(
-    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.pods)],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.complete_pods)],
     port: Annotated[str, typer.Argument(help="The pod's port, or LOCAL:PORT.")],
     namespace: Namespace = None,
     world: WorldOption = None,
@@ -81,16 +81,16 @@ def port_forward(
     import contextlib
     import threading
 
-    from faultlab_cli.cluster.contexts import existing
-    from faultlab_cli.cluster.remote import Forwarder, api_server
+    from faultlab_cli.cluster.contexts import connect_existing
+    from faultlab_cli.cluster.remote import Forwarder, build_api_server
     from faultlab_kube.remote.client import PodName
 
     local, _, remote = port.rpartition(":")
     if not re.fullmatch(r"(\d{0,5}:)?\d{1,5}", port) or max(int(remote), int(local or 0)) > 65535:
         raise CliError(f"{port!r} is not a port: use for example 7000 or 6379:7000")
-    kube = existing(world, kubeconfig, context)
+    kube = connect_existing(world, kubeconfig, context)
     target = PodName(namespace or kube.namespace, pod)
-    with Forwarder(api_server(kube)) as forwarder, contextlib.ExitStack() as stack:
+    with Forwarder(build_api_server(kube)) as forwarder, contextlib.ExitStack() as stack:
         local_port = int(local or remote)
         try:
             forward = forwarder.port(

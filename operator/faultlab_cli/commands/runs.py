@@ -24,7 +24,7 @@ from faultlab_cli.options import (
     WorldOption,
     output_option,
 )
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 OutputOfRun = Annotated[
     Output, output_option("the verdict, as in verdict.json; everything else goes to standard error")
@@ -40,7 +40,7 @@ def run(
         Path,
         typer.Argument(
             help="A file with one Scenario or several, or a name that `faultlab scenarios` lists.",
-            autocompletion=completion.scenarios,
+            autocompletion=completion.complete_scenarios,
         ),
     ],
     only: Annotated[
@@ -145,16 +145,16 @@ def run(
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
     """Run a scenario, show it live, and exit with its verdict: 0 Pass, 1 Fail, 2 Inconclusive."""
-    from faultlab_cli.alternatives.variants import Request
-    from faultlab_cli.runs.ci import Papers
+    from faultlab_cli.alternatives.variants import RunRequest
+    from faultlab_cli.runs.ci import CiReports
     from faultlab_cli.runs.command import RunCommand
     from faultlab_cli.runs.outcome import NextStep
-    from faultlab_cli.runs.runner import Place
+    from faultlab_cli.runs.runner import RunTarget
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=output is not Output.table)
-    target = Place(world, namespace, seed, context, kubeconfig, lab_namespace)
-    request = Request(
+    target = RunTarget(world, namespace, seed, context, kubeconfig, lab_namespace)
+    request = RunRequest(
         scenario,
         only,
         tuple(settings or ()),
@@ -165,12 +165,12 @@ def run(
         exclude=tuple(exclude or ()),
         secrets=tuple(secrets or ()),
         # Prints each line only once, however many scenarios and alternatives get the file.
-        tell=cache(partial(console.print, soft_wrap=True, highlight=False)),
+        notify=cache(partial(console.print, soft_wrap=True, highlight=False)),
     )
     command = RunCommand(
         request=request,
-        place=target,
-        papers=Papers(junit, summary, output),
+        target=target,
+        ci_reports=CiReports(junit, summary, output),
         console=console,
         out=out,
         alternatives=alternatives,
@@ -207,7 +207,7 @@ def report(
         str | None,
         typer.Argument(
             help="The scenario's name. Omit it to list all runs.",
-            autocompletion=completion.scenarios,
+            autocompletion=completion.complete_scenarios,
         ),
     ] = None,
     namespace: Namespace = None,
@@ -246,25 +246,25 @@ def report(
     """Fetch and open the report of a finished run, even after its Scenario was deleted."""
     from rich.text import Text
 
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.runs import reports
-    from faultlab_cli.runs.ci import Papers
+    from faultlab_cli.runs.ci import CiReports
     from faultlab_cli.terminal.console import PipedConsole
 
-    ci_reports = Papers(junit, summary, output)
+    ci_reports = CiReports(junit, summary, output)
     if name is None and (junit or summary or compare_with):
         raise CliError("--junit, --summary and --compare apply to one run: name its scenario")
     ci_reports.check()
     console = PipedConsole(stderr=output is not Output.table)
-    kube = existing(world, kubeconfig, context)
+    kube = connect_existing(world, kubeconfig, context)
     operator = OperatorPod(kube, lab_namespace)
     operator.await_ready(lambda text: console.print(Text(text, style="yellow")))
     if name is None:
         reports.list_runs(operator, console, namespace, output)
         return
     run_namespace = namespace or kube.namespace
-    code = reports.fetch(
+    code = reports.fetch_report(
         operator,
         console,
         name,
@@ -272,8 +272,8 @@ def report(
         uid=uid,
         out=out,
         open_page=open_page,
-        papers=ci_reports,
-        page_of=lambda run: reports.address(kube, run_namespace, name, run),
+        ci_reports=ci_reports,
+        get_report_url=lambda run: reports.find_report_url(kube, run_namespace, name, run),
         compare_with=compare_with,
         # A CI gate must not pass on the verdict of an older run.
         skip_refused=not exit_code,
@@ -369,5 +369,5 @@ def check(
         raise typer.Exit(run_check(as_json, sys.stdout))
     text = io.StringIO()
     code = run_check(True, text)
-    show(json.loads(text.getvalue()), output)
+    print_document(json.loads(text.getvalue()), output)
     raise typer.Exit(code)

@@ -44,21 +44,21 @@ def try_namespace(
     zones. It reads no Secret, and sends nothing to a pod. `faultlab run FILE` then runs the scenarios one
     after the other.
     """
-    from faultlab_cli.cluster.contexts import chosen, existing
+    from faultlab_cli.cluster.contexts import choose_world, connect_existing
     from faultlab_cli.manifest_files import refuse_compose
     from faultlab_cli.survey.inventory import read_inventory
-    from faultlab_cli.survey.output import describe, write_plan
-    from faultlab_cli.survey.proposals import plan_for
-    from faultlab_cli.terminal.plain import Plain
+    from faultlab_cli.survey.output import describe_plan, write_plan
+    from faultlab_cli.survey.proposals import build_plan
+    from faultlab_cli.terminal.plain import PlainPrinter
 
     if namespace.endswith((".yaml", ".yml")):
         refuse_compose(namespace)
-    kube = existing(world, kubeconfig, context)
+    kube = connect_existing(world, kubeconfig, context)
     inventory = read_inventory(
-        kube, namespace, has_one_user=chosen(world, kubeconfig, context) is World.embedded
+        kube, namespace, has_one_user=choose_world(world, kubeconfig, context) is World.embedded
     )
-    plan = plan_for(inventory, service, login or ())
+    plan = build_plan(inventory, service, login or ())
     file = out or Path(f"{namespace}-scenarios.yaml")
     write_plan(plan, file, overwrite=force)
-    for line in describe(inventory, plan, file, kube.options):
-        Plain().print(line)
+    for line in describe_plan(inventory, plan, file, kube.options):
+        PlainPrinter().print(line)

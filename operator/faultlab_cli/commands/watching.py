@@ -47,23 +47,23 @@ def top(
 
     q or Ctrl-C ends it. Where standard output is no terminal one picture is printed, as with --once.
     """
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole()
-    operator = OperatorPod(existing(world, kubeconfig, context), lab_namespace)
+    operator = OperatorPod(connect_existing(world, kubeconfig, context), lab_namespace)
     operator.await_ready(lambda text: typer.echo(text, err=True))
     if output is not Output.table:
-        from faultlab_cli.watching.state import in_namespace
+        from faultlab_cli.watching.state import filter_by_namespace
 
         lab = operator.get("/v1/lab").json()
-        documents.show(lab if namespace is None else in_namespace(lab, namespace), output)
+        documents.print_document(lab if namespace is None else filter_by_namespace(lab, namespace), output)
         return
     from faultlab_cli.watching import screen
 
     if once or not console.is_terminal:
-        screen.once(operator, console, namespace)
+        screen.print_once(operator, console, namespace)
     else:
         screen.watch(operator, console, namespace)
 
@@ -101,29 +101,29 @@ def events(
         raise CliError("--run prints a finished run: leave --follow out")
     if follow and output is EventsOutput.shiviz:
         raise CliError("ShiViz opens a finished file: leave --follow out")
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.terminal.console import PipedConsole
     from faultlab_cli.watching import events as event_log
-    from faultlab_cli.watching.shiviz import shiviz_log
+    from faultlab_cli.watching.shiviz import format_shiviz_log
 
     def operator() -> OperatorPod:
-        pod = OperatorPod(existing(world, kubeconfig, context), lab_namespace)
+        pod = OperatorPod(connect_existing(world, kubeconfig, context), lab_namespace)
         pod.await_ready(lambda text: typer.echo(text, err=True))
         return pod
 
-    since_s = event_log.seconds_back(since)
-    marks = None if run is None else event_log.of_run(run, namespace)
+    since_s = event_log.parse_since(since)
+    marks = None if run is None else event_log.read_run_marks(run, namespace)
     if output is EventsOutput.shiviz:
-        marks = event_log.with_clocks(operator(), since_s, namespace) if marks is None else marks
-        typer.echo(shiviz_log(marks), nl=False)
+        marks = event_log.fetch_marks_with_clocks(operator(), since_s, namespace) if marks is None else marks
+        typer.echo(format_shiviz_log(marks), nl=False)
         return
-    print_line = event_log.printer(PipedConsole(), namespaces=namespace is None and run is None)
-    show = print_line if output is EventsOutput.table else event_log.documents(Output(output))
+    print_line = event_log.create_line_printer(PipedConsole(), namespaces=namespace is None and run is None)
+    show = print_line if output is EventsOutput.table else event_log.create_document_printer(Output(output))
     if marks is not None:
         for mark in marks:
             show(mark)
     elif follow:
-        event_log.following(operator(), since_s, namespace, show, event_log.print_trouble)
+        event_log.follow_events(operator(), since_s, namespace, show, event_log.print_connection_status)
     else:
-        event_log.past(operator(), since_s, namespace, show)
+        event_log.print_past(operator(), since_s, namespace, show)

@@ -16,7 +16,7 @@ from faultlab_cli.options import (
 from faultlab_cli.terminal.documents import Output
 
 
-def _expected(name: str, help_text: str, metavar: str | None = None) -> Any:
+def _expectation_option(name: str, help_text: str, metavar: str | None = None) -> Any:
     panel = "Expected from the first pod to the second (default: an undisturbed link)"
     return typer.Option(name, help=help_text, metavar=metavar, rich_help_panel=panel)
 
@@ -30,14 +30,18 @@ def witness(
             "such as networkchaos/slow.",
         ),
     ],
-    delay: Annotated[str | None, _expected("--delay", "One-way delay, such as 50ms.", "TIME")] = None,
-    loss: Annotated[str | None, _expected("--loss", "Packets lost.", "PERCENT")] = None,
-    duplicate: Annotated[str | None, _expected("--duplicate", "Packets duplicated.", "PERCENT")] = None,
-    corrupt: Annotated[str | None, _expected("--corrupt", "Packets corrupted.", "PERCENT")] = None,
-    rate: Annotated[
-        str | None, _expected("--rate", "Such as 1Mbit; saturates the link for 2 s.", "RATE")
+    delay: Annotated[
+        str | None, _expectation_option("--delay", "One-way delay, such as 50ms.", "TIME")
     ] = None,
-    partition: Annotated[bool, _expected("--partition", "Nothing arrives.")] = False,
+    loss: Annotated[str | None, _expectation_option("--loss", "Packets lost.", "PERCENT")] = None,
+    duplicate: Annotated[
+        str | None, _expectation_option("--duplicate", "Packets duplicated.", "PERCENT")
+    ] = None,
+    corrupt: Annotated[str | None, _expectation_option("--corrupt", "Packets corrupted.", "PERCENT")] = None,
+    rate: Annotated[
+        str | None, _expectation_option("--rate", "Such as 1Mbit; saturates the link for 2 s.", "RATE")
+    ] = None,
+    partition: Annotated[bool, _expectation_option("--partition", "Nothing arrives.")] = False,
     port: Annotated[
         int | None, typer.Option(min=1, max=65_535, help="Send from this port, for a fault on one port.")
     ] = None,
@@ -69,14 +73,14 @@ def witness(
 
     Exits 0 for confirmed, 1 for mismatch and 2 for inconclusive.
     """
-    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.witness import run
     from faultlab_cli.witness.claims import LinkClaim
-    from faultlab_cli.witness.cluster import Cluster
+    from faultlab_cli.witness.cluster import WitnessCluster
 
     claim = LinkClaim.from_options(delay, loss, duplicate, corrupt, rate, partition=partition)
-    request = run.Request.of(what, claim, port, lookup or [], step, since)
-    kube = existing(world, kubeconfig, context, code=2)
-    with Cluster(kube, lab_namespace) as cluster:
-        reports = run.witness(cluster, request, namespace or kube.namespace)
+    request = run.WitnessRequest.from_arguments(what, claim, port, lookup or [], step, since)
+    kube = connect_existing(world, kubeconfig, context, code=2)
+    with WitnessCluster(kube, lab_namespace) as cluster:
+        reports = run.measure_request(cluster, request, namespace or kube.namespace)
     raise typer.Exit(run.print_reports(reports, output))

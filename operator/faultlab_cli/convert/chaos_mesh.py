@@ -6,16 +6,16 @@ import re
 from collections import Counter
 from typing import Final, NamedTuple
 
-from faultlab_cli.convert.cron import EVERY, intervals_ms
+from faultlab_cli.convert.cron import EVERY, interval_range_ms
 from faultlab_cli.convert.draft import Draft, NoEquivalent, format_ms
 from faultlab_cli.convert.experiments import (
-    LONGEST_MS,
+    MAX_DURATION_MS,
     check_kind,
     check_rendered,
     convert_experiment,
     unwrap_schedule,
 )
-from faultlab_cli.convert.schedules import Rounds, rounds_of
+from faultlab_cli.convert.schedules import Rounds, choose_rounds
 from faultlab_cli.convert.timelines import Timeline
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document, check_fields
@@ -29,14 +29,14 @@ from faultlab_operator.scenario.nemesis.plan import find_plan_errors
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
-_PAUSE: Final = "experiment.chaos-mesh.org/pause"
+_PAUSE_ANNOTATION: Final = "experiment.chaos-mesh.org/pause"
 _MAX_FAULTS: Final = 64
 """The limit for one experiment, which becomes one fault per container name or per port of its hosts."""
 _MAX_REASONS: Final = 5
 _MAX_SCENARIO_NAME: Final = 45
 _SETTLE_MS: Final = 5000
-_LONGEST_RUN_MS: Final = 24 * 3_600_000
-_SPARE_MS: Final = 180_000
+_MAX_RUN_MS: Final = 24 * 3_600_000
+_RUN_OVERHEAD_MS: Final = 180_000
 """The time that a run is allowed for everything except its timeline."""
 _PER_FAULT_MS: Final = 5000
 """The time that it takes to verify that a fault has taken effect and has healed."""
@@ -63,13 +63,13 @@ class Converter:
         """
         self._system = system
         self._admission = Admission("default")
-        self._generated: Counter[tuple[str, str]] = Counter()
+        self._generated_name_counts: Counter[tuple[str, str]] = Counter()
 
     def convert(self, document: Document) -> Conversion:
         """Converts one manifest. Raises NoEquivalent, or CliError for an invalid manifest."""
         if document.get("apiVersion") != manifests.API_VERSION:
             raise NoEquivalent(f"its apiVersion is not {manifests.API_VERSION}")
-        draft, document = Draft(), manifests.normalized(document)
+        draft, document = Draft(), manifests.normalize(document)
         if "kind" not in document:
             raise NoEquivalent("it has no kind")
         spec = document.get("spec")
@@ -78,12 +78,12 @@ class Converter:
             draft.notes.append(f"a Scenario runs once: start it on the schedule {schedule.times!r} yourself")
         if document.get("kind") not in ("Schedule", "Workflow"):
             check_kind(str(document.get("kind")))
-        document["metadata"] = self._metadata(document, draft)
-        convert = self._scenario if document["kind"] == "Workflow" else self._faults
+        document["metadata"] = self._convert_metadata(document, draft)
+        convert = self._convert_to_scenario if document["kind"] == "Workflow" else self._convert_to_faults
         conversion = convert(document, draft)
         return conversion._replace(notes=list(dict.fromkeys(conversion.notes)))
 
-    def _metadata(self, document: Document, draft: Draft) -> Document:
+    def _convert_metadata(self, document: Document, draft: Draft) -> Document:
         """Returns the manifest's metadata with a name, because `apply` does not accept a generateName."""
         check_fields(document, {"metadata": {"generateName": str}}, f"invalid {document['kind']}")
         metadata = dict(document.get("metadata", {}))
@@ -93,24 +93,28 @@ class Converter:
             if not stem:
                 raise CliError("it needs metadata.name or metadata.generateName")
             key = metadata.get("namespace", ""), stem
-            self._generated[key] += 1
-            metadata["name"] = stem if self._generated[key] == 1 else f"{stem}-{self._generated[key]}"
+            self._generated_name_counts[key] += 1
+            metadata["name"] = (
+                stem
+                if self._generated_name_counts[key] == 1
+                else f"{stem}-{self._generated_name_counts[key]}"
+            )
             draft.notes.append(
                 f"generateName becomes the name {metadata['name']}: delete it to apply it again"
             )
         return metadata
 
-    def _faults(self, document: Document, draft: Draft) -> Conversion:
+    def _convert_to_faults(self, document: Document, draft: Draft) -> Conversion:
         converted = convert_experiment(document, self._system, draft)
         if len(converted.effects) > _MAX_FAULTS:
             raise NoEquivalent(f"it has more than {_MAX_FAULTS} faults: name fewer containers or hosts")
         duration_ms, schedule = converted.duration_ms, None
         if converted.schedule is not None:
             round_ms = math.inf if duration_ms is None else duration_ms
-            match rounds_of(converted.schedule, converted.experiment, round_ms, draft.notes):
+            match choose_rounds(converted.schedule, converted.experiment, round_ms, draft.notes):
                 case Rounds.ON_SCHEDULE:
                     schedule = converted.schedule.times
-                    if min(round_ms, LONGEST_MS) + _PER_FAULT_MS > intervals_ms(schedule)[0]:
+                    if min(round_ms, MAX_DURATION_MS) + _PER_FAULT_MS > interval_range_ms(schedule)[0]:
                         draft.notes.append("a time that comes before the last round has healed is skipped")
                 case Rounds.BACK_TO_BACK:
                     schedule = f"{EVERY}1s"  # Unlike `repeat`, this has no end.
@@ -118,34 +122,34 @@ class Converter:
                     duration_ms = None
             if schedule != converted.schedule.times:
                 draft.notes.append("it begins at once, not at the schedule's first time")
-        if duration_ms is None or duration_ms > LONGEST_MS:
-            limit_text = f"{format_ms(LONGEST_MS)}, the longest duration of a fault"
+        if duration_ms is None or duration_ms > MAX_DURATION_MS:
+            limit_text = f"{format_ms(MAX_DURATION_MS)}, the longest duration of a fault"
             if schedule is None or duration_ms is None:
                 draft.notes.append(f"it ends after {limit_text}")
             else:
                 draft.notes.append(f"each round lasts {limit_text}, instead of {format_ms(duration_ms)}")
-            duration_ms = LONGEST_MS
+            duration_ms = MAX_DURATION_MS
         common: Document = {"duration": format_ms(duration_ms)}
         if schedule is not None:
             common["schedule"] = schedule
             if not schedule.startswith(EVERY):
                 draft.notes.append("the schedule is in UTC")
-        if converted.experiment.metadata.annotations.get(_PAUSE) == "true":
+        if converted.experiment.metadata.annotations.get(_PAUSE_ANNOTATION) == "true":
             common["paused"] = True
         faults = []
         for number, (kind, fields) in enumerate(converted.effects, 1):
             name = document["metadata"]["name"] + (f"-{number}" if len(converted.effects) > 1 else "")
             spec = {"selector": draft.selector, **fields, **common}
-            faults.append(_manifest(kind, name, draft.namespace, document, spec))
+            faults.append(_build_manifest(kind, name, draft.namespace, document, spec))
             self._validate(faults[-1])
         return Conversion(faults, draft.notes)
 
-    def _scenario(self, document: Document, draft: Draft) -> Conversion:
+    def _convert_to_scenario(self, document: Document, draft: Draft) -> Conversion:
         full_name = document["metadata"]["name"]
         name = full_name[:_MAX_SCENARIO_NAME].rstrip("-.")
         if name != full_name:
             draft.notes.append(f"its name is shortened to {name}")
-        system = self._system or {"kind": EXTERNAL_SYSTEM_KIND, "name": _system_name(name)}
+        system = self._system or {"kind": EXTERNAL_SYSTEM_KIND, "name": _derive_system_name(name)}
         timeline = Timeline(Workflow(document), system, self._validate_step)
         notes = draft.notes + timeline.notes
         if not timeline.entries:
@@ -155,8 +159,8 @@ class Converter:
             raise NoEquivalent(f"none of its steps becomes a fault{reasons}")
         if self._system is None:
             notes.append(f"it runs on the {system['kind']} {system['name']}: pass --system to name another")
-        spec = _scenario_spec(timeline, system, notes)
-        scenario = _manifest("Scenario", name, timeline.namespace or "", document, spec)
+        spec = _build_scenario_spec(timeline, system, notes)
+        scenario = _build_manifest("Scenario", name, timeline.namespace or "", document, spec)
         self._validate(scenario)
         if errors := find_plan_errors(ScenarioSpec.model_validate(spec), 0):
             raise NoEquivalent(f"the lab would refuse the result: {errors[0]}")
@@ -166,7 +170,7 @@ class Converter:
         """Validates a step as a stand-alone fault, because a Scenario's CRD does not check its faults'
         fields.
         """
-        self._validate(_manifest(kind, "step", "", {"metadata": {}}, spec))
+        self._validate(_build_manifest(kind, "step", "", {"metadata": {}}, spec))
 
     def _validate(self, manifest: Document) -> None:
         """Raises NoEquivalent if the lab would refuse the manifest."""
@@ -182,12 +186,12 @@ class Converter:
             raise NoEquivalent(f"the lab would refuse the result: {error}") from error
 
 
-def _system_name(scenario: str) -> str:
+def _derive_system_name(scenario: str) -> str:
     """Derives a valid system name from a scenario's name: it begins with a letter and has no dots."""
     return scenario.replace(".", "-").lstrip("0123456789-") or "system"
 
 
-def _scenario_spec(timeline: Timeline, system: Document, notes: list[str]) -> Document:
+def _build_scenario_spec(timeline: Timeline, system: Document, notes: list[str]) -> Document:
     spec: Document = {
         "load": {"system": dict(system)},
         "timeline": [entry.wire() for entry in timeline.entries],
@@ -201,17 +205,17 @@ def _scenario_spec(timeline: Timeline, system: Document, notes: list[str]) -> Do
     else:
         spec["expect"] = [{"check": "acknowledgedWritesKept"}]
         notes.append("the Scenario has the default load and expects acknowledgedWritesKept: add your checks")
-    total_ms = max(entry.end_ms for entry in timeline.entries) + timeline.final_wait_ms + _SPARE_MS
+    total_ms = max(entry.end_ms for entry in timeline.entries) + timeline.final_wait_ms + _RUN_OVERHEAD_MS
     total_ms += _PER_FAULT_MS * sum(entry.rounds for entry in timeline.entries)
-    if total_ms > _LONGEST_RUN_MS:
+    if total_ms > _MAX_RUN_MS:
         raise NoEquivalent(
             f"its run would take {format_ms(total_ms)}, and a run takes at most "
-            f"{format_ms(_LONGEST_RUN_MS)}: shorten its deadlines, or split it up"
+            f"{format_ms(_MAX_RUN_MS)}: shorten its deadlines, or split it up"
         )
     return spec | {"timeout": format_ms(math.ceil(total_ms / 60_000) * 60_000)}
 
 
-def _manifest(kind: str, name: str, namespace: str, source: Document, spec: Document) -> Document:
+def _build_manifest(kind: str, name: str, namespace: str, source: Document, spec: Document) -> Document:
     fields = {"name": name, "namespace": namespace, "labels": source["metadata"].get("labels")}
     metadata = {key: value for key, value in fields.items() if value}
     # Copy the spec so that no object occurs in it twice, which YAML would write as an alias.

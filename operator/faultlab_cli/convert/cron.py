@@ -17,7 +17,7 @@ from typing import Final
 from cronsim import CronSim
 
 from faultlab_cli.convert.draft import NoEquivalent, format_ms
-from faultlab_cli.witness.claims import seconds
+from faultlab_cli.witness.claims import parse_seconds
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.rounds import compute_next_time
 
@@ -25,7 +25,7 @@ EVERY: Final = "@every "
 _ZONE: Final = re.compile(r"(?:CRON_)?TZ=(\S*) +")
 _UTC_NAMES: Final = ("", "UTC", "Etc/UTC", "GMT", "Etc/GMT", "Local")
 _WHOLE_SECONDS: Final = re.compile(r"(\d{1,7}[hms])+")
-_LONGEST_PERIOD_S: Final = 10**10
+_MAX_PERIOD_S: Final = 10**10
 """More than a Go duration can represent."""
 _LEAP_YEAR: Final = datetime(2024, 1, 1, tzinfo=UTC)
 _DATES_COMPARED: Final = 367
@@ -38,7 +38,7 @@ def translate(schedule: str) -> str:
     if zone is not None:
         schedule = schedule[zone.end() :].strip()
     if schedule.startswith(EVERY):
-        schedule = _whole_seconds(schedule)
+        schedule = _truncate_to_seconds(schedule)
     elif zone is not None and zone[1] not in _UTC_NAMES:
         raise NoEquivalent(f"a fault's schedule has no time zone such as {zone[1]}: write its times in UTC")
     elif len(fields := schedule.split()) in (5, 6):
@@ -50,25 +50,25 @@ def translate(schedule: str) -> str:
     return schedule
 
 
-def _whole_seconds(schedule: str) -> str:
+def _truncate_to_seconds(schedule: str) -> str:
     """Cuts the period of an `@every` schedule to whole seconds, at least 1, as robfig/cron does."""
     period = schedule.removeprefix(EVERY).strip()
-    exact_s = min(round(seconds(period), 9), _LONGEST_PERIOD_S)
-    if _WHOLE_SECONDS.fullmatch(period) and 1 <= exact_s < _LONGEST_PERIOD_S:
+    exact_s = min(round(parse_seconds(period), 9), _MAX_PERIOD_S)
+    if _WHOLE_SECONDS.fullmatch(period) and 1 <= exact_s < _MAX_PERIOD_S:
         return schedule
     return EVERY + format_ms(max(1, math.floor(exact_s)) * 1000)
 
 
 def _translate_fields(fields: list[str]) -> str:
     """Rewrites the fields of a cron expression so that cronsim reads them as robfig/cron does."""
-    *times, days, months, weekdays = map(_normalized, fields)
+    *times, days, months, weekdays = map(_normalize_field, fields)
     weekdays = re.sub(r"(?<![\w-])(\w+)/", r"\1-6/", weekdays)
     if "*" not in (days, weekdays):
         days, weekdays = days.replace("*", "1-31"), weekdays.replace("*", "0-6")
     return " ".join([*times, days, months, weekdays])
 
 
-def _normalized(field: str) -> str:
+def _normalize_field(field: str) -> str:
     """Returns `*` for a field that robfig/cron takes as unrestricted, and otherwise its terms."""
     terms = [term.replace("?", "*") for term in field.split(",") if term]
     if any(re.fullmatch(r"\*(/0*1)?", term) for term in terms):
@@ -76,7 +76,7 @@ def _normalized(field: str) -> str:
     return ",".join(terms) or field
 
 
-def intervals_ms(schedule: str) -> tuple[float, float]:
+def interval_range_ms(schedule: str) -> tuple[float, float]:
     """Returns the shortest and the longest interval between the times of a translated schedule."""
     if schedule.startswith("@"):
         times = [compute_next_time(schedule, _LEAP_YEAR, _LEAP_YEAR)]

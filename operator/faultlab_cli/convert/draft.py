@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from faultlab_cli.manifest_files import Document
-from faultlab_cli.witness.claims import seconds
+from faultlab_cli.witness.claims import parse_seconds
 
 _UNITS_MS: Final = {"h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1}
 
@@ -32,15 +32,15 @@ class Draft:
     selector: Document = field(default_factory=dict)
     side: Document | None = None
     """Which of the selected members are candidates; None for all."""
-    how_many: Document = field(default_factory=dict)
+    mode_fields: Document = field(default_factory=dict)
     """The fault's `mode`, with its `value` and `rounding`."""
     notes: list[str] = field(default_factory=list)
-    used: set[str] = field(default_factory=set)
+    converted_paths: set[str] = field(default_factory=set)
     """The paths in the source's spec that were converted. All others are reported as dropped."""
 
-    def duration(self, text: str, *, signed: bool = False) -> str:
+    def convert_duration(self, text: str, *, signed: bool = False) -> str:
         """Rewrites a Go duration in whole milliseconds, and adds a note if that rounds it."""
-        exact_ms = seconds(text, signed=signed) * 1000
+        exact_ms = parse_seconds(text, signed=signed) * 1000
         rounded = format_ms(exact_ms)
         if round(exact_ms, 6) != round(exact_ms):
             self.notes.append(f"{text} is rounded to {rounded}")
@@ -50,7 +50,7 @@ class Draft:
         """Adds a note for each non-empty field of `source` that was not converted."""
         for name, value in source.items():
             path = f"{prefix}{name}"
-            if path in self.used or value in (None, "", "0", 0, []):
+            if path in self.converted_paths or value in (None, "", "0", 0, []):
                 continue
             if isinstance(value, dict):
                 self.report_unused(value, f"{path}.")

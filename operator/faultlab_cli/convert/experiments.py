@@ -12,13 +12,13 @@ from faultlab_cli.convert.schedules import Schedule
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document, check_fields
 from faultlab_cli.witness import manifests
-from faultlab_cli.witness.claims import seconds
-from faultlab_cli.witness.sources import RENDER
-from faultlab_cli.witness.workflows import embedded, field_of
+from faultlab_cli.witness.claims import parse_seconds
+from faultlab_cli.witness.sources import RENDER_ADVICE
+from faultlab_cli.witness.workflows import get_nested_spec, spec_field_name
 
-LONGEST_MS: Final = 3_600_000
+MAX_DURATION_MS: Final = 3_600_000
 """The longest duration that a fault can have."""
-KILL_MS: Final = 3000
+KILL_DURATION_MS: Final = 3000
 """Long enough to verify a container's kill, and short enough not to skip the next round of a schedule."""
 _SUCCESSORS_READY_MS: Final = 120_000
 """A PodFault ends as soon as the new pods are Ready; its duration is only the limit."""
@@ -26,7 +26,7 @@ _PLACEHOLDER: Final = re.compile(r'\{\{[^"{}]{0,80}\}\}|\$\{[^"{}]{1,80}\}|\$[A-
 
 
 @dataclass(frozen=True)
-class Converted:
+class ConvertedExperiment:
     """The faults for one experiment, still without their duration."""
 
     experiment: manifests.Experiment
@@ -39,11 +39,11 @@ class Converted:
         """How long each fault lasts; None if the experiment lasts until it is deleted."""
         spec = self.experiment.spec
         if self.experiment.kills:
-            return _SUCCESSORS_READY_MS if spec.action == "pod-kill" else KILL_MS
-        return round(seconds(spec.duration) * 1000) if spec.duration else None
+            return _SUCCESSORS_READY_MS if spec.action == "pod-kill" else KILL_DURATION_MS
+        return round(parse_seconds(spec.duration) * 1000) if spec.duration else None
 
 
-def convert_experiment(document: Document, system: Document | None, draft: Draft) -> Converted:
+def convert_experiment(document: Document, system: Document | None, draft: Draft) -> ConvertedExperiment:
     """Converts a normalized experiment or Schedule. Raises NoEquivalent, or CliError if it is invalid."""
     schedule = None
     if document.get("kind") == "Schedule":
@@ -58,20 +58,20 @@ def convert_experiment(document: Document, system: Document | None, draft: Draft
         raise NoEquivalent("remoteCluster: a fault acts in the cluster where it is applied")
     for selection in (source, source["target"] if spec.target else {}):
         targets.check_supported(selection.get("selector", {}))
-    targets.aim(experiment, system, draft)
+    targets.convert_target(experiment, system, draft)
     effects = EFFECTS[experiment.kind](spec, draft)
     seed: Document = {}
     if len(effects) > 1:
         draft.notes.append(f"it becomes {len(effects)} faults, with one seed so that they hit the same pods")
         seed = {"seed": 1}
-    draft.used |= {"selector", "mode", "value", "duration", "scheduler.cron"}
+    draft.converted_paths |= {"selector", "mode", "value", "duration", "scheduler.cron"}
     if spec.action:
-        draft.used.add("action")
+        draft.converted_paths.add("action")
     draft.report_unused(source)
     specs: Effects = []
     for kind, fields in effects:
         present_fields = {name: value for name, value in fields.items() if value is not None}
-        specs.append((kind, draft.how_many | present_fields | seed))
+        specs.append((kind, draft.mode_fields | present_fields | seed))
     if spec.scheduler and spec.scheduler.cron:
         schedule = schedule or Schedule(spec.scheduler.cron)
     if schedule is not None:
@@ -79,7 +79,7 @@ def convert_experiment(document: Document, system: Document | None, draft: Draft
         original_times, schedule = schedule.times, replace(schedule, times=cron.translate(schedule.times))
         if schedule.times != original_times:
             draft.notes.append(f"{original_times!r} is written as {schedule.times!r}, as Chaos Mesh reads it")
-    return Converted(experiment, specs, schedule, draft)
+    return ConvertedExperiment(experiment, specs, schedule, draft)
 
 
 def check_kind(kind: str) -> None:
@@ -96,7 +96,7 @@ def check_rendered(fields: object) -> None:
     A template whose placeholders are in quotes is valid YAML, so parsing does not catch it.
     """
     if placeholder := _PLACEHOLDER.search(json.dumps(fields)):
-        raise NoEquivalent(f"it has the placeholder {placeholder[0]}: {RENDER}")
+        raise NoEquivalent(f"it has the placeholder {placeholder[0]}: {RENDER_ADVICE}")
 
 
 def unwrap_schedule(document: Document, draft: Draft) -> tuple[Document, Schedule]:
@@ -108,8 +108,8 @@ def unwrap_schedule(document: Document, draft: Draft) -> tuple[Document, Schedul
     kind, times = spec.pop("type"), spec.pop("schedule")
     if kind != "Workflow":
         check_kind(kind)
-    inner = embedded(kind, spec)
-    del spec[field_of(kind)]
+    inner = get_nested_spec(kind, spec)
+    del spec[spec_field_name(kind)]
     policy = spec.pop("concurrencyPolicy", "Forbid")
     if policy not in ("Forbid", "Allow"):
         raise CliError("spec.concurrencyPolicy must be Forbid or Allow")

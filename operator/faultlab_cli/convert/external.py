@@ -8,34 +8,36 @@ from typing import Final
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_cli.convert.draft import Draft, NoEquivalent
 from faultlab_cli.manifest_files import Document
-from faultlab_cli.witness.manifests import Spec, host_and_port
+from faultlab_cli.witness.manifests import Spec, split_host_and_port
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.network.external import normalize_network
 from faultlab_operator.faults.network.resource import MAX_HOSTS
 
 _SERVICE: Final = re.compile(r".*\.svc(\.cluster\.local)?\.?|kubernetes\.default")
-_CHANGE_PACKETS: Final = ("duplicate", "corrupt")
+_PACKET_CHANGING_EFFECTS: Final = ("duplicate", "corrupt")
 
 
-def external_faults(spec: Spec, links: Document, effects: Document, draft: Draft) -> list[Document]:
+def convert_external_targets(spec: Spec, links: Document, effects: Document, draft: Draft) -> list[Document]:
     """Returns the fields of each NetworkFault for the external targets; an empty list if no host converts.
 
     `links` has the faults' `of` and `direction`.
     """
-    draft.used.add("externalTargets")
-    if links["direction"] != "in" and (dropped := [name for name in _CHANGE_PACKETS if name in effects]):
+    draft.converted_paths.add("externalTargets")
+    if links["direction"] != "in" and (
+        dropped := [name for name in _PACKET_CHANGING_EFFECTS if name in effects]
+    ):
         effects = {name: effect for name, effect in effects.items() if name not in dropped}
         reason = f"the lab does not {' or '.join(dropped)} packets to a host outside the cluster"
         if not effects:
             raise NoEquivalent(f"{reason}: direction: from does it to the host's answers")
         draft.notes.append(f"{reason}, so that is dropped there")
-    groups = _by_ports(spec, draft)
+    groups = _group_hosts_by_ports(spec, draft)
     if groups:
         draft.notes.append(
             "for externalTargets the cluster's own addresses are exempt, and names are resolved in the pods"
         )
     if any(
-        _addresses(hosts_a) & _addresses(hosts_b)
+        _parse_addresses(hosts_a) & _parse_addresses(hosts_b)
         for hosts_a, hosts_b in itertools.combinations(groups.values(), 2)
     ):
         draft.notes.append("some externalTargets overlap and have different ports: their effects add up")
@@ -47,13 +49,13 @@ def external_faults(spec: Spec, links: Document, effects: Document, draft: Draft
     return faults
 
 
-def _by_ports(spec: Spec, draft: Draft) -> dict[tuple[int, ...], list[str]]:
+def _group_hosts_by_ports(spec: Spec, draft: Draft) -> dict[tuple[int, ...], list[str]]:
     """Groups the external hosts by their ports, because a fault's ports apply to all its hosts.
 
     An empty tuple of ports means all ports.
     """
     ports_by_host: dict[str, set[int]] = {}
-    for host, port in map(host_and_port, spec.external_targets):
+    for host, port in map(split_host_and_port, spec.external_targets):
         try:
             normalize_network(host)
         except Refusal as error:
@@ -68,7 +70,7 @@ def _by_ports(spec: Spec, draft: Draft) -> dict[tuple[int, ...], list[str]]:
     return groups
 
 
-def _addresses(hosts: list[str]) -> AddressSet:
+def _parse_addresses(hosts: list[str]) -> AddressSet:
     """Returns the addresses and networks among the hosts. Host names are skipped."""
     addresses = AddressSet()
     for host in hosts:

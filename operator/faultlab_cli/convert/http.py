@@ -8,7 +8,7 @@ import msgspec
 from faultlab_chaos.contract.http import RESERVED_HEADERS
 from faultlab_cli.convert.draft import Draft, NoEquivalent
 from faultlab_cli.manifest_files import Document
-from faultlab_cli.witness.claims import seconds
+from faultlab_cli.witness.claims import parse_seconds
 from faultlab_cli.witness.http_spec import HttpSpec, Patch, Replace
 
 _FIELDS: Final = (
@@ -54,15 +54,15 @@ def _suggest_effect(name: str, source: Document) -> str | None:
     return f"{effect}, and remove abort" if source.get("abort") else effect
 
 
-def http_fault(spec: HttpSpec, draft: Draft) -> Document:
+def convert_http_fault(spec: HttpSpec, draft: Draft) -> Document:
     """Returns the HttpFault's own fields, and records the converted paths in `draft`."""
-    draft.used |= {"target", "port", "percent"}
+    draft.converted_paths |= {"target", "port", "percent"}
     if spec.tls:
         raise NoEquivalent("tls: the lab does not decrypt connections, so it can only delay or cut them")
-    effects = _effects(spec, draft)
+    effects = _convert_effects(spec, draft)
     if not effects:
-        raise NoEquivalent(_why_no_effect(spec))
-    match = _match(spec, draft)
+        raise NoEquivalent(_explain_no_effect(spec))
+    match = _convert_conditions(spec, draft)
     fields: Document = {"target": draft.side, "port": spec.port or None, "match": match or None}
     if not spec.port:
         draft.notes.append("it has no port, so the lab takes the only one that the pod declares")
@@ -76,12 +76,12 @@ def http_fault(spec: HttpSpec, draft: Draft) -> Document:
     return fields | {"stage": spec.target.lower()} | effects
 
 
-def _match(spec: HttpSpec, draft: Draft) -> Document:
+def _convert_conditions(spec: HttpSpec, draft: Draft) -> Document:
     """Returns the fault's `match`.
 
     A condition is never dropped, because the fault would hit more requests.
     """
-    draft.used |= {"method", "path", "request_headers", "code", "response_headers"}
+    draft.converted_paths |= {"method", "path", "request_headers", "code", "response_headers"}
     if spec.selects_responses:
         raise NoEquivalent(
             "code and response_headers select responses, and an HttpFault selects by the request: leave them "
@@ -98,38 +98,38 @@ def _match(spec: HttpSpec, draft: Draft) -> Document:
     return {name: value for name, value in match.items() if value}
 
 
-def _effects(spec: HttpSpec, draft: Draft) -> Document:
-    draft.used |= {"abort", "delay"}
+def _convert_effects(spec: HttpSpec, draft: Draft) -> Document:
+    draft.converted_paths |= {"abort", "delay"}
     if spec.abort:
-        draft.used |= {"replace", "patch"}
+        draft.converted_paths |= {"replace", "patch"}
         if spec.delay or spec.replace != Replace() or spec.patch != Patch():
             draft.notes.append("Chaos Mesh does nothing after an abort, so the other effects are dropped")
         return {"reset": True}
     effects: Document = {}
-    if spec.delay and seconds(spec.delay):
-        effects["delay"] = {"time": draft.duration(spec.delay)}
+    if spec.delay and parse_seconds(spec.delay):
+        effects["delay"] = {"time": draft.convert_duration(spec.delay)}
     if spec.replace.code and spec.on_response:
-        draft.used.add("replace.code")
+        draft.converted_paths.add("replace.code")
         effects["statusCode"] = spec.replace.code
         kept_by_chaos_mesh = "headers" if spec.replace.body else "headers and body"
         draft.notes.append(
             f"with a status the lab replaces the whole answer; Chaos Mesh keeps its {kept_by_chaos_mesh}"
         )
     if spec.replace.body:
-        draft.used.add("replace.body")
-        effects["body"] = _body(spec.replace, draft)
+        draft.converted_paths.add("replace.body")
+        effects["body"] = _convert_body(spec.replace, draft)
     if spec.patch.body:
-        draft.used.add("patch.body")
+        draft.converted_paths.add("patch.body")
         if effects.keys() & {"statusCode", "body"}:
             draft.notes.append("patch.body is dropped, because the lab patches only a real body")
         else:
-            effects["patch"] = _checked_json(spec.patch.body.value)
-    if headers := _headers(spec, draft):
+            effects["patch"] = _check_json(spec.patch.body.value)
+    if headers := _convert_headers(spec, draft):
         effects["headers"] = headers
     return effects
 
 
-def _body(replace: Replace, draft: Draft) -> str:
+def _convert_body(replace: Replace, draft: Draft) -> str:
     if replace.decoded_body is None:
         draft.notes.append("replace.body is not base64, which Chaos Mesh refuses; it is taken as text")
     try:
@@ -140,7 +140,7 @@ def _body(replace: Replace, draft: Draft) -> str:
         ) from None
 
 
-def _checked_json(text: str) -> str:
+def _check_json(text: str) -> str:
     try:
         msgspec.json.decode(text)
     except (ValueError, RecursionError) as error:
@@ -148,8 +148,8 @@ def _checked_json(text: str) -> str:
     return text
 
 
-def _headers(spec: HttpSpec, draft: Draft) -> dict[str, str]:
-    draft.used |= {"replace.headers", "patch.headers"}
+def _convert_headers(spec: HttpSpec, draft: Draft) -> dict[str, str]:
+    draft.converted_paths |= {"replace.headers", "patch.headers"}
     if spec.patch.headers:
         draft.notes.append(
             "patch.headers adds a header in Chaos Mesh; the lab sets it in place of one of the same name, "
@@ -165,7 +165,7 @@ def _headers(spec: HttpSpec, draft: Draft) -> dict[str, str]:
     return {name: ", ".join(header_values) for name, header_values in values.items()}
 
 
-def _why_no_effect(spec: HttpSpec) -> str:
+def _explain_no_effect(spec: HttpSpec) -> str:
     replace = spec.replace
     if replace.method or replace.path or replace.queries or spec.patch.queries:
         return "no fault changes a request's method, path or query"

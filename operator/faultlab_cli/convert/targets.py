@@ -16,18 +16,21 @@ def check_supported(selector: Document) -> None:
             raise NoEquivalent(f"faults do not select by {name}: use labelSelectors or pods")
 
 
-def aim(experiment: Experiment, system: Document | None, draft: Draft) -> None:
+def convert_target(experiment: Experiment, system: Document | None, draft: Draft) -> None:
     """Sets the draft's selector, namespace, side and mode. If `system` is None, labels must select one."""
     spec, own_namespace = experiment.spec, experiment.metadata.namespace
     on_links = experiment.kind == "NetworkChaos"
     far = spec.target.selector if on_links and spec.target else None
     namespaces = _shared_namespaces(spec.selector, far, own_namespace, draft)
-    draft.namespace, draft.side = own_namespace, _side_of(spec.selector)
-    draft.how_many = _mode_of(spec, spec.rounds_up, draft)
+    draft.namespace, draft.side = own_namespace, _convert_side(spec.selector)
+    draft.mode_fields = _convert_mode(spec, spec.rounds_up, draft)
     if system is not None:
-        draft.selector, draft.namespace = {"system": dict(system)}, _one_of(namespaces, own_namespace, draft)
+        draft.selector, draft.namespace = (
+            {"system": dict(system)},
+            _choose_namespace(namespaces, own_namespace, draft),
+        )
         return
-    labels = _labels(spec.selector) or (_labels(far) if far else {})
+    labels = _required_labels(spec.selector) or (_required_labels(far) if far else {})
     if not labels:
         raise NoEquivalent("a fault acts on one system, and no label selects one: pass --system KIND/NAME")
     draft.selector = {"labelSelectors": labels}
@@ -43,17 +46,20 @@ def aim(experiment: Experiment, system: Document | None, draft: Draft) -> None:
         draft.side = None
 
 
-def far_side(target: Selection, rounds_up: bool, draft: Draft) -> Document:
+def convert_far_side(target: Selection, rounds_up: bool, draft: Draft) -> Document:
     """Converts the `target` of a NetworkChaos."""
-    return (_side_of(target.selector) or {"role": "any"}) | _mode_of(target, rounds_up, draft)
+    return (_convert_side(target.selector) or {"role": "any"}) | _convert_mode(target, rounds_up, draft)
 
 
-def _shared_namespaces(near: Selector, far: Selector | None, own: str, draft: Draft) -> list[str]:
+def _shared_namespaces(near: Selector, far: Selector | None, own_namespace: str, draft: Draft) -> list[str]:
     """Returns the namespaces in which both ends select pods.
 
     An empty name is wherever the manifest is applied.
     """
-    near_namespaces, far_namespaces = _namespaces(near, own), _namespaces(far or near, own)
+    near_namespaces, far_namespaces = (
+        _selected_namespaces(near, own_namespace),
+        _selected_namespaces(far or near, own_namespace),
+    )
     shared = [namespace for namespace in near_namespaces if namespace in far_namespaces]
     if not shared:
         advice = (
@@ -72,38 +78,38 @@ def _shared_namespaces(near: Selector, far: Selector | None, own: str, draft: Dr
     return shared
 
 
-def _namespaces(selector: Selector, own: str) -> list[str]:
-    return list(dict.fromkeys(filter(None, selector.pods or selector.namespaces))) or [own]
+def _selected_namespaces(selector: Selector, own_namespace: str) -> list[str]:
+    return list(dict.fromkeys(filter(None, selector.pods or selector.namespaces))) or [own_namespace]
 
 
-def _one_of(namespaces: list[str], own: str, draft: Draft) -> str:
+def _choose_namespace(namespaces: list[str], own_namespace: str, draft: Draft) -> str:
     """Chooses the fault's namespace, because a fault must be in the namespace of the system it names."""
-    if own in namespaces:
+    if own_namespace in namespaces:
         if len(namespaces) > 1:
-            note = f"a system is in one namespace, so only the pods in {own} are affected"
+            note = f"a system is in one namespace, so only the pods in {own_namespace} are affected"
             draft.notes.append(note)
-        return own
+        return own_namespace
     if len(namespaces) > 1:
         raise NoEquivalent(
             f"a system is in one namespace: set metadata.namespace to one of {', '.join(namespaces)}"
         )
-    if own:
-        draft.notes.append(f"it moves from namespace {own} to {namespaces[0]}, where its pods are")
+    if own_namespace:
+        draft.notes.append(f"it moves from namespace {own_namespace} to {namespaces[0]}, where its pods are")
     return namespaces[0]
 
 
-def _side_of(selector: Selector) -> Document | None:
+def _convert_side(selector: Selector) -> Document | None:
     """Returns the members that the selector picks, by name or by labels. None means all members."""
     if len(selector.pods) > 1:
         raise NoEquivalent("a fault acts on one system: list the pods of one namespace")
     if selector.pods:
         (pod_names,) = selector.pods.values()
         return {"members": list(pod_names)}
-    labels = _labels(selector)
+    labels = _required_labels(selector)
     return {"labels": labels} if labels else None
 
 
-def _mode_of(selection: Selection, rounds_up: bool, draft: Draft) -> Document:
+def _convert_mode(selection: Selection, rounds_up: bool, draft: Draft) -> Document:
     """Returns the fault's `mode`, `value` and `rounding`. The lab rounds a percentage down by default."""
     fields: Document = {"mode": selection.mode}
     if selection.mode not in ("one", "all"):
@@ -117,7 +123,7 @@ def _mode_of(selection: Selection, rounds_up: bool, draft: Draft) -> Document:
     return fields
 
 
-def _labels(selector: Selector) -> dict[str, str]:
+def _required_labels(selector: Selector) -> dict[str, str]:
     """Returns the labels that the selector requires. As in Chaos Mesh, `pods` overrides all labels."""
     if selector.pods:
         return {}
@@ -130,6 +136,6 @@ def _labels(selector: Selector) -> dict[str, str]:
             raise NoEquivalent(
                 f"faults select by one value per label, unlike the expression on {expression.key}"
             )
-        if not expression.holds(labels):
+        if not expression.matches(labels):
             raise NoEquivalent(f"its conditions on the label {expression.key} contradict each other")
     return labels

@@ -10,10 +10,16 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final
 
-from faultlab_cli.convert.cron import EVERY, intervals_ms
+from faultlab_cli.convert.cron import EVERY, interval_range_ms
 from faultlab_cli.convert.draft import Draft, NoEquivalent, format_ms
-from faultlab_cli.convert.experiments import KILL_MS, LONGEST_MS, Converted, check_kind, convert_experiment
-from faultlab_cli.convert.schedules import Rounds, rounds_of
+from faultlab_cli.convert.experiments import (
+    KILL_DURATION_MS,
+    MAX_DURATION_MS,
+    ConvertedExperiment,
+    check_kind,
+    convert_experiment,
+)
+from faultlab_cli.convert.schedules import Rounds, choose_rounds
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
 from faultlab_cli.witness.workflows import Template, Workflow
@@ -21,9 +27,9 @@ from faultlab_cli.witness.workflows import Template, Workflow
 MAX_FAULTS: Final = 16
 MAX_STEPS: Final = 1000
 MAX_DEPTH: Final = 50
-_EXCLUSIVE: Final = ("ProcessFault", "ClockFault")
+_EXCLUSIVE_KINDS: Final = ("ProcessFault", "ClockFault")
 """A fault of these kinds is refused while another of its kind acts on the container."""
-_APART_MS: Final = 1000
+_MIN_GAP_MS: Final = 1000
 """The gap between two exclusive faults. It is needed because a run may begin a fault half a second early."""
 
 
@@ -32,7 +38,7 @@ class _TooLarge(NoEquivalent):
 
 
 @dataclass
-class Entry:
+class TimelineEntry:
     """One fault of the timeline."""
 
     step: str
@@ -63,7 +69,7 @@ class Timeline:
         self, workflow: Workflow, system: Document, validate: Callable[[str, Document], None]
     ) -> None:
         """`validate` raises NoEquivalent for a fault's kind and spec that the lab would refuse."""
-        self.entries: list[Entry] = []
+        self.entries: list[TimelineEntry] = []
         self.complete = True
         """False if a step has no equivalent."""
         self.namespace: str | None = None
@@ -74,24 +80,24 @@ class Timeline:
         self._system = system
         self._validate = validate
         self._notes: dict[str, None] = {}
-        self._converted: dict[str, Converted | NoEquivalent] = {}
-        self._refused = 0
-        self._visited = 0
+        self._converted: dict[str, ConvertedExperiment | NoEquivalent] = {}
+        self._refused_faults = 0
+        self._visited_steps = 0
         self._last_end_ms = 0.0
-        end_ms = self._place(workflow.entry, 0, math.inf, ())
+        end_ms = self._add_step(workflow.entry, 0, math.inf, ())
         self.final_wait_ms = end_ms - self._last_end_ms
         self.entries.sort(key=lambda entry: entry.at_ms)
         self._keep_apart()
         self._warn_of_back_off()
         self.notes = list(self._notes)
 
-    def _place(self, name: str, start_ms: float, limit_ms: float, parents: tuple[str, ...]) -> float:
+    def _add_step(self, name: str, start_ms: float, limit_ms: float, parents: tuple[str, ...]) -> float:
         """Adds a step that must end by `limit_ms`, and returns when it ends."""
         if name in parents:
             cycle = " → ".join((*parents[parents.index(name) :], name))
             raise NoEquivalent(f"its steps form a cycle ({cycle}), and a timeline has an end")
-        self._visited += 1
-        if self._visited > MAX_STEPS or len(parents) >= MAX_DEPTH:
+        self._visited_steps += 1
+        if self._visited_steps > MAX_STEPS or len(parents) >= MAX_DEPTH:
             raise NoEquivalent(f"it has more than {MAX_STEPS:,} steps, or {MAX_DEPTH} levels of them")
         step = self._workflow.step(name)
         deadline_ms = step.deadline_ms()
@@ -101,7 +107,7 @@ class Timeline:
             done_ms = start_ms
             for child in step.children:
                 begins_ms = done_ms if step.template_type == "Serial" else start_ms
-                done_ms = max(done_ms, self._place(child, begins_ms, end_ms, (*parents, name)))
+                done_ms = max(done_ms, self._add_step(child, begins_ms, end_ms, (*parents, name)))
             return done_ms
         if end_ms <= start_ms:
             self._note(name, "a deadline is over before it begins, so it is left out")
@@ -162,13 +168,13 @@ class Timeline:
         own_notes.clear()  # Once is enough, however often the step is used.
         return end_ms
 
-    def _convert(self, step: Template) -> Converted:
+    def _convert(self, step: Template) -> ConvertedExperiment:
         """Converts each step only once, because it may be large and be used a thousand times."""
         if step.name not in self._converted:
             try:
                 if step.template_type != "Schedule":
                     check_kind(step.template_type)
-                manifest, draft = self._workflow.manifest_of(step), Draft(in_scenario=True)
+                manifest, draft = self._workflow.build_manifest(step), Draft(in_scenario=True)
                 self._converted[step.name] = convert_experiment(manifest, self._system, draft)
             except NoEquivalent as reason:
                 self._converted[step.name] = reason
@@ -177,7 +183,7 @@ class Timeline:
             raise converted
         return converted
 
-    def _admit(self, entries: list[Entry], selector: Document) -> None:
+    def _admit(self, entries: list[TimelineEntry], selector: Document) -> None:
         """Validates a step's faults.
 
         Validation is slow, so the accepted and the refused faults are limited.
@@ -190,8 +196,8 @@ class Timeline:
             for entry in entries:
                 self._validate(entry.kind, {"selector": selector, **entry.wire()["fault"]["spec"]})
         except NoEquivalent as reason:
-            self._refused += len(entries)
-            if self._refused > MAX_FAULTS:
+            self._refused_faults += len(entries)
+            if self._refused_faults > MAX_FAULTS:
                 raise _TooLarge(
                     f"it has more than {MAX_FAULTS} faults that cannot be converted, such as "
                     f"{entries[0].step}: {reason}"
@@ -202,9 +208,9 @@ class Timeline:
         """Shortens each exclusive fault that would end just before the next of its kind begins."""
         for entry in self.entries:
             for later in self.entries:
-                follows = later.kind == entry.kind and 0 <= later.at_ms - entry.end_ms < _APART_MS
-                if follows and entry.kind in _EXCLUSIVE and entry.duration_ms > _APART_MS:
-                    entry.duration_ms -= _APART_MS
+                follows = later.kind == entry.kind and 0 <= later.at_ms - entry.end_ms < _MIN_GAP_MS
+                if follows and entry.kind in _EXCLUSIVE_KINDS and entry.duration_ms > _MIN_GAP_MS:
+                    entry.duration_ms -= _MIN_GAP_MS
                     self._note(entry.step, f"it ends 1s early, so that it is healed before {later.step}")
 
     def _warn_of_back_off(self) -> None:
@@ -227,19 +233,21 @@ class Timeline:
         self._notes[f"step {step}: {text}"] = None
 
 
-def _end_without_deadline(converted: Converted, start_ms: float, limit_ms: float) -> float:
+def _end_without_deadline(converted: ConvertedExperiment, start_ms: float, limit_ms: float) -> float:
     """Returns when an experiment that has no deadline ends, which is at `limit_ms` at the latest."""
-    duration_ms = KILL_MS if converted.experiment.kills else converted.duration_ms
+    duration_ms = KILL_DURATION_MS if converted.experiment.kills else converted.duration_ms
     if converted.schedule is not None or duration_ms is None:
         if limit_ms < math.inf:
             return limit_ms
-        duration_ms = LONGEST_MS
+        duration_ms = MAX_DURATION_MS
     end_ms = min(start_ms + duration_ms, limit_ms)
     converted.draft.notes.append(f"it has no deadline, and is given {format_ms(end_ms - start_ms)}")
     return end_ms
 
 
-def _build_entries(step: str, converted: Converted, start_ms: float, end_ms: float) -> list[Entry]:
+def _build_entries(
+    step: str, converted: ConvertedExperiment, start_ms: float, end_ms: float
+) -> list[TimelineEntry]:
     """Returns the timeline entries of an experiment that exists from `start_ms` to `end_ms`."""
     notes, kills = converted.draft.notes, converted.experiment.kills
     period_ms = None if converted.schedule is None else _period_ms(converted.schedule.times)
@@ -250,21 +258,21 @@ def _build_entries(step: str, converted: Converted, start_ms: float, end_ms: flo
         return []
     duration_ms = converted.duration_ms or remaining_ms
     if converted.schedule is not None and period_ms is not None and not kills:
-        match rounds_of(converted.schedule, converted.experiment, min(duration_ms, remaining_ms), notes):
+        match choose_rounds(converted.schedule, converted.experiment, min(duration_ms, remaining_ms), notes):
             case Rounds.UNBROKEN:
                 duration_ms, period_ms = remaining_ms, None
             case Rounds.BACK_TO_BACK:
-                period_ms = min(duration_ms, LONGEST_MS)
+                period_ms = min(duration_ms, MAX_DURATION_MS)
     # The duration of a deletion is only a limit for the new pods, which a deadline must not shorten.
     if converted.experiment.spec.action != "pod-kill":
         duration_ms = min(duration_ms, remaining_ms)
-    if duration_ms > LONGEST_MS:
-        duration_ms = LONGEST_MS
-        notes.append(f"it ends after {format_ms(LONGEST_MS)}, the longest duration of a fault")
+    if duration_ms > MAX_DURATION_MS:
+        duration_ms = MAX_DURATION_MS
+        notes.append(f"it ends after {format_ms(MAX_DURATION_MS)}, the longest duration of a fault")
     rounds, gap_ms = 1, 0.0
     if period_ms is not None:
         if kills:
-            rounds, gap_ms = math.ceil(remaining_ms / period_ms), max(0, period_ms - KILL_MS)
+            rounds, gap_ms = math.ceil(remaining_ms / period_ms), max(0, period_ms - KILL_DURATION_MS)
         else:
             rounds, gap_ms = int((remaining_ms - duration_ms) // period_ms) + 1, period_ms - duration_ms
             if rounds * period_ms < remaining_ms:
@@ -274,11 +282,12 @@ def _build_entries(step: str, converted: Converted, start_ms: float, end_ms: flo
                 f"each of its {rounds} rounds waits until the last has healed, so they can take longer"
             )
     return [
-        Entry(step, kind, fields, at_ms, duration_ms, rounds, gap_ms) for kind, fields in converted.effects
+        TimelineEntry(step, kind, fields, at_ms, duration_ms, rounds, gap_ms)
+        for kind, fields in converted.effects
     ]
 
 
 def _period_ms(schedule: str) -> float:
     if not schedule.startswith(EVERY):
         raise NoEquivalent(f"a run does not go by the time of day, as {schedule!r} does: write @every 1m")
-    return intervals_ms(schedule)[0]
+    return interval_range_ms(schedule)[0]

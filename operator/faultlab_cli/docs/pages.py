@@ -22,19 +22,19 @@ _HEADING: Final = re.compile(r"(#{1,6}) +(.+)")
 _LINK: Final = re.compile(r"!?\[([^\]]*)\]\([^)]*\)")
 
 
-def folder() -> Path:
+def manual_folder() -> Path:
     """Returns the folder with the manual's Markdown files, in a wheel or in a checkout."""
     installed = PACKAGE / "manual"
     return installed if installed.is_dir() else PACKAGE.parents[1] / "docs"
 
 
-class Anchors:
+class AnchorGenerator:
     """Gives the headings of one page the anchors that GitHub gives them."""
 
     def __init__(self) -> None:
         self._seen: Counter[str] = Counter()
 
-    def of(self, heading: str) -> str:
+    def next_anchor(self, heading: str) -> str:
         """Returns the anchor of the next heading, given as plain text."""
         anchor = re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
         duplicates = self._seen[anchor]
@@ -76,7 +76,7 @@ class Page:
         return list(self._find_marks())
 
     def _find_marks(self) -> Iterator[Mark]:
-        anchors, in_code = Anchors(), False
+        anchors, in_code = AnchorGenerator(), False
         for number, line in enumerate(self.text.splitlines()):
             if line.lstrip().startswith("```"):
                 in_code = not in_code
@@ -86,10 +86,10 @@ class Page:
                 yield Mark(number, anchor, anchor, None)
             if heading := _HEADING.fullmatch(line):
                 title = _LINK.sub(r"\1", EXPLICIT_ANCHOR.sub("", heading[2])).replace("`", "").strip()
-                yield Mark(number, anchors.of(title), title, len(heading[1]))
+                yield Mark(number, anchors.next_anchor(title), title, len(heading[1]))
 
 
-def pages(manual: Path) -> list[Page]:
+def read_pages(manual: Path) -> list[Page]:
     return [
         Page(PurePosixPath(file.relative_to(manual).as_posix()), file.read_text(encoding="utf-8"))
         for file in sorted(manual.rglob("*.md"))

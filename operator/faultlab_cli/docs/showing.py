@@ -14,43 +14,43 @@ import typer
 
 import faultlab_operator
 from faultlab_cli.docs.pages import EXPLICIT_ANCHOR, html_path
-from faultlab_cli.docs.topics import Place
+from faultlab_cli.docs.topics import Anchor
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
 
 SITE: Final = Path(faultlab_operator.__file__).parent / "http" / "site"
 """The folder of the built site. `make docs` writes it, and the operator serves it."""
-NOT_BUILT: Final = "this installation has no site: a released wheel has it, and `make docs` builds it"
-USUAL_PORT: Final = 8087
+NOT_BUILT_MESSAGE: Final = "this installation has no site: a released wheel has it, and `make docs` builds it"
+PREFERRED_PORT: Final = 8087
 """A browser keeps a student's progress for each port separately, so this one is taken if it is free."""
-LEAD_TO_LESSONS: Final = ("README.md", "course.md")
+PAGES_WITH_LESSONS: Final = ("README.md", "course.md")
 
 
-def has_site(place: Place) -> bool:
+def has_site(anchor: Anchor) -> bool:
     """Returns whether the built site has the anchor's page. It lacks pages that are newer than the build."""
-    return (SITE / html_path(place.page.path)).is_file()
+    return (SITE / html_path(anchor.page.path)).is_file()
 
 
-def needs_server(place: Place) -> bool:
+def needs_server(anchor: Anchor) -> bool:
     """Returns whether the page leads to lessons, whose simulator a browser cannot run from local files."""
-    return str(place.page.path) in LEAD_TO_LESSONS
+    return str(anchor.page.path) in PAGES_WITH_LESSONS
 
 
-def address(place: Place, base: str | None = None) -> str:
+def build_url(anchor: Anchor, base: str | None = None) -> str:
     """Returns the anchor's URL below `base`, by default in the site's local files."""
-    fragment = f"#{quote(place.mark.anchor)}" if place.mark else ""
-    return f"{base or SITE.as_uri()}/{html_path(place.page.path)}{fragment}"
+    fragment = f"#{quote(anchor.mark.anchor)}" if anchor.mark else ""
+    return f"{base or SITE.as_uri()}/{html_path(anchor.page.path)}{fragment}"
 
 
-def open_site(place: Place) -> None:
+def open_site(anchor: Anchor) -> None:
     """Opens the site's local files in a browser, at the anchor.
 
     Desktops drop the fragment from a file URL, so the browser gets a file that redirects to it.
     """
     from faultlab_cli.lab import home
 
-    target = address(place)
-    if place.mark:
+    target = build_url(anchor)
+    if anchor.mark:
         redirect_file = home() / "manual.html"
         redirect_file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         redirect_file.write_text(
@@ -61,7 +61,7 @@ def open_site(place: Place) -> None:
     browser.open_address(target)
 
 
-class _Quiet(SimpleHTTPRequestHandler):
+class _QuietHandler(SimpleHTTPRequestHandler):
     extensions_map = SimpleHTTPRequestHandler.extensions_map | {
         ".js": "text/javascript", ".mjs": "text/javascript", ".wasm": "application/wasm",
     }  # fmt: skip
@@ -72,20 +72,20 @@ class _Quiet(SimpleHTTPRequestHandler):
 
 def _listen(port: int) -> ThreadingHTTPServer:
     """Creates the site's server on a loopback port. Port 0 means the preferred port, or else any free one."""
-    handler = functools.partial(_Quiet, directory=str(SITE))
+    handler = functools.partial(_QuietHandler, directory=str(SITE))
     if not port:
         with contextlib.suppress(OSError):
-            return ThreadingHTTPServer(("127.0.0.1", USUAL_PORT), handler)
+            return ThreadingHTTPServer(("127.0.0.1", PREFERRED_PORT), handler)
     try:
         return ThreadingHTTPServer(("127.0.0.1", port), handler)
     except OSError as error:
         raise CliError(f"cannot listen on port {port}: {error.strerror}; choose another by --port") from None
 
 
-def serve(place: Place, port: int, open_browser: bool) -> None:
+def serve(anchor: Anchor, port: int, open_browser: bool) -> None:
     """Serves the site on localhost until it is interrupted."""
     with _listen(port) as server:
-        target = address(place, f"http://127.0.0.1:{server.server_port}")
+        target = build_url(anchor, f"http://127.0.0.1:{server.server_port}")
         typer.echo(target)
         typer.echo("Ctrl-C stops it.", err=True)
         if open_browser:
@@ -93,12 +93,12 @@ def serve(place: Place, port: int, open_browser: bool) -> None:
         server.serve_forever()
 
 
-def print_markdown(place: Place) -> None:
+def print_markdown(anchor: Anchor) -> None:
     """Prints the anchor's text.
 
     A terminal gets it formatted, and paged if it is long; a pipe gets Markdown.
     """
-    text = EXPLICIT_ANCHOR.sub("", place.markdown())
+    text = EXPLICIT_ANCHOR.sub("", anchor.markdown())
     if not sys.stdout.isatty():
         typer.echo(text, nl=False)
         return

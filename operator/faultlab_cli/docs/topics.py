@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from faultlab_cli.concepts import PAGE as CONCEPTS
-from faultlab_cli.concepts import key_of, words_of
+from faultlab_cli.concepts import normalize_term, split_words
 from faultlab_cli.docs.pages import EARLIER_NAMES, INDEX, Mark, Page
 
-MAX_TOPIC: Final = 200
+MAX_TOPIC_LENGTH: Final = 200
 """The length limit of a topic, in characters."""
 REFERENCE: Final = "reference"
 CHECKS: Final = "reference/checks"
-BACKGROUND: Final = ("decisions", "add-a-", "architecture", "benchmarks", "soak")
+BACKGROUND_PREFIXES: Final = ("decisions", "add-a-", "architecture", "benchmarks", "soak")
 """The name prefixes of pages that a newcomer is rarely looking for."""
 SYNONYMS: Final = {
     "gettingstarted": "tutorial",
@@ -38,7 +38,7 @@ _FILLER_WORDS: Final = frozenset({"a", "an", "the", "how", "to", "do", "i", "wha
 
 
 @dataclass(frozen=True)
-class Place:
+class Anchor:
     """A position in the manual: a page, or a section or table row of it."""
 
     page: Page
@@ -66,21 +66,21 @@ class Place:
         return "\n".join(lines[start : ends[0] if ends else None]).rstrip() + "\n"
 
 
-def home(pages: Sequence[Page]) -> Place:
-    return next(Place(page) for page in pages if str(page.path) == INDEX)
+def find_home(pages: Sequence[Page]) -> Anchor:
+    return next(Anchor(page) for page in pages if str(page.path) == INDEX)
 
 
-def find(topic: str, pages: Sequence[Page]) -> list[Place]:
+def find(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     """Returns the best anchor for the topic on each page that has one, the best first.
 
     The reference comes first for a name from a manifest, such as `splitBrain`. For ordinary words, such as
     `split brain`, the pages that explain come first, in the order in which the home page links to them.
     """
     topic = topic.strip().removeprefix("docs/").replace(".md", "")
-    if not _key(topic):
+    if not _normalize(topic):
         return []
-    topic = SYNONYMS.get(_key(topic), topic)
-    pages = _in_reading_order(pages)
+    topic = SYNONYMS.get(_normalize(topic), topic)
+    pages = _sort_in_reading_order(pages)
     guides = [page for page in pages if _is_guide(page)]
     others = [page for page in pages if not _is_guide(page)]
     is_one_word = " " not in topic
@@ -88,27 +88,27 @@ def find(topic: str, pages: Sequence[Page]) -> list[Place]:
         *_pages_named(topic, [*others, *guides] if is_one_word else guides),
         *(_sections_with_identifier(topic, [*others, *guides]) if is_one_word else ()),
         *_sections_titled(topic, guides),
-        *_definitions(topic, guides),
+        *_find_definitions(topic, guides),
         *_sections_titled(f"faultlab {topic}", others),
         *_sections_with_words(topic, guides),
         *_pages_named(topic, others),
         *_sections_titled(topic, others),
     ]
-    return _one_for_each_page(ranked) or _mentions(topic, pages)
+    return _keep_first_per_page(ranked) or _find_mentions(topic, pages)
 
 
-def suggestions(topic: str, pages: Sequence[Page]) -> list[str]:
-    names = {name.lower(): name for name in _topics(pages)}
+def suggest_topics(topic: str, pages: Sequence[Page]) -> list[str]:
+    names = {name.lower(): name for name in _list_topics(pages)}
     return [names[similar] for similar in difflib.get_close_matches(topic.lower(), names, n=3, cutoff=0.7)]
 
 
-def completions(beginning: str, pages: Sequence[Page]) -> list[str]:
+def complete_topic(prefix: str, pages: Sequence[Page]) -> list[str]:
     """Returns shell completions: page names and, once something is typed, one-word headings and anchors."""
-    names = _topics(pages) if beginning else [page.name for page in pages if str(page.path) != INDEX]
-    return sorted({name for name in names if name.startswith(beginning) and " " not in name})
+    names = _list_topics(pages) if prefix else [page.name for page in pages if str(page.path) != INDEX]
+    return sorted({name for name in names if name.startswith(prefix) and " " not in name})
 
 
-def _topics(pages: Sequence[Page]) -> Iterator[str]:
+def _list_topics(pages: Sequence[Page]) -> Iterator[str]:
     for page in pages:
         yield page.name
         yield from _other_names(page)
@@ -127,63 +127,65 @@ def _earlier_names(page: Page) -> list[str]:
     return [earlier, earlier.rpartition("/")[2]] if earlier else []
 
 
-def _pages_named(topic: str, pages: Sequence[Page]) -> list[Place]:
-    key = _key(topic)
-    by_path = [page for page in pages if key == _key(page.name)]
-    by_name = [page for page in pages if key in map(_key, _other_names(page) + _earlier_names(page))]
-    by_plural = [page for page in pages if f"{key}s" == _key(page.name)]
-    return [Place(page) for page in (*by_path, *by_name, *by_plural)]
+def _pages_named(topic: str, pages: Sequence[Page]) -> list[Anchor]:
+    key = _normalize(topic)
+    by_path = [page for page in pages if key == _normalize(page.name)]
+    by_name = [page for page in pages if key in map(_normalize, _other_names(page) + _earlier_names(page))]
+    by_plural = [page for page in pages if f"{key}s" == _normalize(page.name)]
+    return [Anchor(page) for page in (*by_path, *by_name, *by_plural)]
 
 
-def _sections_with_identifier(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
+def _sections_with_identifier(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
     """Finds an address (`raft#reads`, `Scenario.spec.timeline`), a check, or a name such as `preVote`."""
-    key, is_identifier = _key(topic), re.search(r".[A-Z\d.-]", topic) is not None
+    key, is_identifier = _normalize(topic), re.search(r".[A-Z\d.-]", topic) is not None
     has_anchor = "#" in topic or "." in topic
     for page in pages:
         names = (page.name, page.name.rpartition("/")[2], *_earlier_names(page))
         for mark in page.marks():
             is_check = page.name == CHECKS and topic.lower() == mark.title.lower()
-            is_address = has_anchor and any(key == _key(name + mark.anchor) for name in names)
+            is_address = has_anchor and any(key == _normalize(name + mark.anchor) for name in names)
             if is_check or is_address or (is_identifier and topic == mark.title):
-                yield Place(page, mark)
+                yield Anchor(page, mark)
 
 
-def _sections_titled(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
-    key, stems = _key(topic), _stems(topic)
+def _sections_titled(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
+    key, stems = _normalize(topic), _stem_words(topic)
     for page in pages:
         for mark in page.marks():
-            if key == _key(mark.title) or (stems and stems == _stems(mark.title)):
-                yield _section(page, mark)
+            if key == _normalize(mark.title) or (stems and stems == _stem_words(mark.title)):
+                yield _section_anchor(page, mark)
 
 
-def _definitions(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
+def _find_definitions(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
     """Finds the sections that have the topic in bold, which is how the manual defines a term."""
-    topic_key = key_of(" ".join(_stems(topic)))
+    topic_key = normalize_term(" ".join(_stem_words(topic)))
     for page in sorted(pages, key=lambda page: str(page.path) != CONCEPTS):
         for term in re.finditer(r"\*\*([^*]+)\*\*", page.text):
             # Bold text that ends a sentence is a paragraph's title.
             if (
                 topic_key
                 and not term[1].endswith((".", ":"))
-                and key_of(" ".join(_stems(term[1]))) == topic_key
+                and normalize_term(" ".join(_stem_words(term[1]))) == topic_key
             ):
-                yield _section(page, _heading_above(page, term.start()))
+                yield _section_anchor(page, _heading_above(page, term.start()))
 
 
-def _sections_with_words(topic: str, pages: Sequence[Page]) -> list[Place]:
+def _sections_with_words(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     """Finds the headings that have all words of the topic: titles of pages first, then the shortest."""
-    topic_stems = set(_stems(topic))
+    topic_stems = set(_stem_words(topic))
     matches = []
     for page in pages:
         matches += [
-            (page, mark) for mark in page.marks() if topic_stems and topic_stems <= set(_stems(mark.title))
+            (page, mark)
+            for mark in page.marks()
+            if topic_stems and topic_stems <= set(_stem_words(mark.title))
         ]
     # Each match is a page and a heading. Level 1 is the page's title.
-    matches.sort(key=lambda match: 0 if match[1].level == 1 else len(_stems(match[1].title)))
-    return [_section(page, mark) for page, mark in matches]
+    matches.sort(key=lambda match: 0 if match[1].level == 1 else len(_stem_words(match[1].title)))
+    return [_section_anchor(page, mark) for page, mark in matches]
 
 
-def _mentions(topic: str, pages: Sequence[Page]) -> list[Place]:
+def _find_mentions(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     """Returns each page's section that mentions the topic most. Guides come first, by their mentions."""
     phrase = r"[\s-]+".join(map(re.escape, re.split(r"[\s-]+", topic)))
     mention = re.compile(rf"(?<!\w){phrase}s?(?!\w)", re.IGNORECASE)
@@ -191,7 +193,9 @@ def _mentions(topic: str, pages: Sequence[Page]) -> list[Place]:
     for page in pages:
         counts = Counter(_heading_above(page, match.start()) for match in mention.finditer(page.text))
         if counts:
-            scored.append((not _is_guide(page), -counts.total(), _section(page, counts.most_common(1)[0][0])))
+            scored.append(
+                (not _is_guide(page), -counts.total(), _section_anchor(page, counts.most_common(1)[0][0]))
+            )
     return [anchor for *_, anchor in sorted(scored, key=lambda entry: entry[:2])]
 
 
@@ -200,17 +204,17 @@ def _heading_above(page: Page, offset: int) -> Mark | None:
     return next((mark for mark in reversed(page.marks()) if mark.level and mark.line <= line), None)
 
 
-def _section(page: Page, mark: Mark | None) -> Place:
+def _section_anchor(page: Page, mark: Mark | None) -> Anchor:
     """Returns the anchor of a heading's section. The section of a page's title is the whole page."""
-    return Place(page, None if mark is None or mark.level == 1 else mark)
+    return Anchor(page, None if mark is None or mark.level == 1 else mark)
 
 
 def _is_guide(page: Page) -> bool:
     """Returns whether the page is a guide for users, and not the reference or a page for contributors."""
-    return not page.name.startswith((REFERENCE, *BACKGROUND))
+    return not page.name.startswith((REFERENCE, *BACKGROUND_PREFIXES))
 
 
-def _in_reading_order(pages: Sequence[Page]) -> list[Page]:
+def _sort_in_reading_order(pages: Sequence[Page]) -> list[Page]:
     """Sorts pages by the home page's first link to them. Of those without a link, the reference is first."""
     home_text = next((page.text for page in pages if str(page.path) == INDEX), "")
 
@@ -225,19 +229,19 @@ def _in_reading_order(pages: Sequence[Page]) -> list[Page]:
     return sorted(pages, key=position)
 
 
-def _stems(text: str) -> list[str]:
+def _stem_words(text: str) -> list[str]:
     """Returns the significant words without their endings, so `How to install` equals `Installation`."""
-    words = [word for word in words_of(text) if word not in _FILLER_WORDS]
+    words = [word for word in split_words(text) if word not in _FILLER_WORDS]
     return [re.sub(r"(?<=\w{3})(ation|ing|e)$", "", word) for word in words]
 
 
-def _one_for_each_page(places: Iterable[Place]) -> list[Place]:
-    first_by_page: dict[str, Place] = {}
-    for anchor in places:
+def _keep_first_per_page(anchors: Iterable[Anchor]) -> list[Anchor]:
+    first_by_page: dict[str, Anchor] = {}
+    for anchor in anchors:
         first_by_page.setdefault(anchor.page.name, anchor)
     return list(first_by_page.values())
 
 
-def _key(name: str) -> str:
+def _normalize(name: str) -> str:
     """Removes case and punctuation, so that `steady state`, `steadyState` and `steady-state` are equal."""
     return re.sub(r"[\W_]", "", name.lower())

@@ -32,7 +32,7 @@ class Check:
     """Whether the embedded world cannot run while this is missing."""
 
 
-class Answer(NamedTuple):
+class CommandResult(NamedTuple):
     """The result of running a program. `code` is 127 if it could not be started or took too long."""
 
     code: int
@@ -76,14 +76,14 @@ class Machine:
         """Finds a program on the PATH."""
         return shutil.which(name)
 
-    def image(self, name: str) -> str | None:
+    def describe_image(self, name: str) -> str | None:
         """Describes the program that runs for an image; None if it must be fetched. Raises ImageError."""
         from faultlab_embedded.images.resolver import Resolver  # Cannot be imported on Windows.
 
         resolved = Resolver().resolve_offline(name)
         return resolved.description if resolved else None
 
-    def run(self, command: Sequence[str]) -> Answer:
+    def run(self, command: Sequence[str]) -> CommandResult:
         try:
             process = subprocess.run(
                 command,
@@ -95,10 +95,10 @@ class Machine:
                 check=False,
             )
         except subprocess.TimeoutExpired:
-            return Answer(_NOT_FOUND, "", f"{command[0]} took longer than {_TIMEOUT_S:.0f} s")
+            return CommandResult(_NOT_FOUND, "", f"{command[0]} took longer than {_TIMEOUT_S:.0f} s")
         except OSError as error:
-            return Answer(_NOT_FOUND, "", f"{command[0]}: {error.strerror}")
-        return Answer(process.returncode, process.stdout.strip(), process.stderr.strip())
+            return CommandResult(_NOT_FOUND, "", f"{command[0]}: {error.strerror}")
+        return CommandResult(process.returncode, process.stdout.strip(), process.stderr.strip())
 
     def cores(self) -> int:
         if hasattr(os, "sched_getaffinity"):
@@ -125,7 +125,7 @@ class Machine:
             return "debian"
         return "fedora" if ids & {"fedora", "rhel", "centos"} else "other"
 
-    def install(self, debian: str, fedora: str) -> str:
+    def choose_install_command(self, debian: str, fedora: str) -> str:
         """Returns the one of the two commands that fits this distribution, or both if neither does."""
         choice = {"debian": debian, "ubuntu": debian, "fedora": fedora}
         return choice.get(self.distribution(), f"{debian}   (Debian, Ubuntu)   or   {fedora}   (Fedora)")

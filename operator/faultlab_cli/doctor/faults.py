@@ -10,7 +10,7 @@ from faultlab_chaos.contract.wire import NodeAudit
 from faultlab_cli.cluster.kube import ApiError
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 _CONCLUSIONS = (
     "No fault left anything behind.",
@@ -40,7 +40,7 @@ def print_audit(nodes: Sequence[NodeAudit], console: Console, output: Output) ->
     else:
         code = 0
     if output is not Output.table:
-        show({"clean": code == 0, "nodes": msgspec.to_builtins(nodes)}, output)
+        print_document({"clean": code == 0, "nodes": msgspec.to_builtins(nodes)}, output)
         return code
     for node in nodes:
         console.print(Text(f"node {node.node}", style="bold"))

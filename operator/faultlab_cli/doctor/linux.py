@@ -20,12 +20,12 @@ _WORLD: Final = "the embedded world"
 _NOT_TRIED: Final = "not tried: it needs the namespaces above"
 
 
-def linux_checks(machine: Machine) -> list[Check]:
+def check_linux(machine: Machine) -> list[Check]:
     """Checks namespaces, and then the other features inside them. Without namespaces, those are not tried."""
-    probe_errors, namespace_error = _try_inside(machine)
-    checks = [_namespaces(machine, namespace_error)]
+    probe_errors, namespace_error = _run_probe(machine)
+    checks = [_check_namespaces(machine, namespace_error)]
     checks += [
-        _inside(
+        _check_features(
             probe_errors,
             ("bridge", "veth"),
             "bridge and veth",
@@ -33,7 +33,7 @@ def linux_checks(machine: Machine) -> list[Check]:
             "sudo modprobe -a bridge veth",
             required=True,
         ),
-        _inside(
+        _check_features(
             probe_errors,
             ("nftables",),
             "nftables",
@@ -41,33 +41,35 @@ def linux_checks(machine: Machine) -> list[Check]:
             "sudo modprobe nf_tables",
             required=True,
         ),
-        _inside(
+        _check_features(
             probe_errors,
             ("shaping",),
             "shaping",
             "NetworkFault: delay, loss, reordering (partitions do not need it)",
-            _module_fix(machine, SHAPING_MODULES),
+            _suggest_module_fix(machine, SHAPING_MODULES),
         ),
-        _inside(
+        _check_features(
             probe_errors,
             ("http",),
             "tproxy",
             "HttpFault: leads a pod's connections through a relay",
-            _module_fix(machine, HTTP_MODULES),
+            _suggest_module_fix(machine, HTTP_MODULES),
         ),
-        _inside(
+        _check_features(
             probe_errors,
             ("endConnections",),
             "older connections",
             "HttpFault: resets the connections that are older than its relay",
             "allow ptrace (see below), or write `openConnections: keep`",
         ),
-        _inside(
+        _check_features(
             probe_errors, ("netem",), "netem", "other tools' network faults (Faultlab's do not need it)", ""
         ),
-        _ptrace(machine, probe_errors),
-        _inside(probe_errors, ("clock",), "clock", "ClockFault: shifts the clocks of a running process", ""),
-        _inside(
+        _check_ptrace(machine, probe_errors),
+        _check_features(
+            probe_errors, ("clock",), "clock", "ClockFault: shifts the clocks of a running process", ""
+        ),
+        _check_features(
             probe_errors,
             ("disk", "stress"),
             "system calls",
@@ -78,7 +80,7 @@ def linux_checks(machine: Machine) -> list[Check]:
     return checks
 
 
-def _try_inside(machine: Machine) -> tuple[Mapping[str, str] | None, str]:
+def _run_probe(machine: Machine) -> tuple[Mapping[str, str] | None, str]:
     """Runs the probe inside new namespaces.
 
     Returns each feature's error message (empty if it works) and an empty string. If the namespaces cannot be
@@ -93,16 +95,16 @@ def _try_inside(machine: Machine) -> tuple[Mapping[str, str] | None, str]:
         return {"probe": (result.errors or result.output or "no output")[-500:]}, ""
 
 
-def _namespaces(machine: Machine, complaint: str) -> Check:
+def _check_namespaces(machine: Machine, error: str) -> Check:
     name = "namespaces" if machine.is_root() else "user namespaces"
-    if not complaint:
+    if not error:
         finding = "tried as root, work" if machine.is_root() else "tried as this user, work"
         return Check(name, "ok", _WORLD, finding, required=True)
-    return Check(name, "missing", _WORLD, complaint, suggest_fix(machine), required=True)
+    return Check(name, "missing", _WORLD, error, suggest_fix(machine), required=True)
 
 
-def _inside(
-    tried: Mapping[str, str] | None,
+def _check_features(
+    probe_errors: Mapping[str, str] | None,
     names: tuple[str, ...],
     title: str,
     what_for: str,
@@ -111,17 +113,17 @@ def _inside(
     required: bool = False,
 ) -> Check:
     """Returns one check for the probed features `names`. It is ok only if all of them work."""
-    if tried is None:
+    if probe_errors is None:
         return Check(title, "missing", what_for, _NOT_TRIED, required=required)
-    if "probe" in tried:
-        return Check(title, "missing", what_for, tried["probe"], "make install", required=required)
-    errors = [tried.get(name, "not tried") for name in names]
+    if "probe" in probe_errors:
+        return Check(title, "missing", what_for, probe_errors["probe"], "make install", required=required)
+    errors = [probe_errors.get(name, "not tried") for name in names]
     if any(errors):
         return Check(title, "missing", what_for, "; ".join(filter(None, errors)), fix, required=required)
     return Check(title, "ok", what_for, "tried, works", required=required)
 
 
-def _module_fix(machine: Machine, modules: Sequence[str]) -> str:
+def _suggest_module_fix(machine: Machine, modules: Sequence[str]) -> str:
     """Returns the command that loads the kernel modules, or advice if the kernel was built without one.
 
     Debian has all modules in its kernel's package; Ubuntu and Fedora keep some in a separate package.
@@ -135,7 +137,7 @@ def _module_fix(machine: Machine, modules: Sequence[str]) -> str:
     }.get(machine.distribution(), load)
 
 
-def _ptrace(machine: Machine, tried: Mapping[str, str] | None) -> Check:
+def _check_ptrace(machine: Machine, probe_errors: Mapping[str, str] | None) -> Check:
     """Checks ptrace. Yama's level 1 needs a child or CAP_SYS_PTRACE, which the agent has; 3 forbids it."""
     what_for = "ProcessFault and ClockFault: stops a running process"
     level = read_sysctl(machine, "kernel.yama.ptrace_scope")
@@ -144,6 +146,6 @@ def _ptrace(machine: Machine, tried: Mapping[str, str] | None) -> Check:
         return Check(
             "ptrace", "missing", what_for, "kernel.yama.ptrace_scope=3 forbids it for everybody", fix
         )
-    return _inside(
-        tried, ("ptrace",), "ptrace", what_for, format_sysctl_command("kernel.yama.ptrace_scope=1")
+    return _check_features(
+        probe_errors, ("ptrace",), "ptrace", what_for, format_sysctl_command("kernel.yama.ptrace_scope=1")
     )

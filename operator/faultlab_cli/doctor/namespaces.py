@@ -50,7 +50,7 @@ def unshare_command(machine: Machine) -> list[str]:
 def suggest_fix(machine: Machine) -> str:
     """Returns the step that allows namespaces on a Linux machine that has refused them."""
     if machine.find_program("unshare") is None:
-        return machine.install("sudo apt install util-linux", "sudo dnf install util-linux")
+        return machine.choose_install_command("sudo apt install util-linux", "sudo dnf install util-linux")
     # A container also shows its host's settings, but changing those would not get past its filter.
     status_lines = (machine.read("/proc/self/status") or "").splitlines()
     if any(line.split() == _SECCOMP_FILTER for line in status_lines):

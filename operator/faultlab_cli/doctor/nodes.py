@@ -12,7 +12,7 @@ from faultlab_chaos.contract.support import ClusterSupport, FaultSupport, NodeSu
 from faultlab_cli.cluster.kube import ApiError
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
 _TIMEOUT_S: Final = 30.0
 """Longer than the operator waits for the agents."""
@@ -63,13 +63,13 @@ def print_support(cluster: ClusterSupport, console: Console, output: Output) -> 
     else:
         code = 1 if "unsupported" in states else 0
     if output is not Output.table:
-        show({"allSupported": code == 0, **msgspec.to_builtins(cluster)}, output)
+        print_document({"allSupported": code == 0, **msgspec.to_builtins(cluster)}, output)
         return code
     groups: dict[NodeSupport, list[NodeSupport]] = {}
     for node in cluster.nodes:
         groups.setdefault(msgspec.structs.replace(node, node="", error=""), []).append(node)
     for nodes in sorted(groups.values(), key=len, reverse=True):
-        console.print(_heading(nodes))
+        console.print(_format_heading(nodes))
         console.print(_build_table(nodes))
         console.print()
     if cluster.error:
@@ -78,7 +78,7 @@ def print_support(cluster: ClusterSupport, console: Console, output: Output) -> 
     return code
 
 
-def _heading(nodes: Sequence[NodeSupport]) -> Text:
+def _format_heading(nodes: Sequence[NodeSupport]) -> Text:
     names = ", ".join(node.node for node in nodes[:_MAX_NAMED_NODES])
     if len(nodes) > _MAX_NAMED_NODES:
         names += f" and {len(nodes) - _MAX_NAMED_NODES} more (-o json names all)"
@@ -100,7 +100,7 @@ def _build_table(nodes: Sequence[NodeSupport]) -> Table:
     table.add_column(no_wrap=True)
     table.add_column(overflow="fold")
     for (state, reason, remedy), faults in faults_by_result.items():
-        table.add_row(Text(*_LABELS[state]), Text(_names(faults)))
+        table.add_row(Text(*_LABELS[state]), Text(_format_fault_names(faults)))
         if reason:
             table.add_row("", Text(f"why: {reason}"))
         if remedy:
@@ -111,7 +111,7 @@ def _build_table(nodes: Sequence[NodeSupport]) -> Table:
     return table
 
 
-def _names(faults: Sequence[FaultSupport]) -> str:
+def _format_fault_names(faults: Sequence[FaultSupport]) -> str:
     """Lists the faults' names. A variant is left out if its whole kind is among the faults."""
     kinds = {fault.kind for fault in faults if not fault.variant}
     names = []

@@ -19,7 +19,7 @@ from faultlab_chaos.errors import ChaosError
 
 def main() -> int:
     """Tries all features. Always returns 0, because failures are reported in the output."""
-    errors = {"namespaces": "", "bridge": _attempt(_bridge), "veth": _attempt(_veth)}
+    errors = {"namespaces": "", "bridge": _attempt(_create_bridge), "veth": _attempt(_create_veth)}
     for capability in detect("doctor").capabilities:
         errors[capability.name] = "" if capability.available else capability.message
     json.dump(errors, sys.stdout)
@@ -35,12 +35,12 @@ def _attempt(work: Callable[[], None]) -> str:
     return ""
 
 
-def _bridge() -> None:
+def _create_bridge() -> None:
     with IPRoute() as route:
         route.link("add", ifname="doctor", kind="bridge")
 
 
-def _veth() -> None:
+def _create_veth() -> None:
     """Creates a veth pair into the network namespace of another process, as every pod needs."""
     with subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE) as pod, IPRoute() as route:
         try:

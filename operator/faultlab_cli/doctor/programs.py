@@ -9,7 +9,7 @@ from faultlab_cli.doctor.check import Check, Machine
 from faultlab_embedded.images.errors import ImageError
 from faultlab_operator.systems.locks.members import IMAGES
 
-_KIND: Final = "kind clusters only (make kind-up)"
+_KIND_PURPOSE: Final = "kind clusters only (make kind-up)"
 _KIND_VERSION: Final = "v0.33.0"
 """This version and kubectl's match charts/kind.sh.
 
@@ -19,27 +19,37 @@ _KUBECTL_VERSION: Final = "v1.34.11"
 _MIN_KIND_VERSION: Final = "v0.32.0"
 """Earlier releases cannot load images into the node image of charts/kind.yaml."""
 _ETCD_VERSION: Final = IMAGES["etcd"].rpartition(":")[2]
-KAFKA: Final = "apache/kafka:4.4.0"
+KAFKA_IMAGE: Final = "apache/kafka:4.4.0"
 """The Kafka image of the library's scenarios."""
-_OLDEST_KUBECTL: Final = (1, 27)
+_MIN_KUBECTL_VERSION: Final = (1, 27)
 _LOSSY_ETCD: Final = ((3, 5, 0), (3, 5, 2))
 """According to etcd's changelog, these versions may lose consistency when killed under load."""
 _ETCD_STALE_READS_FIXED: Final = ((3, 4, 42), (3, 5, 28), (3, 6, 9))
 """The first release of each series without the known stale reads."""
 
 
-def program_checks(machine: Machine) -> list[Check]:
+def check_programs(machine: Machine) -> list[Check]:
     checks = []
     if machine.system() == "Linux":
-        checks += [_image(machine, "redis", IMAGES["redis"]), _etcd(machine), _kafka(machine)]
-    return [*checks, *_docker(machine), _kind(machine), _kubectl(machine), _helm(machine)]
+        checks += [
+            _check_image(machine, "redis", IMAGES["redis"]),
+            _check_etcd(machine),
+            _check_kafka(machine),
+        ]
+    return [
+        *checks,
+        *_check_docker(machine),
+        _check_kind(machine),
+        _check_kubectl(machine),
+        _check_helm(machine),
+    ]
 
 
-def _image(machine: Machine, name: str, image: str) -> Check:
+def _check_image(machine: Machine, name: str, image: str) -> Check:
     """Checks the program that the lab's scenarios would run, without fetching anything."""
     what_for = f"{name} as a system under test"
     try:
-        description = machine.image(image)
+        description = machine.describe_image(image)
     except ImageError as error:
         return Check(name, "missing", what_for, str(error))
     if description is not None:
@@ -47,24 +57,32 @@ def _image(machine: Machine, name: str, image: str) -> Check:
     return Check(name, "ok", what_for, f"fetched on first use, or by `faultlab images pull {image}`")
 
 
-def _kafka(machine: Machine) -> Check:
-    check = _image(machine, "kafka", KAFKA)
-    if check.status == "ok" and not machine.find_program("java") and machine.image(KAFKA) is None:
+def _check_kafka(machine: Machine) -> Check:
+    check = _check_image(machine, "kafka", KAFKA_IMAGE)
+    if (
+        check.status == "ok"
+        and not machine.find_program("java")
+        and machine.describe_image(KAFKA_IMAGE) is None
+    ):
         return replace(check, found=f"{check.found}; no java is on the PATH, so conda-forge's comes with it")
     return check
 
 
-def _etcd(machine: Machine) -> Check:
-    check = _image(machine, "etcd", IMAGES["etcd"])
-    what_for, description, version = check.what_for, check.found, _version(check.found)
+def _check_etcd(machine: Machine) -> Check:
+    check = _check_image(machine, "etcd", IMAGES["etcd"])
+    what_for, description, version = check.what_for, check.found, _parse_version(check.found)
     if check.status != "ok":
         return check
-    fix = f"faultlab images pull {IMAGES['etcd']}" if machine.find_program("go") else _download_etcd(machine)
+    fix = (
+        f"faultlab images pull {IMAGES['etcd']}"
+        if machine.find_program("go")
+        else _etcd_download_command(machine)
+    )
     first_fixed = next(
         (release for release in _ETCD_STALE_READS_FIXED if version[:2] <= release[:2]), version
     )
     if version < first_fixed:
-        releases = ", ".join(map(_dotted, _ETCD_STALE_READS_FIXED))
+        releases = ", ".join(map(_format_version, _ETCD_STALE_READS_FIXED))
         note = f"{description}: may fail a scenario by itself, "
         note += f"since versions before {releases} can return stale reads"
         if _LOSSY_ETCD[0] <= version <= _LOSSY_ETCD[1]:
@@ -73,32 +91,32 @@ def _etcd(machine: Machine) -> Check:
     return check
 
 
-def _download_etcd(machine: Machine) -> str:
+def _etcd_download_command(machine: Machine) -> str:
     """Returns the command that installs etcd from GitHub; distributions and conda-forge have old versions."""
     name = f"etcd-{_ETCD_VERSION}-{_platform(machine)}"
     url = f"https://github.com/etcd-io/etcd/releases/download/{_ETCD_VERSION}/{name}.tar.gz"
     return f"curl -fL {url} | tar -xz -C /tmp && sudo install /tmp/{name}/etcd /usr/local/bin/etcd"
 
 
-def _docker(machine: Machine) -> list[Check]:
+def _check_docker(machine: Machine) -> list[Check]:
     if machine.find_program("docker") is None:
         fix = {
             "Darwin": "brew install --cask docker",
             "Windows": "winget install Docker.DockerDesktop",
-        }.get(machine.system()) or machine.install(
+        }.get(machine.system()) or machine.choose_install_command(
             "sudo apt install docker.io && sudo usermod -aG docker $USER   (then log in again)",
             "sudo dnf install moby-engine && sudo systemctl enable --now docker "
             "&& sudo usermod -aG docker $USER   (then log in again)",
         )
         return [
-            Check("docker client", "missing", _KIND, "no docker on PATH", fix),
-            Check("docker engine", "missing", _KIND, "not tried: no client"),
+            Check("docker client", "missing", _KIND_PURPOSE, "no docker on PATH", fix),
+            Check("docker engine", "missing", _KIND_PURPOSE, "not tried: no client"),
         ]
     client = machine.run(["docker", "--version"])
-    checks = [Check("docker client", "ok", _KIND, client.output or "docker")]
+    checks = [Check("docker client", "ok", _KIND_PURPOSE, client.output or "docker")]
     engine = machine.run(["docker", "version", "--format", "{{.Server.Version}}"])
     if engine.code == 0 and engine.output:
-        return [*checks, Check("docker engine", "ok", _KIND, engine.output.splitlines()[-1])]
+        return [*checks, Check("docker engine", "ok", _KIND_PURPOSE, engine.output.splitlines()[-1])]
     last_line = (engine.errors or "no answer").splitlines()[-1]
     if "permission denied" in engine.errors.lower():
         fix = "sudo usermod -aG docker $USER   (then log in again)"
@@ -106,28 +124,32 @@ def _docker(machine: Machine) -> list[Check]:
         fix = "sudo systemctl enable --now docker"
     else:
         fix = "start Docker Desktop"
-    return [*checks, Check("docker engine", "missing", _KIND, last_line, fix)]
+    return [*checks, Check("docker engine", "missing", _KIND_PURPOSE, last_line, fix)]
 
 
-def _kind(machine: Machine) -> Check:
+def _check_kind(machine: Machine) -> Check:
     url = f"https://kind.sigs.k8s.io/dl/{_KIND_VERSION}/kind-{_platform(machine)}"
     if machine.find_program("kind") is None:
-        return Check("kind", "missing", _KIND, "no kind on PATH", _download(machine, "kind", url))
+        return Check(
+            "kind", "missing", _KIND_PURPOSE, "no kind on PATH", _install_command(machine, "kind", url)
+        )
     output = machine.run(["kind", "version"]).output
-    version = _version(output)
-    if not version or version >= _version(_MIN_KIND_VERSION):
-        return Check("kind", "ok", _KIND, output or "found")
-    problem = f"v{_dotted(version)}: expected {_MIN_KIND_VERSION} or later, or an older KIND_NODE_IMAGE"
+    version = _parse_version(output)
+    if not version or version >= _parse_version(_MIN_KIND_VERSION):
+        return Check("kind", "ok", _KIND_PURPOSE, output or "found")
+    problem = (
+        f"v{_format_version(version)}: expected {_MIN_KIND_VERSION} or later, or an older KIND_NODE_IMAGE"
+    )
     upgrades = {"Darwin": "brew upgrade kind", "Windows": "winget upgrade Kubernetes.kind"}
-    fix = upgrades.get(machine.system()) or _download(machine, "kind", url)
-    return Check("kind", "limited", _KIND, problem, fix)
+    fix = upgrades.get(machine.system()) or _install_command(machine, "kind", url)
+    return Check("kind", "limited", _KIND_PURPOSE, problem, fix)
 
 
-def _kubectl(machine: Machine) -> Check:
+def _check_kubectl(machine: Machine) -> Check:
     what_for = "optional: `faultlab get` and `apply` work without it"
     platform_path = _platform(machine).replace("-", "/")
     url = f"https://dl.k8s.io/release/{_KUBECTL_VERSION}/bin/{platform_path}/kubectl"
-    fix = _download(machine, "kubectl", url)
+    fix = _install_command(machine, "kubectl", url)
     if machine.find_program("kubectl") is None:
         return Check("kubectl", "missing", what_for, "no kubectl on PATH", fix)
     result = machine.run(["kubectl", "version", "--client", "-o", "json"])
@@ -135,19 +157,21 @@ def _kubectl(machine: Machine) -> Check:
         text = str(json.loads(result.output)["clientVersion"]["gitVersion"])
     except (ValueError, KeyError, TypeError):
         return Check("kubectl", "limited", what_for, "unknown version", fix)
-    if _version(text)[:2] < _OLDEST_KUBECTL:
-        oldest = ".".join(map(str, _OLDEST_KUBECTL))
+    if _parse_version(text)[:2] < _MIN_KUBECTL_VERSION:
+        oldest = ".".join(map(str, _MIN_KUBECTL_VERSION))
         return Check("kubectl", "limited", what_for, f"{text}: expected {oldest} or later", fix)
     return Check("kubectl", "ok", what_for, text)
 
 
-def _helm(machine: Machine) -> Check:
+def _check_helm(machine: Machine) -> Check:
     if machine.find_program("helm"):
-        return Check("helm", "ok", _KIND, machine.run(["helm", "version", "--short"]).output or "found")
+        return Check(
+            "helm", "ok", _KIND_PURPOSE, machine.run(["helm", "version", "--short"]).output or "found"
+        )
     script = "curl -fsSL https://raw.githubusercontent.com/helm/helm/main/scripts/get-helm-3 | bash"
     fixes = {"Darwin": "brew install helm", "Windows": "winget install Helm.Helm"}
-    fix = fixes.get(machine.system()) or machine.install(script, "sudo dnf install helm")
-    return Check("helm", "missing", _KIND, "no helm on PATH", fix)
+    fix = fixes.get(machine.system()) or machine.choose_install_command(script, "sudo dnf install helm")
+    return Check("helm", "missing", _KIND_PURPOSE, "no helm on PATH", fix)
 
 
 def _platform(machine: Machine) -> str:
@@ -158,7 +182,7 @@ def _platform(machine: Machine) -> str:
     return f"{machine.system().lower()}-{processor}"
 
 
-def _download(machine: Machine, name: str, url: str) -> str:
+def _install_command(machine: Machine, name: str, url: str) -> str:
     if machine.system() == "Darwin":
         return f"brew install {name}"
     if machine.system() == "Windows":
@@ -166,11 +190,11 @@ def _download(machine: Machine, name: str, url: str) -> str:
     return f"curl -fLo /tmp/{name} {url} && sudo install /tmp/{name} /usr/local/bin/{name}"
 
 
-def _version(text: str) -> tuple[int, ...]:
+def _parse_version(text: str) -> tuple[int, ...]:
     """Returns the first dotted version number in a text, or an empty tuple if there is none."""
     match = re.search(r"(\d+)\.(\d+)(?:\.(\d+))?", text)
     return tuple(int(number) for number in match.groups(default="0")) if match else ()
 
 
-def _dotted(version: tuple[int, ...]) -> str:
+def _format_version(version: tuple[int, ...]) -> str:
     return ".".join(map(str, version))

@@ -10,45 +10,45 @@ from rich.markup import escape
 from rich.table import Table
 
 from faultlab_cli.doctor.check import Check, Machine
-from faultlab_cli.doctor.linux import linux_checks
-from faultlab_cli.doctor.programs import program_checks
+from faultlab_cli.doctor.linux import check_linux
+from faultlab_cli.doctor.programs import check_programs
 from faultlab_cli.terminal.documents import Output, to_yaml
 
 _GIB: Final = 1 << 30
-_OLDEST_PYTHON: Final = (3, 11)
+_MIN_PYTHON: Final = (3, 11)
 _FIRST_UNTESTED_PYTHON: Final = (3, 15)
-_MEMORY_GIB: Final = 2.0
+_RECOMMENDED_MEMORY_GIB: Final = 2.0
 """Five members, load, operator and world together stay below 1 GiB; the rest is for the page cache."""
-_DISK_GIB: Final = 2.0
-_CORES: Final = 2
+_RECOMMENDED_DISK_GIB: Final = 2.0
+_RECOMMENDED_CORES: Final = 2
 _STYLES: Final = {"ok": "green", "limited": "yellow", "missing": "red"}
 
 
-def checks(machine: Machine | None = None) -> list[Check]:
+def run_checks(machine: Machine | None = None) -> list[Check]:
     """Checks this machine (or the one given) and changes nothing. Takes a second or two."""
     machine = machine or Machine()
-    results = [_system(machine), _python(machine)]
+    results = [_check_system(machine), _check_python(machine)]
     if machine.system() == "Linux":
-        results += linux_checks(machine)
-    results += [*program_checks(machine), *_size(machine)]
+        results += check_linux(machine)
+    results += [*check_programs(machine), *_check_resources(machine)]
     return results
 
 
-def embedded_world_can_run(found: Sequence[Check]) -> bool:
-    return not any(check.required and check.status == "missing" for check in found)
+def embedded_world_can_run(results: Sequence[Check]) -> bool:
+    return not any(check.required and check.status == "missing" for check in results)
 
 
-def render(console: Console, found: Sequence[Check]) -> None:
+def render(console: Console, results: Sequence[Check]) -> None:
     """Prints a line for each check, then the fixes for what is missing, and the conclusion last."""
     table = Table(box=None, pad_edge=False, expand=False)
     for column in ("", "check", "found", "what for"):
         table.add_column(column, overflow="fold", no_wrap=column in ("", "check"))
-    for check in found:
+    for check in results:
         style = _STYLES[check.status]
         status, what_for = f"[{style}]{check.status}[/]", f"[dim]{escape(check.what_for)}[/]"
         table.add_row(status, check.name, escape(check.found), what_for)
     console.print(table)
-    to_do = [check for check in found if check.fix and check.status != "ok"]
+    to_do = [check for check in results if check.fix and check.status != "ok"]
     if to_do:
         console.print("\nTo enable what is missing:")
     for check in to_do:
@@ -57,12 +57,12 @@ def render(console: Console, found: Sequence[Check]) -> None:
         # Unwrapped, so that a command can be copied whole.
         console.print(f"    {escape(check.fix)}", soft_wrap=True, highlight=False)
     console.print()
-    console.print(_conclusion(found))
+    console.print(_format_conclusion(results))
 
 
 def run_doctor(console: Console, as_json: bool, output: Output = Output.table) -> int:
     """Prints the findings. Returns 0 if the embedded world can run here, else 1."""
-    results = checks()
+    results = run_checks()
     can_run = embedded_world_can_run(results)
     if as_json or output is not Output.table:
         document = {"embeddedWorld": can_run, "checks": [_as_json(check) for check in results]}
@@ -78,10 +78,10 @@ def _as_json(check: Check) -> dict[str, object]:
     return {"name": document.pop("name"), "whatFor": document.pop("what_for"), **document}
 
 
-def _conclusion(found: Sequence[Check]) -> str:
-    if embedded_world_can_run(found):
+def _format_conclusion(results: Sequence[Check]) -> str:
+    if embedded_world_can_run(results):
         return "[green]The embedded world can run here:[/] faultlab run raft-leader-partition"
-    if any(check.name == "operating system" and check.status == "missing" for check in found):
+    if any(check.name == "operating system" and check.status == "missing" for check in results):
         return (
             "[red]The embedded world needs Linux.[/] Scenarios run here on a kind cluster (make kind-up), "
             "and those of a RaftCluster also in a simulation (faultlab run NAME --world simulation)."
@@ -89,7 +89,7 @@ def _conclusion(found: Sequence[Check]) -> str:
     return "[red]The embedded world cannot run here yet:[/] what it needs is marked above."
 
 
-def _system(machine: Machine) -> Check:
+def _check_system(machine: Machine) -> Check:
     what_for = "the embedded world"
     name = machine.system()
     if name == "Linux":
@@ -103,12 +103,14 @@ def _system(machine: Machine) -> Check:
     )
 
 
-def _python(machine: Machine) -> Check:
+def _check_python(machine: Machine) -> Check:
     version = machine.python()
     version_text = ".".join(map(str, version))
     what_for = "everything"
-    if version[:2] < _OLDEST_PYTHON:
-        fix = machine.install("sudo apt install python3.11 python3.11-venv", "sudo dnf install python3.11")
+    if version[:2] < _MIN_PYTHON:
+        fix = machine.choose_install_command(
+            "sudo apt install python3.11 python3.11-venv", "sudo dnf install python3.11"
+        )
         return Check(
             "Python", "missing", what_for, f"{version_text}: expected 3.11 to 3.14", fix, required=True
         )
@@ -118,27 +120,37 @@ def _python(machine: Machine) -> Check:
     return Check("Python", "ok", what_for, version_text, required=True)
 
 
-def _size(machine: Machine) -> list[Check]:
+def _check_resources(machine: Machine) -> list[Check]:
     results = []
     memory = _available_memory_bytes(machine)
     if memory is not None:
         results.append(
-            _enough("memory", memory / _GIB, _MEMORY_GIB, "GiB available", "members, load, operator")
+            _check_amount(
+                "memory", memory / _GIB, _RECOMMENDED_MEMORY_GIB, "GiB available", "members, load, operator"
+            )
         )
     disk = machine.free_disk_bytes() / _GIB
     results.append(
-        _enough("disk", disk, _DISK_GIB, "GiB free in the home directory", "logs, histories, reports")
+        _check_amount(
+            "disk", disk, _RECOMMENDED_DISK_GIB, "GiB free in the home directory", "logs, histories, reports"
+        )
     )
-    results.append(_enough("cores", machine.cores(), _CORES, "cores", "members, load, operator at once"))
+    results.append(
+        _check_amount(
+            "cores", machine.cores(), _RECOMMENDED_CORES, "cores", "members, load, operator at once"
+        )
+    )
     return results
 
 
-def _enough(name: str, found: float, wanted: float, unit: str, what_for: str) -> Check:
+def _check_amount(name: str, amount: float, recommended: float, unit: str, what_for: str) -> Check:
     """Checks the amount of a resource. Too little only counts as limited: a run reports too little load."""
-    amount_text = f"{found:.1f}" if isinstance(found, float) else f"{found}"
-    if found >= wanted:
+    amount_text = f"{amount:.1f}" if isinstance(amount, float) else f"{amount}"
+    if amount >= recommended:
         return Check(name, "ok", what_for, f"{amount_text} {unit}")
-    fix = f"{wanted:g} or more recommended: with less, runs may be Inconclusive because of too little load"
+    fix = (
+        f"{recommended:g} or more recommended: with less, runs may be Inconclusive because of too little load"
+    )
     return Check(name, "limited", what_for, f"{amount_text} {unit}", fix)
 
 

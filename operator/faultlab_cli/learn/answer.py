@@ -14,7 +14,7 @@ import msgspec
 from faultlab.course.exercises.checking import Result, check
 from faultlab.course.exercises.student import MAX_CODE_CHARACTERS
 
-LIMIT_S: Final = 60.0
+TIMEOUT_S: Final = 60.0
 """A check takes about a second. Loops are stopped much earlier; this is for a call that never returns."""
 _MAX_BYTES: Final = 4 * MAX_CODE_CHARACTERS + 4
 _MAX_MEMORY_BYTES: Final = 2 * 2**30
@@ -35,17 +35,17 @@ def decode(source: bytes) -> str:
     return source.decode(encoding, errors="replace").replace("\r\n", "\n")
 
 
-def check_apart(name: str, code: str, limit_s: float = LIMIT_S) -> Result:
+def check_in_subprocess(name: str, code: str, timeout_s: float = TIMEOUT_S) -> Result:
     """Checks the code for the exercise `name` in a subprocess. A timeout or a crash gives an error result."""
     # -P: a file in the student's folder, such as random.py, must not stand in for a module.
     command = [sys.executable, "-P", "-m", __name__, name]
     try:
         process = subprocess.run(
-            command, input=code.encode(), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=limit_s
+            command, input=code.encode(), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=timeout_s
         )
         return msgspec.json.decode(process.stdout, type=Result)
     except subprocess.TimeoutExpired:
-        message = f"Your code was stopped after {limit_s:g} s. Does it sleep, or compute something huge?"
+        message = f"Your code was stopped after {timeout_s:g} s. Does it sleep, or compute something huge?"
     except msgspec.DecodeError:
         message = f"Python ended with the exit code {process.returncode} while it ran your code."
     return Result(outcome="error", message=message)

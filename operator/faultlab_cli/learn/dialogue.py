@@ -15,14 +15,14 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.console import PipedConsole
 
 MAX_WIDTH: Final = 100
-MAX_ANSWER: Final = 200
+MAX_ANSWER_LENGTH: Final = 200
 
 
-class Left(Exception):
+class StudentQuit(Exception):
     """The student has typed q, or the input has ended."""
 
 
-def reading_console() -> Console:
+def create_reading_console() -> Console:
     """Creates a console whose lines are short enough to read comfortably."""
     console = PipedConsole(highlight=False)
     console.width = min(console.width, MAX_WIDTH)
@@ -36,17 +36,17 @@ class Dialogue:
     """
 
     def __init__(self) -> None:
-        self.console = reading_console()
-        self.paced = sys.stdin is not None and sys.stdin.isatty()
+        self.console = create_reading_console()
+        self.is_interactive = sys.stdin is not None and sys.stdin.isatty()
 
-    def heading(self, text: str) -> None:
+    def print_heading(self, text: str) -> None:
         self.console.print(Text(text, style="bold cyan"), end="\n\n")
 
-    def say(self, *paragraphs: str, style: str = "") -> None:
+    def print_paragraphs(self, *paragraphs: str, style: str = "") -> None:
         for paragraph in paragraphs:
             self.console.print(Text(paragraph, style=style), end="\n\n")
 
-    def offer(self, text: str, command: str) -> None:
+    def suggest_command(self, text: str, command: str) -> None:
         """Prints a text and a command below it. The command is never wrapped, so that it can be copied."""
         self.console.print(Text(text))
         self.console.print(Text(f"  {command}", style="bold"), soft_wrap=True, end="\n\n")
@@ -55,18 +55,18 @@ class Dialogue:
         """Prompts for a line, and returns it stripped and in lower case. Raises StudentQuit."""
         if prompt:
             self.console.print(Text(prompt, style="dim"), end=" ", soft_wrap=True)
-        line = self._line()
+        line = self._read_line()
         answer = line.strip().lower()
-        if not self.paced or not line:
-            self.console.print(answer[:MAX_ANSWER])
+        if not self.is_interactive or not line:
+            self.console.print(answer[:MAX_ANSWER_LENGTH])
         self.console.print()
         if not line or answer in ("q", "quit", "exit"):
-            raise Left
+            raise StudentQuit
         return answer
 
     def wait(self) -> None:
         """Waits for Enter, if the input is a terminal. Raises StudentQuit."""
-        if self.paced:
+        if self.is_interactive:
             self.read("Press Enter to go on.")
 
     def choose(self, answers: Sequence[str]) -> int:
@@ -88,13 +88,13 @@ class Dialogue:
             for index, letter in enumerate(letters):
                 if typed in (letter, str(index + 1)):
                     return index
-            if not self.paced:
+            if not self.is_interactive:
                 raise CliError(
-                    f"{typed[:MAX_ANSWER]!r} is not an answer: give {letters_text}, one on each line"
+                    f"{typed[:MAX_ANSWER_LENGTH]!r} is not an answer: give {letters_text}, one on each line"
                 )
-            self.say(f"Type {letters_text} and press Enter, or q to leave.")
+            self.print_paragraphs(f"Type {letters_text} and press Enter, or q to leave.")
 
-    def interrupted_within(self, seconds: float) -> bool:
+    def is_interrupted_within(self, seconds: float) -> bool:
         """Waits up to `seconds`, and returns whether the student pressed Enter."""
         if sys.platform == "win32":
             import msvcrt
@@ -104,13 +104,13 @@ class Dialogue:
         else:
             pressed = bool(select.select([sys.stdin], [], [], seconds)[0])
         if pressed:
-            self._line()
+            self._read_line()
         return pressed
 
-    def _line(self) -> str:
+    def _read_line(self) -> str:
         if sys.stdin is None:
             return ""
         try:
-            return sys.stdin.readline(MAX_ANSWER * 100)
+            return sys.stdin.readline(MAX_ANSWER_LENGTH * 100)
         except UnicodeDecodeError as error:
             raise CliError("the input is not text") from error

@@ -12,35 +12,35 @@ from faultlab.course.exercises import Exercise, catalogue
 from faultlab.course.exercises.checking import Result
 from faultlab_cli.errors import CliError
 from faultlab_cli.learn import answer, progress
-from faultlab_cli.learn.dialogue import Dialogue, Left
+from faultlab_cli.learn.dialogue import Dialogue, StudentQuit
 from faultlab_cli.learn.stepper import print_steps, step_through
 from faultlab_cli.terminal.escaping import escape_controls
 
 _POLL_S: Final = 0.2
 
 
-class Session:
+class ExerciseSession:
     """One exercise and the student's file, which the session creates and reads but never changes."""
 
     def __init__(self, exercise: Exercise, path: Path) -> None:
         self._exercise, self._path = exercise, path
         self._dialogue = Dialogue()
         self._hints_shown = 0
-        self._checked: bytes | None = None
+        self._checked_source: bytes | None = None
         self._result: Result | None = None
 
-    def work(self, *, once: bool) -> bool:
+    def run(self, *, once: bool) -> bool:
         """Checks the file. At a terminal, and unless `once` is set, checks it again on each change.
 
         Returns False only if the file was checked just once and did not pass.
         """
         dialogue = self._dialogue
-        watches = dialogue.paced and not once
-        created = self._create()
+        watches = dialogue.is_interactive and not once
+        created = self._create_file()
         if created or watches:
-            dialogue.heading(self._exercise.title)
-            dialogue.say(*self._exercise.task.split("\n\n"))
-            dialogue.offer(
+            dialogue.print_heading(self._exercise.title)
+            dialogue.print_paragraphs(*self._exercise.task.split("\n\n"))
+            dialogue.suggest_command(
                 "Open this new file in your editor:" if created else "Your code is in:", str(self._path)
             )
         self._check(answer.read(self._path))
@@ -48,27 +48,29 @@ class Session:
             return self._has_passed
         try:
             while True:
-                self._wait()
-        except Left:
+                self._handle_next_event()
+        except StudentQuit:
             return True
 
     def print_hint(self) -> None:
         """Prints the next hint, or all hints once each has been shown."""
         hints = self._exercise.hints
         numbers = [self._hints_shown] if self._hints_shown < len(hints) else range(len(hints))
-        self._dialogue.say(*(f"Hint {number + 1} of {len(hints)}: {hints[number]}" for number in numbers))
+        self._dialogue.print_paragraphs(
+            *(f"Hint {number + 1} of {len(hints)}: {hints[number]}" for number in numbers)
+        )
         self._hints_shown += 1
 
     def print_solution(self) -> None:
-        self._dialogue.say(f"The lab's own code, from {self._exercise.source}:")
+        self._dialogue.print_paragraphs(f"The lab's own code, from {self._exercise.source}:")
         self._dialogue.console.print(Text(self._exercise.solution), soft_wrap=True)
-        self._dialogue.say(self._exercise.afterword)
+        self._dialogue.print_paragraphs(self._exercise.afterword)
 
     @property
     def _has_passed(self) -> bool:
         return self._result is not None and self._result.outcome == "passed"
 
-    def _create(self) -> bool:
+    def _create_file(self) -> bool:
         """Creates the student's file from the exercise's stub. Returns False if the file exists already."""
         if self._path.exists() and not self._path.is_file():
             raise CliError(f"{self._path} is not a file; name another with --file")
@@ -83,23 +85,25 @@ class Session:
             ) from error
         return True
 
-    def _wait(self) -> None:
+    def _handle_next_event(self) -> None:
         """Handles the next change of the file, or the next line that the student types.
 
         Raises StudentQuit.
         """
         run = self._result.run if self._result else None
         keys = f"h: hint, {'w: walk through the steps, ' if run else ''}s: solution, q: leave"
-        self._dialogue.say(
+        self._dialogue.print_paragraphs(
             f"Save {self._path} to run it again, or type a letter and Enter. {keys}", style="dim"
         )
-        previous = self._checked
+        previous = self._checked_source
         while not _is_typed_within(_POLL_S):
             try:
                 latest = answer.read(self._path)
             except OSError:
                 continue  # Many editors save by replacing the file.
-            if latest == previous != self._checked:  # Twice the same, so the editor has finished writing.
+            if (
+                latest == previous != self._checked_source
+            ):  # Twice the same, so the editor has finished writing.
                 self._check(latest)
                 return
             previous = latest
@@ -118,39 +122,45 @@ class Session:
     def _check(self, source: bytes) -> None:
         """Checks this version of the student's code, and prints the result."""
         dialogue, code = self._dialogue, answer.decode(source)
-        dialogue.say(f"Running {self._path} ...", style="dim")
-        result = answer.check_apart(self._exercise.name, code)
-        self._checked, self._result = source, result
+        dialogue.print_paragraphs(f"Running {self._path} ...", style="dim")
+        result = answer.check_in_subprocess(self._exercise.name, code)
+        self._checked_source, self._result = source, result
         if result.run:
-            dialogue.say(f"This is the smallest disaster that the simulator found. {self._exercise.legend}")
+            dialogue.print_paragraphs(
+                f"This is the smallest disaster that the simulator found. {self._exercise.legend}"
+            )
             print_steps(result.run, dialogue.console)
         if result.output:
-            dialogue.say("The last lines that your code printed:", style="dim")
-            dialogue.say(result.output)
+            dialogue.print_paragraphs("The last lines that your code printed:", style="dim")
+            dialogue.print_paragraphs(result.output)
         if result.outcome == "passed":
             self._congratulate(result)
         elif result.outcome == "disaster":
-            dialogue.say(f"Broken: {result.invariant}. {result.rule}\n{result.message}", style="bold red")
+            dialogue.print_paragraphs(
+                f"Broken: {result.invariant}. {result.rule}\n{result.message}", style="bold red"
+            )
         else:
             self._print_error(result, code)
 
     def _print_error(self, result: Result, code: str) -> None:
         location = f"{self._path}, line {result.line}" if result.line else str(self._path)
-        self._dialogue.say(f"{location}: {result.message}", style="bold yellow")
+        self._dialogue.print_paragraphs(f"{location}: {result.message}", style="bold yellow")
         lines = code.split("\n")
         if result.line and result.line <= len(lines):
-            self._dialogue.say(f"    {escape_controls(lines[result.line - 1].strip()[:200])}")
+            self._dialogue.print_paragraphs(f"    {escape_controls(lines[result.line - 1].strip()[:200])}")
 
     def _congratulate(self, result: Result) -> None:
         name = self._exercise.name
         progress.mark_done("exercises", name)
-        self._dialogue.say(f"Passed. {result.message}", style="bold green")
-        self._dialogue.offer("To compare it with the lab's own code:", f"faultlab exercise {name} --solution")
-        names, done = [exercise.name for exercise in catalogue()], progress.done("exercises")
+        self._dialogue.print_paragraphs(f"Passed. {result.message}", style="bold green")
+        self._dialogue.suggest_command(
+            "To compare it with the lab's own code:", f"faultlab exercise {name} --solution"
+        )
+        names, done = [exercise.name for exercise in catalogue()], progress.read_done("exercises")
         if remaining := [
             later_name for later_name in names[names.index(name) + 1 :] if later_name not in done
         ]:
-            self._dialogue.offer("Next:", f"faultlab exercise {remaining[0]}")
+            self._dialogue.suggest_command("Next:", f"faultlab exercise {remaining[0]}")
 
 
 def _is_typed_within(seconds: float) -> bool:

@@ -9,11 +9,11 @@ import typer
 
 from faultlab.course.documents import Contents
 
-_MIN_TITLE: Final = 30
+_MIN_TITLE_WIDTH: Final = 30
 """The room that titles need beside the names. If there is less, each title gets a line of its own."""
 
 
-class Listed(Protocol):
+class ListEntry(Protocol):
     """A lesson or an exercise."""
 
     @property
@@ -24,13 +24,13 @@ class Listed(Protocol):
 
 
 def print_course(
-    contents: Contents, done: Collection[str], exercises: Sequence[Listed], solved: Collection[str]
+    contents: Contents, done: Collection[str], exercises: Sequence[ListEntry], solved: Collection[str]
 ) -> None:
     """Prints the whole course.
 
     The first path and the next lesson come last, so that they stay on the screen.
     """
-    lessons: dict[str, Listed] = {}
+    lessons: dict[str, ListEntry] = {}
     for chapter in contents.chapters:
         lessons.update({entry.name: entry for entry in chapter.lessons})
     column = max(len(entry.name) for entry in (*lessons.values(), *exercises))
@@ -48,13 +48,16 @@ def print_course(
         typer.echo(f"Next: faultlab learn {next_name}")
 
 
-def print_exercises(exercises: Sequence[Listed], solved: Collection[str]) -> None:
+def print_exercises(exercises: Sequence[ListEntry], solved: Collection[str]) -> None:
     column = max(len(exercise.name) for exercise in exercises)
     _print_section("Exercises: faultlab exercise NAME", exercises, solved, column)
 
 
 def print_matches(
-    lessons: Sequence[Listed], done: Collection[str], exercises: Sequence[Listed], solved: Collection[str]
+    lessons: Sequence[ListEntry],
+    done: Collection[str],
+    exercises: Sequence[ListEntry],
+    solved: Collection[str],
 ) -> None:
     """Prints the result of a search, which has at least one lesson."""
     column = max(len(entry.name) for entry in (*lessons, *exercises))
@@ -79,22 +82,24 @@ def next_lesson(contents: Contents, done: Collection[str], after: str = "") -> s
     return next((name for name in (*later, *contents.first_path, *in_order) if name not in done), None)
 
 
-def _print_section(title: str, entries: Iterable[Listed], done: Collection[str], column: int) -> None:
+def _print_section(title: str, entries: Iterable[ListEntry], done: Collection[str], name_width: int) -> None:
     _print_wrapped(title, bold=True)
     for entry in entries:
-        prefix = f"  [{'x' if entry.name in done else ' '}] {entry.name:{column}}  "
-        if _width() - len(prefix) < _MIN_TITLE:
+        prefix = f"  [{'x' if entry.name in done else ' '}] {entry.name:{name_width}}  "
+        if _terminal_width() - len(prefix) < _MIN_TITLE_WIDTH:
             typer.echo(prefix.rstrip())
             prefix = " " * 8
         typer.echo(
-            textwrap.fill(entry.title, _width(), initial_indent=prefix, subsequent_indent=" " * len(prefix))
+            textwrap.fill(
+                entry.title, _terminal_width(), initial_indent=prefix, subsequent_indent=" " * len(prefix)
+            )
         )
     typer.echo()
 
 
 def _print_wrapped(text: str, *, bold: bool = False) -> None:
-    typer.secho(textwrap.fill(text, _width()), bold=bold or None)
+    typer.secho(textwrap.fill(text, _terminal_width()), bold=bold or None)
 
 
-def _width() -> int:
+def _terminal_width() -> int:
     return max(20, shutil.get_terminal_size((110, 24)).columns)

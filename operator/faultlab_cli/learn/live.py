@@ -31,15 +31,15 @@ def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
         raise CliError("real processes need Linux: leave --live out")
     console = PipedConsole()
     prefetch(build_lesson_manifest(lesson.build_live_run(settings), SCENARIOS.folder), console)
-    with contexts.held(None, None, None, console) as kube:
+    with contexts.use_cluster(None, None, None, console) as kube:
         console.print(
             "The lab starts the servers, loads them and injects the fault. That takes a minute or two."
         )
         with console.status("Running"):
-            return run_in(kube, kube.namespace, lesson, settings)
+            return run_in_cluster(kube, kube.namespace, lesson, settings)
 
 
-def run_in(kube: Kube, namespace: str, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
+def run_in_cluster(kube: Kube, namespace: str, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
     """Runs the lesson's scenario silently, because its title and its verdict would give the answer away."""
     manifest = build_lesson_manifest(lesson.build_live_run(settings), SCENARIOS.folder)
     running = RunningScenario(kube, OperatorPod(kube), manifest, namespace, Console(file=io.StringIO()))

@@ -27,55 +27,59 @@ from faultlab.course.mechanism import (
 )
 from faultlab_cli.learn.pictures import STYLES
 
-CHANGED: Final = "*"
+CHANGE_MARKER: Final = "*"
 _AXIS_CHARACTERS: Final = 24
 
 
-def state_tables(state: Sequence[Panel], before: Sequence[Panel], *, only_changed: bool = False) -> Group:
+def render_state(state: Sequence[Panel], before: Sequence[Panel], *, only_changed: bool = False) -> Group:
     """Renders a table for each panel of `state`, and marks the cells that differ from `before`.
 
     With `only_changed`, tables and notes that are the same as in `before` are left out.
     """
-    earlier = {panel.title: as_table(_folded_like(panel, state)) for panel in before}
+    earlier = {panel.title: to_table(_refold_logs(panel, state)) for panel in before}
     renderables: list[RenderableType] = []
-    for table in map(as_table, state):
+    for table in map(to_table, state):
         old = earlier.get(table.title)
-        if not table.rows or (only_changed and old is not None and _settled(old) == _settled(table)):
+        if not table.rows or (
+            only_changed and old is not None and _stable_cells(old) == _stable_cells(table)
+        ):
             continue
-        renderables += [Text(table.title, style="underline"), _drawn(table, old)]
+        renderables += [Text(table.title, style="underline"), _render_table(table, old)]
         if table.note and not (only_changed and old is not None and old.note == table.note):
             renderables.append(Text(table.note, style="dim"))
     return Group(*(Padding(renderable, (0, 0, 0, 2), expand=False) for renderable in renderables))
 
 
-def is_same(state: Sequence[Panel], before: Sequence[Panel]) -> bool:
+def is_same_state(state: Sequence[Panel], before: Sequence[Panel]) -> bool:
     """Returns whether two steps have the same state, apart from timers and clocks."""
-    return [_settled(as_table(panel)) for panel in state] == [_settled(as_table(panel)) for panel in before]
+    return [_stable_cells(to_table(panel)) for panel in state] == [
+        _stable_cells(to_table(panel)) for panel in before
+    ]
 
 
-def as_table(panel: Panel) -> Table:
+def to_table(panel: Panel) -> Table:
     """Converts any panel to rows and columns."""
     match panel:
         case Table():
             return panel
         case Logs():
-            return _logs(panel)
+            return _logs_table(panel)
         case Quorums():
-            rows = tuple(map(_quorum, panel.quorums))
+            rows = tuple(map(_quorum_row, panel.quorums))
             return Table(title=panel.title, note=panel.note, columns=("", "", "answers"), rows=rows)
         case Ring():
-            return _ring(panel)
+            return _ring_table(panel)
         case Schedule():
-            return _schedule(panel)
+            return _schedule_table(panel)
         case Cycle():
-            return _cycle(panel)
+            return _cycle_table(panel)
         case Timeline():
-            rows = tuple(_lane(lane, panel) for lane in panel.lanes)
+            rows = tuple(_lane_row(lane, panel) for lane in panel.lanes)
             columns = ("", f"0 to {panel.seconds:g} s", "")
             return Table(title=panel.title, note=panel.note, columns=columns, rows=rows)
 
 
-def _folded_like(before: Panel, state: Sequence[Panel]) -> Panel:
+def _refold_logs(before: Panel, state: Sequence[Panel]) -> Panel:
     """Returns the panel `before`, with its unchanged logs folded as they are in `state`.
 
     Logs are folded anew for each step, and a log that differs only in its folding has not changed.
@@ -86,7 +90,9 @@ def _folded_like(before: Panel, state: Sequence[Panel]) -> Panel:
     current, logs = {log.name: log.entries for log in current_panel.logs}, []
     for log in before.logs:
         entries = current.get(log.name, ())
-        is_refolded = _spans(entries) != _spans(log.entries) and _by_index(entries) == _by_index(log.entries)
+        is_refolded = _spans(entries) != _spans(log.entries) and _unfold_entries(entries) == _unfold_entries(
+            log.entries
+        )
         logs.append(replace(log, entries=entries) if is_refolded else log)
     return replace(before, logs=tuple(logs))
 
@@ -95,7 +101,7 @@ def _spans(entries: Sequence[Entry]) -> list[tuple[int, int]]:
     return [(entry.first, entry.last) for entry in entries]
 
 
-def _by_index(entries: Sequence[Entry]) -> dict[int, tuple[int | None, bool]]:
+def _unfold_entries(entries: Sequence[Entry]) -> dict[int, tuple[int | None, bool]]:
     """Returns the term of each log index, and whether its entry is settled."""
     by_index: dict[int, tuple[int | None, bool]] = {}
     for entry in entries:
@@ -104,15 +110,16 @@ def _by_index(entries: Sequence[Entry]) -> dict[int, tuple[int | None, bool]]:
     return by_index
 
 
-def _logs(panel: Logs) -> Table:
+def _logs_table(panel: Logs) -> Table:
     rows = (
-        make_row(log.name, log.position, " ".join(map(_entry, log.entries)) or "empty") for log in panel.logs
+        make_row(log.name, log.position, " ".join(map(_format_entry, log.entries)) or "empty")
+        for log in panel.logs
     )
     note = f"{panel.note} Here [ ] stands for solid, and ( ) for dashed.".strip()
     return Table(title=panel.title, note=note, columns=("", "", "entries"), rows=tuple(rows))
 
 
-def _entry(entry: Entry) -> str:
+def _format_entry(entry: Entry) -> str:
     """Formats a log entry as `[4:t2:x=1]`. It has no spaces, so that no line wraps within it."""
     parts = [str(entry.first) if entry.first == entry.last else f"{entry.first}-{entry.last}"]
     if entry.term is not None:
@@ -122,7 +129,7 @@ def _entry(entry: Entry) -> str:
     return f"[{':'.join(parts)}]" if entry.settled else f"({':'.join(parts)})"
 
 
-def _quorum(quorum: Quorum) -> Row:
+def _quorum_row(quorum: Quorum) -> Row:
     answers = []
     for vote in quorum.votes:
         if vote.answer != "none" or vote.text:
@@ -135,7 +142,7 @@ def _quorum(quorum: Quorum) -> Row:
     return make_row(quorum.name, count, ", ".join(answers) or "none")
 
 
-def _ring(panel: Ring) -> Table:
+def _ring_table(panel: Ring) -> Table:
     rows = []
     for owner in panel.owners:
         arcs = [arc for arc in panel.arcs if arc.owner == owner]
@@ -146,7 +153,7 @@ def _ring(panel: Ring) -> Table:
     return Table(title=panel.title, note=panel.note, columns=columns, rows=tuple(rows))
 
 
-def _schedule(panel: Schedule) -> Table:
+def _schedule_table(panel: Schedule) -> Table:
     """Tabulates a schedule.
 
     Two transactions get a column each; the SQL of more would not fit side by side.
@@ -169,7 +176,7 @@ def _schedule(panel: Schedule) -> Table:
     return Table(title=panel.title, note=panel.note, columns=columns, rows=tuple(rows))
 
 
-def _cycle(panel: Cycle) -> Table:
+def _cycle_table(panel: Cycle) -> Table:
     successors = (*panel.dependencies[1:], *panel.dependencies[:1])
     pairs = zip(panel.dependencies, successors, strict=True)
     rows = tuple(
@@ -178,7 +185,7 @@ def _cycle(panel: Cycle) -> Table:
     return Table(title=panel.title, note=panel.note, columns=("", ""), rows=rows)
 
 
-def _lane(lane: Lane, panel: Timeline) -> Row:
+def _lane_row(lane: Lane, panel: Timeline) -> Row:
     def column_at(second: float) -> int:
         return min(int(second / panel.seconds * _AXIS_CHARACTERS), _AXIS_CHARACTERS - 1)
 
@@ -191,7 +198,7 @@ def _lane(lane: Lane, panel: Timeline) -> Row:
     )
 
 
-def _settled(table: Table) -> dict[tuple[str, int], tuple[str, str]]:
+def _stable_cells(table: Table) -> dict[tuple[str, int], tuple[str, str]]:
     """Returns each cell's text and detail by row name and column, except for cells that tick with time."""
     contents: dict[tuple[str, int], tuple[str, str]] = {}
     for table_row in table.rows:
@@ -201,20 +208,23 @@ def _settled(table: Table) -> dict[tuple[str, int], tuple[str, str]]:
     return contents
 
 
-def _drawn(table: Table, before: Table | None) -> rich.table.Table:
+def _render_table(table: Table, before: Table | None) -> rich.table.Table:
     rendered = rich.table.Table(box=None, pad_edge=False, header_style="dim", show_header=any(table.columns))
     for column in table.columns:
         rendered.add_column(Text(column), overflow="fold")
-    old = None if before is None else _settled(before)
+    old = None if before is None else _stable_cells(before)
     for table_row in table.rows:
-        rendered.add_row(Text(table_row.name), *_cells(table_row, old))
+        rendered.add_row(Text(table_row.name), *_render_cells(table_row, old))
     return rendered
 
 
-def _cells(of: Row, old: dict[tuple[str, int], tuple[str, str]] | None) -> Iterator[Text]:
-    for column, cell in enumerate(of.cells):
+def _render_cells(table_row: Row, old: dict[tuple[str, int], tuple[str, str]] | None) -> Iterator[Text]:
+    for column, cell in enumerate(table_row.cells):
         text = Text(f"{cell.text} ({cell.detail})" if cell.detail else cell.text, style=STYLES[cell.tone])
-        is_changed = old is not None and old.get((of.name, column), ("", "")) != (cell.text, cell.detail)
+        is_changed = old is not None and old.get((table_row.name, column), ("", "")) != (
+            cell.text,
+            cell.detail,
+        )
         if is_changed and not cell.ticking:
-            text.append(f" {CHANGED}", style="bold")
+            text.append(f" {CHANGE_MARKER}", style="bold")
         yield text

@@ -17,11 +17,11 @@ _BARS: Final = " ▁▂▃▄▅▆▇█"
 _ASCII_BARS: Final = " .:-=+*%#"
 
 
-def picture(
+def draw_diagram(
     members: Sequence[Member], cut: Sequence[tuple[str, str]], messages: Iterable[Message] = ()
 ) -> Group:
     """Draws a box for each member, and below the boxes a line for each message and for the cut links."""
-    lines = [_lines(member) for member in members]
+    lines = [_member_lines(member) for member in members]
     height = max(map(len, lines), default=0)
     boxes = [
         Panel(
@@ -32,11 +32,11 @@ def picture(
         )
         for member, member_lines in zip(members, lines, strict=True)
     ]
-    cuts = (Text(f"  {line}", style="red") for line in _cuts(cut))
-    return Group(Columns(boxes, padding=(0, 1)), *map(_arrow, messages), *cuts)
+    cuts = (Text(f"  {line}", style="red") for line in _describe_cuts(cut))
+    return Group(Columns(boxes, padding=(0, 1)), *map(_format_message, messages), *cuts)
 
 
-def bars(series: Series, width: int, *, top: float, ascii_only: bool) -> str:
+def draw_bars(series: Series, width: int, *, top: float, ascii_only: bool) -> str:
     """Draws the series in at most `width` characters. A full bar stands for `top`, and only zero is blank."""
     levels = _ASCII_BARS if ascii_only else _BARS
     values = [value for _, value in series.points]
@@ -49,7 +49,7 @@ def bars(series: Series, width: int, *, top: float, ascii_only: bool) -> str:
     return "".join(characters)
 
 
-def _lines(member: Member) -> list[Text]:
+def _member_lines(member: Member) -> list[Text]:
     lines = [Text(member.name, style="bold")]
     lines += [Text(text) for text in (member.role, member.caption) if text and text != member.name]
     if member.state != "up":
@@ -57,12 +57,12 @@ def _lines(member: Member) -> list[Text]:
     return lines
 
 
-def _arrow(message: Message) -> Text:
+def _format_message(message: Message) -> Text:
     text = f"  {message.source} {'--x' if message.lost else '-->'} {message.target}  {message.label}".rstrip()
     return Text(f"{text} (lost)", style="red") if message.lost else Text(text)
 
 
-def _cuts(cut: Sequence[tuple[str, str]]) -> Iterator[str]:
+def _describe_cuts(cut: Sequence[tuple[str, str]]) -> Iterator[str]:
     """Yields lines that describe the cut links. A partition is one line, however many links it cuts."""
     unreachable: dict[str, list[str]] = {}
     for source, target in sorted(set(cut)):

@@ -14,14 +14,14 @@ from faultlab_cli.lab import home
 Kind = Literal["lessons", "exercises"]
 
 
-def folder() -> Path:
+def progress_folder() -> Path:
     return home() / "progress"
 
 
-def done(kind: Kind) -> set[str]:
+def read_done(kind: Kind) -> set[str]:
     """Returns the names of the lessons or exercises that the student has done."""
     try:
-        return {path.name for path in (folder() / kind).iterdir()}
+        return {path.name for path in (progress_folder() / kind).iterdir()}
     except OSError:
         return set()
 
@@ -31,15 +31,15 @@ def mark_done(kind: Kind, name: str) -> None:
     try:
         # The embedded world keeps its keys in the same home.
         home().mkdir(mode=0o700, parents=True, exist_ok=True)
-        (folder() / kind).mkdir(parents=True, exist_ok=True)
-        (folder() / kind / name).touch()
+        (progress_folder() / kind).mkdir(parents=True, exist_ok=True)
+        (progress_folder() / kind / name).touch()
     except OSError as error:
         print(f"faultlab: your progress was not saved: {error.filename}: {error.strerror}", file=sys.stderr)
 
 
 def reset() -> None:
     """Deletes all progress. Raises OSError."""
-    if folder().is_dir() and not folder().is_symlink():
-        shutil.rmtree(folder())
+    if progress_folder().is_dir() and not progress_folder().is_symlink():
+        shutil.rmtree(progress_folder())
     else:
-        folder().unlink(missing_ok=True)
+        progress_folder().unlink(missing_ok=True)

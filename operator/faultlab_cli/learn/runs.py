@@ -9,7 +9,7 @@ from faultlab.course.run import Run, Value
 from faultlab_cli.errors import CliError
 
 
-def run_of(lesson: Lesson, settings: Mapping[str, Value], seed: int, *, live: bool = False) -> Run:
+def run_lesson(lesson: Lesson, settings: Mapping[str, Value], seed: int, *, live: bool = False) -> Run:
     """Returns the lesson's run: live if requested, else simulated, else recorded.
 
     Raises CliError or CourseError.

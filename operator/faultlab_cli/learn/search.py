@@ -1,16 +1,16 @@
 """Finds the lessons and exercises on a topic."""
 
 from faultlab.course import catalogue, exercises, play
-from faultlab_cli.concepts import key_of, words_of
-from faultlab_cli.learn.listing import Listed
+from faultlab_cli.concepts import normalize_term, split_words
+from faultlab_cli.learn.listing import ListEntry
 
 MIN_PREFIX_LENGTH = 4
 """A shorter word must match a whole word, so that `CAP` does not find `capacity`."""
 
 
-def lessons_on(topic: str) -> list[Listed]:
+def find_lessons(topic: str) -> list[ListEntry]:
     """Returns the lessons whose name, title, chapter, situation or system mention the topic."""
-    matches: list[Listed] = []
+    matches: list[ListEntry] = []
     for chapter in play.contents().chapters:
         for entry in chapter.lessons:
             lesson = catalogue.decode(catalogue.FOLDER / f"{entry.name}.toml")
@@ -23,7 +23,7 @@ def lessons_on(topic: str) -> list[Listed]:
     return matches
 
 
-def exercises_on(topic: str) -> list[Listed]:
+def find_exercises(topic: str) -> list[ListEntry]:
     return [
         exercise
         for exercise in exercises.catalogue()
@@ -33,7 +33,7 @@ def exercises_on(topic: str) -> list[Listed]:
 
 def _mentions(text: str, topic: str) -> bool:
     """Returns whether each word of the topic is a word of the text, or begins one."""
-    words, topic_words = set(words_of(text)), key_of(topic)
+    words, topic_words = set(split_words(text)), normalize_term(topic)
     for prefix in topic_words:
         begins_word = len(prefix) >= MIN_PREFIX_LENGTH and any(word.startswith(prefix) for word in words)
         if prefix not in words and not begins_word:

@@ -8,11 +8,11 @@ from rich.text import Text
 
 from faultlab.course.run import Run, Step
 from faultlab.course.texts import format_duration
-from faultlab_cli.learn.dialogue import Dialogue, reading_console
-from faultlab_cli.learn.mechanism import CHANGED, is_same, state_tables
-from faultlab_cli.learn.pictures import picture
+from faultlab_cli.learn.dialogue import Dialogue, create_reading_console
+from faultlab_cli.learn.mechanism import CHANGE_MARKER, is_same_state, render_state
+from faultlab_cli.learn.pictures import draw_diagram
 
-STEP_S: Final = 2.5
+AUTOPLAY_STEP_S: Final = 2.5
 """How long each step is shown while the run plays by itself."""
 _KEYS: Final = "Enter: next, b: back, p: play, NUMBER: that step, e: end, q: leave >"
 _KEYS_AT_THE_END: Final = "That was the last step. Enter: go on, b: back, NUMBER: that step >"
@@ -20,8 +20,8 @@ _KEYS_AT_THE_END: Final = "That was the last step. Enter: go on, b: back, NUMBER
 
 def print_steps(run: Run, console: Console | None = None) -> None:
     """Prints all steps without prompting. A table is printed again only when it has changed."""
-    console = console or reading_console()
-    folded = folded_steps(run.steps)
+    console = console or create_reading_console()
+    folded = find_folded_steps(run.steps)
     last_shown: int | None = None
     for index in range(len(run.steps)):
         if index in folded:
@@ -37,15 +37,15 @@ def step_through(run: Run, dialogue: Dialogue | None = None) -> None:
     Raises StudentQuit.
     """
     dialogue = dialogue or Dialogue()
-    if not dialogue.paced:
+    if not dialogue.is_interactive:
         print_steps(run, dialogue.console)
         return
-    folded = folded_steps(run.steps)
+    folded = find_folded_steps(run.steps)
     stops = [index for index in range(len(run.steps)) if index not in folded]
     index, playing, last = 0, False, len(run.steps) - 1
     while index <= last:
         _print_step(dialogue.console, run, index, _stop_before(stops, index))
-        playing = playing and index < last and not dialogue.interrupted_within(STEP_S)
+        playing = playing and index < last and not dialogue.is_interrupted_within(AUTOPLAY_STEP_S)
         target: int | None = None
         if not playing:
             target, playing = _ask_where_to(dialogue, index, stops)
@@ -58,7 +58,7 @@ def step_through(run: Run, dialogue: Dialogue | None = None) -> None:
             index += 1
 
 
-def folded_steps(steps: Sequence[Step]) -> set[int]:
+def find_folded_steps(steps: Sequence[Step]) -> set[int]:
     """Returns the indexes of the steps that get one line and no diagram.
 
     These are the routine steps, and those that would show nothing new.
@@ -68,7 +68,7 @@ def folded_steps(steps: Sequence[Step]) -> set[int]:
         step, before = steps[index], steps[index - 1]
         is_repeated = not step.messages or any(step.messages == earlier.messages for earlier in steps[:index])
         looks_the_same = (step.members, step.cut) == (before.members, before.cut)
-        if step.routine or (is_repeated and looks_the_same and is_same(step.state, before.state)):
+        if step.routine or (is_repeated and looks_the_same and is_same_state(step.state, before.state)):
             folded.add(index)
     return folded
 
@@ -93,14 +93,16 @@ def _ask_where_to(dialogue: Dialogue, index: int, stops: Sequence[int]) -> tuple
             case "e" | "end":
                 return last, False
             case "p" | "play":
-                dialogue.say("Playing. Press Enter to pause.", style="dim")
+                dialogue.print_paragraphs("Playing. Press Enter to pause.", style="dim")
                 return 0 if index == last else None, True
             case typed if typed in numbers:
                 return numbers.index(typed), False
-        dialogue.say(f"Type one of these letters, or a number from 1 to {last + 1}, and press Enter.")
+        dialogue.print_paragraphs(
+            f"Type one of these letters, or a number from 1 to {last + 1}, and press Enter."
+        )
 
 
-def _place(run: Run, index: int) -> str:
+def _format_position(run: Run, index: int) -> str:
     time = (
         f" at {format_duration(run.steps[index].at_ms)}" if run.steps[-1].at_ms else ""
     )  # an exercise has none
@@ -108,7 +110,7 @@ def _place(run: Run, index: int) -> str:
 
 
 def _print_folded(console: Console, run: Run, index: int) -> None:
-    console.print(Text.assemble((_place(run, index), "dim"), run.steps[index].text))
+    console.print(Text.assemble((_format_position(run, index), "dim"), run.steps[index].text))
 
 
 def _print_step(
@@ -116,10 +118,10 @@ def _print_step(
 ) -> None:
     """Prints a step with its diagram and state, and marks what differs from step number `before`."""
     step = run.steps[index]
-    console.print(Text.assemble((_place(run, index), "dim"), (step.text, "bold")))
-    console.print(picture(step.members, step.cut, step.messages))
+    console.print(Text.assemble((_format_position(run, index), "dim"), (step.text, "bold")))
+    console.print(draw_diagram(step.members, step.cut, step.messages))
     earlier = () if before is None else run.steps[before].state
-    console.print(state_tables(step.state, earlier, only_changed=only_changed))
+    console.print(render_state(step.state, earlier, only_changed=only_changed))
     if step.state and before is None:
-        console.print(Text(f"  From here on, {CHANGED} marks what has just changed.", style="dim"))
+        console.print(Text(f"  From here on, {CHANGE_MARKER} marks what has just changed.", style="dim"))
     console.print()

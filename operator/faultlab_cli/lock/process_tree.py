@@ -31,7 +31,7 @@ class ProcessTree:
         self._inherited = set(psutil.Process().children())
         self._known: list[psutil.Process] = []
 
-    def alive(self) -> list[psutil.Process]:
+    def find_alive(self) -> list[psutil.Process]:
         """Returns the running processes, parents first, so a script is signalled before its next line."""
         children = [child for child in psutil.Process().children() if child not in self._inherited]
         found: dict[psutil.Process, None] = {}
@@ -44,7 +44,7 @@ class ProcessTree:
 
     def terminate(self) -> None:
         """Sends SIGTERM to each process that we may signal."""
-        for process in self.alive():
+        for process in self.find_alive():
             with suppress(psutil.Error):
                 process.terminate()
 
@@ -53,7 +53,7 @@ class ProcessTree:
 
         One may fork meanwhile, so repeat until none is alive.
         """
-        for process in self.alive():
+        for process in self.find_alive():
             with suppress(psutil.Error):
                 process.kill()
 

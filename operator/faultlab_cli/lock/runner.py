@@ -12,16 +12,16 @@ from typing import Final
 from faultlab.locks import Busy, Hold, Locker, LockError, locker
 from faultlab.locks.lease_renewal import LeaseRenewer
 from faultlab_cli.errors import CliError
-from faultlab_cli.lock.supervisor import FORWARDED, Abort, JobResult, Renewed, Signalled, supervise
+from faultlab_cli.lock.supervisor import FORWARDED_SIGNALS, Abort, JobResult, Renewed, Signalled, supervise
 
-UNAVAILABLE: Final = 69
+EXIT_UNAVAILABLE: Final = 69
 """EX_UNAVAILABLE of sysexits.h: the backend or the command cannot be used."""
-LOST: Final = 75
+EXIT_LOCK_LOST: Final = 75
 """EX_TEMPFAIL: the lock was lost while the command ran."""
 GRACE_S: Final = 2.0
 """The time from SIGTERM to SIGKILL after a lost lock, capped at a fifth of the lease. If no server answers,
 the command is gone before another client can get the lock."""
-_OF_THE_TERMINAL: Final = (signal.SIGINT, getattr(signal, "SIGQUIT", None))
+_TERMINAL_SIGNALS: Final = (signal.SIGINT, getattr(signal, "SIGQUIT", None))
 
 
 def run_locked(
@@ -39,9 +39,9 @@ def run_locked(
     `lease`, `wait` and `at_most` are durations such as `10s`. Returns `conflict_code` if the lock was not
     free in time. Raises CliError for an invalid option, or if the backend or the command cannot be used.
     """
-    lease_s = _seconds("--lease", lease)
-    wait_s = None if wait is None else _seconds("--wait", wait)
-    at_most_s = math.inf if at_most is None else _seconds("--at-most", at_most)
+    lease_s = _parse_seconds("--lease", lease)
+    wait_s = None if wait is None else _parse_seconds("--wait", wait)
+    at_most_s = math.inf if at_most is None else _parse_seconds("--at-most", at_most)
     environment = dict(os.environ)
     # Otherwise gRPC prints a message to the terminal when the command is started.
     os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
@@ -59,17 +59,17 @@ def run_locked(
         print(f"faultlab: {error}", file=sys.stderr)
         return conflict_code
     except LockError as error:
-        raise CliError(str(error), code=UNAVAILABLE) from error
+        raise CliError(str(error), code=EXIT_UNAVAILABLE) from error
     if outcome.error:
-        raise CliError(outcome.error, code=UNAVAILABLE)
+        raise CliError(outcome.error, code=EXIT_UNAVAILABLE)
     if outcome.abort_reason:
         print(f"faultlab: lost the lock and stopped the command: {outcome.abort_reason}", file=sys.stderr)
-        return LOST
+        return EXIT_LOCK_LOST
     return outcome.code
 
 
 def _run_job(
-    chosen: Locker,
+    lock_client: Locker,
     tenure: Hold,
     command: Sequence[str],
     environment: dict[str, str],
@@ -82,7 +82,7 @@ def _run_job(
     reader, writer = Pipe(duplex=False)
     writer.send(Renewed(tenure.valid_until))
     renewal = LeaseRenewer(
-        chosen,
+        lock_client,
         tenure,
         lease_s,
         lambda reason: writer.send(Abort(reason)),
@@ -102,9 +102,9 @@ def _forwarding_signals(send: Callable[[Signalled], None]) -> Iterator[None]:
     """Passes the signals that this process receives during the block to `send`."""
 
     def forward(number: int, _frame: object) -> None:
-        send(Signalled(number, from_terminal=number in _OF_THE_TERMINAL and _in_foreground()))
+        send(Signalled(number, from_terminal=number in _TERMINAL_SIGNALS and _is_in_foreground()))
 
-    previous_handlers = {number: signal.signal(number, forward) for number in FORWARDED}
+    previous_handlers = {number: signal.signal(number, forward) for number in FORWARDED_SIGNALS}
     try:
         yield
     finally:
@@ -112,7 +112,7 @@ def _forwarding_signals(send: Callable[[Signalled], None]) -> Iterator[None]:
             signal.signal(number, handler)
 
 
-def _in_foreground() -> bool:
+def _is_in_foreground() -> bool:
     """Returns whether our process group is in the foreground, so that Ctrl-C reaches the command too."""
     for descriptor in range(3):
         with suppress(OSError, AttributeError):
@@ -120,7 +120,7 @@ def _in_foreground() -> bool:
     return False
 
 
-def _seconds(option: str, text: str) -> float:
+def _parse_seconds(option: str, text: str) -> float:
     # Imported late, because this module imports pydantic.
     from faultlab_operator.resources.duration import Duration
 

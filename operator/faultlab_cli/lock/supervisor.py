@@ -21,11 +21,11 @@ from typing import Final, NamedTuple
 
 from faultlab_cli.lock.process_tree import HAS_SUBREAPER, ProcessTree, become_subreaper
 
-FORWARDED: Final = tuple(
+FORWARDED_SIGNALS: Final = tuple(
     getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT") if hasattr(signal, name)
 )
 POLL_S: Final = 0.05
-KILL_AFTER: Final = 0.9
+KILL_AFTER_FRACTION: Final = 0.9
 """The share of the grace period after which SIGKILL is sent. The rest is time for it to take effect."""
 NOTICE_AFTER_S: Final = 2.0
 """The delay before reporting that processes which outlive the command still hold the lock."""
@@ -76,7 +76,7 @@ def supervise(
     descriptors = (messages.fileno(), result_writer.fileno())
     program = [sys.executable, "-P", "-c", f"from {__name__} import main; main()"]
     # The supervisor inherits the mask, so a signal to the whole process group or cgroup does not end it.
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, FORWARDED)
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, FORWARDED_SIGNALS)
     try:
         process = subprocess.Popen(
             [*program, *map(str, descriptors), str(grace_s), *command], env=environment, pass_fds=descriptors
@@ -109,29 +109,31 @@ class _Supervisor:
         self._tree = ProcessTree()
         self._abort_at = math.inf
         self._kill_at = math.inf
-        self._aborted = ""
+        self._abort_reason = ""
         self._forwarded: set[int] = set()
 
     def run(self, command: Sequence[str], environment: Mapping[str, str]) -> JobResult:
         """Starts the command, and enforces the lease until the whole job has ended."""
         if early_signals := self._receive(0.0):
             return JobResult(128 + early_signals[0].number)
-        if self._aborted:
-            return JobResult(abort_reason=self._aborted)
+        if self._abort_reason:
+            return JobResult(abort_reason=self._abort_reason)
         try:
-            child = subprocess.Popen(command, env=environment, preexec_fn=_prepare if HAS_SUBREAPER else None)
+            child = subprocess.Popen(
+                command, env=environment, preexec_fn=_prepare_child if HAS_SUBREAPER else None
+            )
         except OSError as error:
             return JobResult(error=f"{command[0]}: {error.strerror}")
         if HAS_SUBREAPER:
             os.setsid()  # out of reach of Ctrl-Z, and of SIGKILL to the job's process group
-        while self._job_runs(child) and child.returncode is None:
+        while self._is_job_running(child) and child.returncode is None:
             for received in self._step():
                 if not received.from_terminal:
                     self._forwarded.add(received.number)
                     child.send_signal(received.number)
         code = child.wait()
         self._await_orphans(child)
-        return JobResult(code if code >= 0 else 128 - code, self._aborted)
+        return JobResult(code if code >= 0 else 128 - code, self._abort_reason)
 
     def _await_orphans(self, child: "subprocess.Popen[bytes]") -> None:
         """Waits for the processes that outlive the command, and terminates them if the job was told to stop.
@@ -143,24 +145,24 @@ class _Supervisor:
         if self._forwarded & {signal.SIGINT, signal.SIGTERM, -child.returncode}:
             self._tree.terminate()
         notice_at = time.monotonic() + NOTICE_AFTER_S
-        while self._job_runs(child):
+        while self._is_job_running(child):
             if self._step():
                 self._tree.terminate()
-            if time.monotonic() >= notice_at and not self._aborted:
+            if time.monotonic() >= notice_at and not self._abort_reason:
                 notice_at = math.inf
-                pids = ", ".join(str(process.pid) for process in self._tree.alive())
+                pids = ", ".join(str(process.pid) for process in self._tree.find_alive())
                 notice = f"faultlab: holding the lock until the command's other processes end (pid {pids})"
                 # In a thread, because a full pipe must not keep us from enforcing the lease.
                 threading.Thread(target=_warn, args=(notice,), daemon=True).start()
 
-    def _job_runs(self, child: "subprocess.Popen[bytes]") -> bool:
+    def _is_job_running(self, child: "subprocess.Popen[bytes]") -> bool:
         """Returns whether any process of the job is left.
 
         Reaps ended children, and sets `child.returncode`.
         """
         if not HAS_SUBREAPER:
             child.poll()
-            return bool(self._tree.alive())
+            return bool(self._tree.find_alive())
         try:
             while (reaped := os.waitpid(-1, os.WNOHANG))[0]:
                 if reaped[0] == child.pid and child.returncode is None:
@@ -171,7 +173,7 @@ class _Supervisor:
 
     def _step(self) -> list[Signalled]:
         """Waits briefly and enforces the lease. Returns the signals that arrived meanwhile."""
-        due_at = self._kill_at if self._aborted else self._abort_at
+        due_at = self._kill_at if self._abort_reason else self._abort_at
         remaining_s = due_at - time.monotonic()
         signals = self._receive(min(POLL_S, max(remaining_s, POLL_S / 10)))
         if time.monotonic() >= self._kill_at:
@@ -204,18 +206,18 @@ class _Supervisor:
         return signals
 
     def _abort(self, reason: str) -> None:
-        if not self._aborted:
-            self._aborted = reason
-            self._kill_at = min(time.monotonic(), self._abort_at) + self._grace_s * KILL_AFTER
+        if not self._abort_reason:
+            self._abort_reason = reason
+            self._kill_at = min(time.monotonic(), self._abort_at) + self._grace_s * KILL_AFTER_FRACTION
             self._tree.terminate()
 
 
-def _prepare() -> None:
+def _prepare_child() -> None:
     """Runs in the command's process, before exec."""
     from faultlab_embedded.node.runtime.syscalls import die_with_parent
 
     die_with_parent(signal.SIGKILL)  # in case the supervisor and `faultlab lock` are killed together
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, FORWARDED)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, FORWARDED_SIGNALS)
 
 
 def _warn(text: str) -> None:

@@ -23,7 +23,7 @@ from faultlab.maelstrom.workloads import WORKLOADS
 from faultlab.masking import mask_text
 
 _DASHES: Final = tuple("\u2010\u2011\u2012\u2013\u2014\u2015\u2212\ufe63\uff0d")
-_FREE_IN_A_CHALLENGE: Final = ("topology", "nemesis")
+_OPTIONS_ALLOWED_IN_CHALLENGE: Final = ("topology", "nemesis")
 
 
 class Job(NamedTuple):
@@ -35,35 +35,35 @@ class Job(NamedTuple):
     runs: Sequence[Options]
     command: Sequence[str]
     """The resolved command that starts a node."""
-    typed: Sequence[str]
+    typed_command: Sequence[str]
     """The program and its arguments, as the user gave them."""
-    words: Sequence[str]
+    option_words: Sequence[str]
     """The options that the user gave."""
 
     @property
     def program(self) -> str:
         """The program and its arguments as one line without secrets, for the list of past tests."""
-        return mask_text(os.fsencode(shlex.join(self.typed)).decode(errors="replace"))
+        return mask_text(os.fsencode(shlex.join(self.typed_command)).decode(errors="replace"))
 
     def command_line(self, seed: int) -> str:
         """Returns the command that runs the job again with one seed.
 
         Secrets among the arguments are masked.
         """
-        program, *arguments = self.typed
+        program, *arguments = self.typed_command
         rest = ["--", *arguments] if arguments else []
-        words = ["faultlab", "test", *self.words, "--seed", str(seed), "--bin", program, *rest]
+        words = ["faultlab", "test", *self.option_words, "--seed", str(seed), "--bin", program, *rest]
         return mask_text(shlex.join(words))
 
 
-def job(
-    program: str | None, arguments: Sequence[str], challenge: str | None, given: Mapping[str, Any]
+def build_job(
+    program: str | None, arguments: Sequence[str], challenge: str | None, given_options: Mapping[str, Any]
 ) -> Job:
     """Builds the job from the command's arguments. Raises OptionError.
 
     `given_options` has the options by their names in `Options`, with None for those that were left out.
     """
-    given = {name: value for name, value in given.items() if value is not None}
+    given_options = {name: value for name, value in given_options.items() if value is not None}
     for word in arguments:
         if word.startswith(_DASHES):
             option = word.lstrip("".join(_DASHES) + "-")
@@ -71,16 +71,16 @@ def job(
                 f"{word} begins with a typographic dash, as text copied from a page often does, and would be "
                 f"passed to the node: type {'-' if len(option) == 1 else '--'}{option}"
             )
-    changes = _read(given)
+    changes = _parse_options(given_options)
     words: list[str] = []
-    for option_name, value in given.items():
-        words += [_flag(option_name), _format_value(value)]
+    for option_name, value in given_options.items():
+        words += [_to_flag(option_name), _format_value(value)]
     if challenge is None:
         options = replace(Options(), **changes)
         name, title, runs = options.workload, f"Workload {options.workload}", [options]
     else:
         challenge = challenge.lower()
-        runs = _challenge_runs(challenge, given, changes)
+        runs = _challenge_runs(challenge, given_options, changes)
         name, title = f"challenge-{challenge}", f"Challenge {challenge}: {CHALLENGES[challenge].title}"
         words = ["--challenge", challenge, *words]
     for options in runs:
@@ -94,20 +94,22 @@ def job(
     return Job(name, title, runs, resolve_command(program, arguments), [program, *arguments], words)
 
 
-def settings(options: Options) -> dict[str, Any]:
+def options_as_settings(options: Options) -> dict[str, Any]:
     """Returns the options of a run by their names on the command line, for verdict.json."""
     by_flag = {
-        _flag(field.name): getattr(options, field.name) for field in fields(options) if field.name != "bounds"
+        _to_flag(field.name): getattr(options, field.name)
+        for field in fields(options)
+        if field.name != "bounds"
     }
     return by_flag | {"bounds": options.bounds and options.bounds._asdict()}
 
 
-def _read(given: Mapping[str, Any]) -> dict[str, Any]:
-    changes = dict(given)
-    if "node_count" in given and "nodes" in given:
+def _parse_options(given_options: Mapping[str, Any]) -> dict[str, Any]:
+    changes = dict(given_options)
+    if "node_count" in given_options and "nodes" in given_options:
         del changes["nodes"]  # As in Maelstrom, the count overrides the names.
     for name in changes.keys() & {"nodes", "nemesis", "consistency_models"}:
-        changes[name] = tuple(word.strip() for word in given[name].split(","))
+        changes[name] = tuple(word.strip() for word in given_options[name].split(","))
     if "nodes" in changes:
         changes["nodes"] = validate_node_names(changes["nodes"])
     if "node_count" in changes:
@@ -126,7 +128,7 @@ def _read(given: Mapping[str, Any]) -> dict[str, Any]:
     return changes
 
 
-def _challenge_runs(name: str, given: Mapping[str, Any], changes: dict[str, Any]) -> list[Options]:
+def _challenge_runs(name: str, given_options: Mapping[str, Any], changes: dict[str, Any]) -> list[Options]:
     """Returns the runs of a challenge with the user's changes.
 
     Raises OptionError for an option that it fixes.
@@ -134,9 +136,9 @@ def _challenge_runs(name: str, given: Mapping[str, Any], changes: dict[str, Any]
     if name not in CHALLENGES:
         raise OptionError(f"there is no challenge {name!r}; there are {', '.join(CHALLENGES)}")
     runs = CHALLENGES[name].runs
-    if fixed := [option for option in given if option not in _FREE_IN_A_CHALLENGE]:
+    if fixed := [option for option in given_options if option not in _OPTIONS_ALLOWED_IN_CHALLENGE]:
         raise OptionError(
-            f"challenge {name} sets {_flag(fixed[0])} itself: leave that out, or use "
+            f"challenge {name} sets {_to_flag(fixed[0])} itself: leave that out, or use "
             f"-w {runs[0].workload} in place of --challenge"
         )
     extra_faults = changes.pop("nemesis", ())
@@ -149,7 +151,7 @@ def _challenge_runs(name: str, given: Mapping[str, Any], changes: dict[str, Any]
     )
 
 
-def _flag(name: str) -> str:
+def _to_flag(name: str) -> str:
     return "--" + name.replace("_", "-")
 
 

@@ -25,23 +25,23 @@ from faultlab.maelstrom.shrinking import shrink_faults
 from faultlab.maelstrom.words import excerpt, format_count, format_list, format_seconds
 from faultlab_cli.errors import CliError
 from faultlab_cli.maelstrom.arguments import Job
-from faultlab_cli.maelstrom.document import document
-from faultlab_cli.maelstrom.files import DIAGRAM_FILE, Result, write_files
+from faultlab_cli.maelstrom.document import build_verdict
+from faultlab_cli.maelstrom.files import DIAGRAM_FILE, JudgedRun, write_files
 from faultlab_cli.maelstrom.past import RESULTS, mark_latest, write_list
-from faultlab_cli.maelstrom.tables import tables_of
+from faultlab_cli.maelstrom.tables import build_tables
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs.artifacts import EXIT_CODES, VERDICT_FILE, default_folder
 from faultlab_cli.runs.summary import print_verdict
 from faultlab_cli.terminal.console import PipedConsole
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_cli.terminal.escaping import escape_controls, single_line
 
-MESSAGES_SHOWN: Final = 12
-NODES_SHOWN: Final = 5
+MAX_MESSAGES_SHOWN: Final = 12
+MAX_NODES_SHOWN: Final = 5
 """How many of the nodes that lack values are listed."""
 
 
-class Echo(NamedTuple):
+class EchoOptions(NamedTuple):
     """Which events are printed on standard error as they happen."""
 
     logs: bool = False
@@ -52,9 +52,9 @@ class Echo(NamedTuple):
 class Campaign:
     """One call of `faultlab test`."""
 
-    def __init__(self, job: Job, out: Path | None, output: Output, echo: Echo) -> None:
+    def __init__(self, job: Job, out: Path | None, output: Output, echo: EchoOptions) -> None:
         self._job, self._output, self._echo = job, output, echo
-        self._folder = out or _new_folder(job.name)
+        self._folder = out or _create_unique_folder(job.name)
         self._is_in_results = out is None
         check_folder(self._folder)
         if any((self._folder / name).exists() for name in (VERDICT_FILE, "run-1")):
@@ -83,7 +83,7 @@ class Campaign:
         if len(runs) > 1 and verdict == "Pass":
             self._console.print(f"\nAll {len(runs)} runs passed.", style="bold green")
         if self._output is not Output.table:
-            show({"verdict": verdict, "runs": documents}, self._output)
+            print_document({"verdict": verdict, "runs": documents}, self._output)
         return EXIT_CODES[verdict]
 
     def _announce(self, options: Options, seed: int, position: str) -> None:
@@ -91,7 +91,7 @@ class Campaign:
         nodes = format_count(len(options.nodes), "node")
         self._console.print(f"\n{position}{self._job.title}. {nodes}, seed {seed}{faults}.", style="bold")
 
-    def _execute(self, options: Options, faults: Sequence[Fault] | None, folder: Path) -> Result:
+    def _execute(self, options: Options, faults: Sequence[Fault] | None, folder: Path) -> JudgedRun:
         """Runs the nodes once, judges the run, and writes its files.
 
         `faults` None means the planned faults.
@@ -109,9 +109,9 @@ class Campaign:
         judgement = judge(record)
         decisive = judgement.decisive
         scene = build_scene(record, decisive) if decisive and decisive.result == "fail" else Scene()
-        tables = tables_of(record, judgement, scene)
-        verdict = document(self._job, record, judgement, scene, tables, started)
-        result = Result(record, judgement, scene, verdict, tables, self._job.command_line(options.seed))
+        tables = build_tables(record, judgement, scene)
+        verdict = build_verdict(self._job, record, judgement, scene, tables, started)
+        result = JudgedRun(record, judgement, scene, verdict, tables, self._job.command_line(options.seed))
         write_files(result, folder)
         return result
 
@@ -125,7 +125,7 @@ class Campaign:
         mark_latest(RESULTS, folder)
         return write_list(RESULTS)
 
-    def _print(self, result: Result, folder: Path, past: Path | None) -> None:
+    def _print(self, result: JudgedRun, folder: Path, past_page: Path | None) -> None:
         console, tables = self._console, result.tables
         lines = [Text(single_line(line)) for line in result.drawing]
         if tables.messages:
@@ -138,12 +138,12 @@ class Campaign:
         without_tables = msgspec.structs.replace(result.verdict, tables=())
         print_verdict(console, without_tables, folder, details=[Padding.indent(line, 2) for line in lines])
         console.print(f"  diagram  {folder / DIAGRAM_FILE}", soft_wrap=True)
-        if past:
-            console.print(f"  tests    {past}", soft_wrap=True)
+        if past_page:
+            console.print(f"  tests    {past_page}", soft_wrap=True)
         if result.verdict.verdict != "Pass":
             console.print(f"  again    {result.command}", soft_wrap=True)
 
-    def _shrink(self, failed: Result, folder: Path) -> None:
+    def _shrink(self, failed: JudgedRun, folder: Path) -> None:
         """Repeats a failed run with fewer faults, and prints the smallest set with which it still fails."""
         options, decisive = failed.record.options, failed.judgement.decisive
         assert decisive
@@ -154,7 +154,7 @@ class Campaign:
         folders: dict[tuple[Fault, ...], Path] = {tuple(planned): folder}
 
         def attempt(faults: Sequence[Fault]) -> Judgement:
-            self._console.print(f"With {_named(faults)}:")
+            self._console.print(f"With {_describe_faults(faults)}:")
             folders[tuple(faults)] = folder / f"fewer-faults-{next(numbers)}"
             judgement = self._execute(options, faults, folders[tuple(faults)]).judgement
             self._console.print(f"  {judgement.verdict}")
@@ -164,13 +164,13 @@ class Campaign:
         if not fewest:
             conclusion = "It fails without any fault, so begin there"
         elif len(fewest) < len(planned):
-            conclusion = f"It fails with only {_named(fewest)}"
+            conclusion = f"It fails with only {_describe_faults(fewest)}"
         else:
             conclusion = "It did not fail like that with fewer faults"
         self._console.print(f"{conclusion}: {folders[tuple(fewest)] / 'report.html'}", soft_wrap=True)
 
 
-def _new_folder(name: str) -> Path:
+def _create_unique_folder(name: str) -> Path:
     """Creates a results folder that no other run has, not even one begun in the same second."""
     first = default_folder(name, datetime.now(UTC))
     check_folder(first)
@@ -184,7 +184,7 @@ def _new_folder(name: str) -> Path:
     return first
 
 
-def _named(faults: Sequence[Fault]) -> str:
+def _describe_faults(faults: Sequence[Fault]) -> str:
     if len(faults) == 1:
         kind, _, _, nth_last = faults[0]
         return f"the last {kind}" + (f" but {nth_last}" if nth_last else "")
@@ -192,27 +192,30 @@ def _named(faults: Sequence[Fault]) -> str:
     return f"{len(faults)} faults ({format_list(kinds)})" if faults else "no fault"
 
 
-def _cut(text: str, style: str = "") -> Text:
+def _unwrapped_line(text: str, style: str = "") -> Text:
     """Returns a line that is cut off at the terminal's edge, which is easier to follow than a wrapped one."""
     return Text(single_line(text), style, no_wrap=True, overflow="ellipsis")
 
 
-def _rest(table: TableRecord, shown: int) -> list[Text]:
-    more = len(table.rows) - shown
+def _omitted_rows_note(table: TableRecord, shown_rows: int) -> list[Text]:
+    more = len(table.rows) - shown_rows
     return [Text(f"... and {more} more in the report", style="dim")] if more > 0 else []
 
 
 def _message_lines(table: TableRecord) -> list[Text]:
     lines = [Text(table.title, style="italic")]
-    for sent, origin, dest, fate, body in table.rows[:MESSAGES_SHOWN]:
+    for sent, origin, dest, fate, body in table.rows[:MAX_MESSAGES_SHOWN]:
         text = f"{sent:>9}  {origin} → {dest}  {'' if fate == ARRIVED else f'({fate})  '}{body}"
-        lines.append(_cut(text, "" if fate == ARRIVED else "red"))
-    return lines + _rest(table, MESSAGES_SHOWN)
+        lines.append(_unwrapped_line(text, "" if fate == ARRIVED else "red"))
+    return lines + _omitted_rows_note(table, MAX_MESSAGES_SHOWN)
 
 
 def _lost_lines(table: TableRecord) -> list[Text]:
-    lines = [_cut(f"  {node} lacks {count}: {values}") for node, count, values in table.rows[:NODES_SHOWN]]
-    return [Text(table.title, style="italic"), *lines, *_rest(table, NODES_SHOWN)]
+    lines = [
+        _unwrapped_line(f"  {node} lacks {count}: {values}")
+        for node, count, values in table.rows[:MAX_NODES_SHOWN]
+    ]
+    return [Text(table.title, style="italic"), *lines, *_omitted_rows_note(table, MAX_NODES_SHOWN)]
 
 
 def _total_lines(table: TableRecord) -> list[Text]:
@@ -228,6 +231,8 @@ def _show_log(node: str, line: bytes) -> None:
     typer.echo(f"{node}: {escape_controls(text)}", err=True)
 
 
-def _show_message(what: str, at_ns: int, message: Message) -> None:
+def _show_message(direction: str, at_ns: int, message: Message) -> None:
     body = single_line(excerpt(message.body, 1000))
-    typer.echo(f"{format_seconds(at_ns, 3):>9} {what} {message.origin} -> {message.dest} {body}", err=True)
+    typer.echo(
+        f"{format_seconds(at_ns, 3):>9} {direction} {message.origin} -> {message.dest} {body}", err=True
+    )

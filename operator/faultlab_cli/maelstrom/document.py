@@ -15,15 +15,15 @@ from faultlab.maelstrom.judge.verdict import Judgement
 from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.network import Injection, Traffic
 from faultlab.maelstrom.words import format_count, format_list, format_seconds
-from faultlab_cli.maelstrom.arguments import Job, settings
+from faultlab_cli.maelstrom.arguments import Job, options_as_settings
 from faultlab_cli.maelstrom.tables import Tables
 
 TONES: Final[dict[str, Tone]] = {"Pass": "held", "Fail": "broken", "Inconclusive": "unproven"}
 WORLD: Final = "pipes"
-_MOST_FAULTS_TOLD: Final = 8
+_MAX_FAULTS_IN_STORY: Final = 8
 
 
-def document(
+def build_verdict(
     job: Job, record: Record, judgement: Judgement, scene: Scene, tables: Tables, started: datetime
 ) -> VerdictDocument:
     outcomes = Counter(operation.outcome for operation in record.operations)
@@ -40,15 +40,15 @@ def document(
         leader_before=None,
         leader_after=None,
         terms=(),
-        faults=tuple(_fault(injection, started) for injection in record.injections),
-        checks=tuple(_check(finding, record) for finding in judgement.findings),
-        started_at=_wall(started, 0),
-        ended_at=_wall(started, record.end_ns),
+        faults=tuple(_build_fault_record(injection, started) for injection in record.injections),
+        checks=tuple(_build_check_record(finding, record) for finding in judgement.findings),
+        started_at=_format_wall_time(started, 0),
+        ended_at=_format_wall_time(started, record.end_ns),
         versions={"faultlab": __version__},
-        settings=settings(record.options) | {"program": job.program},
-        story=tuple(_story(record)),
+        settings=options_as_settings(record.options) | {"program": job.program},
+        story=tuple(_build_story(record)),
         tables=(*tables.proof, tables.totals),
-        lesson=_lesson(job, record, judgement, scene),
+        lesson=_build_summary(job, record, judgement, scene),
     )
 
 
@@ -58,7 +58,7 @@ def _to_sentence(clause: str, nodes: Sequence[str]) -> str:
     return (clause[0].upper() + clause[1:] if first.isalpha() and first not in nodes else clause) + "."
 
 
-def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Summary:
+def _build_summary(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Summary:
     decisive = judgement.decisive
     remarks = list(record.remarks)
     for finding in judgement.findings:
@@ -89,13 +89,13 @@ def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Sum
     )
 
 
-def _story(record: Record) -> Sequence[str]:
+def _build_story(record: Record) -> Sequence[str]:
     options = record.options
     sentences = [
         f"{format_count(len(options.nodes), 'node')} got {format_count(len(record.operations), 'operation')} of "
         f"{options.workload} from {format_count(options.clients, 'client')}, with seed {options.seed}."
     ]
-    for fault in record.injections[-_MOST_FAULTS_TOLD:]:
+    for fault in record.injections[-_MAX_FAULTS_IN_STORY:]:
         hits = "" if fault.node else f"; that hit {format_count(fault.hits, 'message')}"
         end_ns = min(fault.end_ns, record.end_ns)
         sentences.append(
@@ -106,20 +106,20 @@ def _story(record: Record) -> Sequence[str]:
     return sentences
 
 
-def _check(finding: Finding, record: Record) -> CheckRecord:
+def _build_check_record(finding: Finding, record: Record) -> CheckRecord:
     evidence: dict[str, Any] = {}
     if finding.operations:
         evidence["historyLines"] = [operation.index for operation in finding.operations]
     if finding.lost:
         evidence["lost"] = finding.lost
     name = finding.check.name
-    figures = _totals(record.traffic) if finding.check == PROTOCOL else ()
+    figures = _traffic_figures(record.traffic) if finding.check == PROTOCOL else ()
     return CheckRecord(
         name, finding.result, 0, 0, finding.message, evidence or None, check=name, figures=figures
     )
 
 
-def _totals(traffic: Traffic) -> tuple[Figure, ...]:
+def _traffic_figures(traffic: Traffic) -> tuple[Figure, ...]:
     return (
         Figure("clientMessagesSent", "Messages sent to and from clients", traffic.clients_sent),
         Figure("clientMessagesReceived", "Messages received by and from clients", traffic.clients_received),
@@ -128,15 +128,18 @@ def _totals(traffic: Traffic) -> tuple[Figure, ...]:
     )
 
 
-def _fault(injection: Injection, started: datetime) -> FaultRecord:
-    began, ended = _wall(started, injection.start_ns), _wall(started, injection.end_ns)
+def _build_fault_record(injection: Injection, started: datetime) -> FaultRecord:
+    began, ended = (
+        _format_wall_time(started, injection.start_ns),
+        _format_wall_time(started, injection.end_ns),
+    )
     observed = began if injection.hits or injection.node else None
     return FaultRecord(
         injection.kind, injection.kind, began, observed, ended, ended, does=injection.description
     )
 
 
-def _wall(started: datetime, at_ns: int) -> str:
+def _format_wall_time(started: datetime, at_ns: int) -> str:
     """Formats the time `at_ns` after the start of the run as an RFC 3339 timestamp in UTC."""
     timestamp = started.astimezone(UTC) + timedelta(microseconds=at_ns // 1000)
     return timestamp.strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -23,7 +23,7 @@ MESSAGES_FILE: Final = "messages.ndjson"
 LOGS_FOLDER: Final = "logs"
 
 
-class Result(NamedTuple):
+class JudgedRun(NamedTuple):
     """A run with its judgement, and everything that is reported about it."""
 
     record: Record
@@ -41,26 +41,26 @@ class Result(NamedTuple):
     @property
     def log_excerpts(self) -> list[tuple[str, list[str]]]:
         """Each node's name with lines of its log."""
-        return [(log.node, list(map(_log_line, log.lines))) for log in self.scene.logs]
+        return [(log.node, list(map(_format_log_line, log.lines))) for log in self.scene.logs]
 
 
-def _log_line(line: LogLine) -> str:
+def _format_log_line(line: LogLine) -> str:
     # rich measures a tab as less than it draws, and would then wrap the line.
     return f"{format_seconds(line.at_ns, 3):>9}  {excerpt(line.text.rstrip(), 400).expandtabs(4)}"
 
 
-def write_files(result: Result, folder: Path) -> None:
+def write_files(result: JudgedRun, folder: Path) -> None:
     record, verdict = result.record, result.verdict
     (folder / LOGS_FOLDER).mkdir(parents=True, exist_ok=True)
     (folder / VERDICT_FILE).write_bytes(msgspec.json.format(msgspec.json.encode(verdict), indent=2) + b"\n")
     write_events(folder / HISTORY_FILE, record.history.events)
     with (folder / MESSAGES_FILE).open("wb") as out:
-        out.writelines(map(_line, record.journal.messages))
+        out.writelines(map(_encode_message, record.journal.messages))
     for node, log in record.logs.items():
         with (folder / LOGS_FOLDER / f"{node}.log").open("wb") as out:
             out.write(b"(Earlier lines did not fit into the limit of a log.)\n" * log.truncated)
             out.writelines(log.chunks())
-    (folder / DIAGRAM_FILE).write_text(_diagram(result), encoding="utf-8")
+    (folder / DIAGRAM_FILE).write_text(_render_diagram(result), encoding="utf-8")
     report = own_node.render_report(
         verdict,
         proof=result.tables.proof,
@@ -78,7 +78,7 @@ def write_files(result: Result, folder: Path) -> None:
     (folder / REPORT_FILE).write_text(report, encoding="utf-8")
 
 
-def _diagram(result: Result) -> str:
+def _render_diagram(result: JudgedRun) -> str:
     summary, shows_failure = result.verdict.lesson, result.verdict.verdict == "Fail" and result.scene.messages
     assert summary
     scene = result.scene if shows_failure else build_overview(result.record)
@@ -90,7 +90,7 @@ def _diagram(result: Result) -> str:
     return render_scene(result.record, scene, headline)
 
 
-def _line(message: Message) -> bytes:
+def _encode_message(message: Message) -> bytes:
     document = {
         "id": message.id,
         "sent": message.sent_ns,

@@ -14,15 +14,15 @@ from faultlab_cli.maelstrom.document import TONES, WORLD
 from faultlab_cli.resources.tables import print_columns
 from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE
 from faultlab_cli.terminal.console import PipedConsole
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_operator.report import own_node
 
 RESULTS: Final = Path("results")
 LATEST: Final = "latest"
 LIST_FILE: Final = "tests.html"
-MOST_ON_THE_PAGE: Final = 500
-_LONGEST_PROGRAM: Final = 60
+MAX_TESTS_ON_PAGE: Final = 500
+_MAX_PROGRAM_LENGTH: Final = 60
 
 
 class _Settings(msgspec.Struct):
@@ -31,7 +31,7 @@ class _Settings(msgspec.Struct):
     program: str = ""
 
 
-class _Stored(msgspec.Struct, rename="camel"):
+class _StoredVerdict(msgspec.Struct, rename="camel"):
     """The fields of a verdict.json that the list needs. The rest can be large, and is skipped."""
 
     verdict: Verdict
@@ -61,33 +61,33 @@ class PastTest(msgspec.Struct, rename="camel"):
     @property
     def short_program(self) -> str:
         """The program, shortened for a table. A long one keeps its end, where the file's name is."""
-        if len(self.program) <= _LONGEST_PROGRAM:
+        if len(self.program) <= _MAX_PROGRAM_LENGTH:
             return self.program or "-"
-        return "..." + self.program[3 - _LONGEST_PROGRAM :]
+        return "..." + self.program[3 - _MAX_PROGRAM_LENGTH :]
 
     @property
     def local_time(self) -> str:
         return f"{self.started_at.astimezone():%Y-%m-%d %H:%M:%S}"
 
 
-def past_tests(home: Path) -> list[PastTest]:
+def find_past_tests(results_folder: Path) -> list[PastTest]:
     """Returns the runs of `faultlab test` in the folder, oldest first, except retries with fewer faults."""
     tests = []
     for pattern in ("", "run-*/", "*/", "*/run-*/"):
-        for file in home.glob(pattern + VERDICT_FILE):
-            folders = file.relative_to(home).parts[:-1]
-            if folders[:1] == (LATEST,) and (home / LATEST).is_symlink():
+        for file in results_folder.glob(pattern + VERDICT_FILE):
+            folders = file.relative_to(results_folder).parts[:-1]
+            if folders[:1] == (LATEST,) and (results_folder / LATEST).is_symlink():
                 continue
-            if not file.parent.name.startswith("fewer-faults-") and (test := _read(file)):
+            if not file.parent.name.startswith("fewer-faults-") and (test := _read_test(file)):
                 tests.append(test)
     by_folder = {test.folder: test for test in tests}
     return sorted(by_folder.values(), key=lambda test: test.started_at.timestamp())
 
 
-def _read(file: Path) -> PastTest | None:
+def _read_test(file: Path) -> PastTest | None:
     """Reads a verdict.json. Returns None for the run of a scenario, and for a file that cannot be read."""
     try:
-        stored = msgspec.json.decode(file.read_bytes(), type=_Stored)
+        stored = msgspec.json.decode(file.read_bytes(), type=_StoredVerdict)
         stored.started_at.astimezone()  # Not every year has a local time.
     except (OSError, ValueError, OverflowError, RecursionError):
         return None
@@ -106,26 +106,26 @@ def _read(file: Path) -> PastTest | None:
     )
 
 
-def mark_latest(home: Path, folder: Path) -> None:
+def mark_latest(results_folder: Path, folder: Path) -> None:
     """Points `latest` at the run's folder. Leaves a file or folder of that name alone."""
-    link, temporary_link = home / LATEST, home / f".{LATEST}-{os.getpid()}"
+    link, temporary_link = results_folder / LATEST, results_folder / f".{LATEST}-{os.getpid()}"
     if link.exists() and not link.is_symlink():
         return
     # Some file systems have no links, which must not cost the user a verdict.
     with contextlib.suppress(OSError):
-        temporary_link.symlink_to(folder.relative_to(home), target_is_directory=True)
+        temporary_link.symlink_to(folder.relative_to(results_folder), target_is_directory=True)
         try:
             temporary_link.replace(link)
         finally:
             temporary_link.unlink(missing_ok=True)
 
 
-def write_list(home: Path) -> Path | None:
+def write_list(results_folder: Path) -> Path | None:
     """Writes the page of past tests. Returns its path, or None if it cannot be written."""
-    tests = past_tests(home)
+    tests = find_past_tests(results_folder)
     rows = [
         own_node.ListedTest(
-            Path(test.folder, REPORT_FILE).relative_to(home).as_posix(),
+            Path(test.folder, REPORT_FILE).relative_to(results_folder).as_posix(),
             test.local_time,
             test.verdict,
             TONES[test.verdict],
@@ -136,23 +136,25 @@ def write_list(home: Path) -> Path | None:
             test.seed,
             test.happened,
         )
-        for test in reversed(tests[-MOST_ON_THE_PAGE:])
+        for test in reversed(tests[-MAX_TESTS_ON_PAGE:])
     ]
     try:
-        (home / LIST_FILE).write_text(own_node.render_list(rows, len(tests) - len(rows)), encoding="utf-8")
+        (results_folder / LIST_FILE).write_text(
+            own_node.render_list(rows, len(tests) - len(rows)), encoding="utf-8"
+        )
     except OSError:
         return None
-    return home / LIST_FILE
+    return results_folder / LIST_FILE
 
 
-def print_list(home: Path, output: Output) -> None:
-    tests = past_tests(home)
+def print_list(results_folder: Path, output: Output) -> None:
+    tests = find_past_tests(results_folder)
     if output is not Output.table:
-        show({"tests": tests}, output)
+        print_document({"tests": tests}, output)
         return
     console = PipedConsole(highlight=False)
     if not tests:
-        console.print(f"There are no tests in {home}/.", soft_wrap=True)
+        console.print(f"There are no tests in {results_folder}/.", soft_wrap=True)
         return
     rows = [
         [

@@ -10,7 +10,7 @@ from faultlab.maelstrom.record import Record
 from faultlab.maelstrom.router.journal import Message
 from faultlab.maelstrom.words import excerpt, format_seconds
 
-LONGEST_CELL: Final = 5_000
+MAX_CELL_LENGTH: Final = 5_000
 """The limit, in characters, for one node's lost values. The evidence in verdict.json has all of them."""
 
 
@@ -25,13 +25,13 @@ class Tables(NamedTuple):
         return [table for table in (self.messages, self.lost) if table]
 
 
-def tables_of(record: Record, judgement: Judgement, scene: Scene) -> Tables:
-    rows = tuple(map(_row, scene.messages))
+def build_tables(record: Record, judgement: Judgement, scene: Scene) -> Tables:
+    rows = tuple(map(_message_row, scene.messages))
     messages = TableRecord("The messages that show it", ("sent", "from", "to", "fate", "body"), rows)
-    return Tables(messages if rows else None, _lost(judgement), _totals(record))
+    return Tables(messages if rows else None, _lost_values_table(judgement), _totals_table(record))
 
 
-def _row(message: Message) -> tuple[str, ...]:
+def _message_row(message: Message) -> tuple[str, ...]:
     fate = f"dropped: {message.fate}" if message.dropped else message.fate
     return (
         format_seconds(message.sent_ns, 3),
@@ -42,7 +42,7 @@ def _row(message: Message) -> tuple[str, ...]:
     )
 
 
-def _lost(judgement: Judgement) -> TableRecord | None:
+def _lost_values_table(judgement: Judgement) -> TableRecord | None:
     lost = next((finding.lost for finding in judgement.findings if finding.lost), None)
     if lost is None:
         return None
@@ -50,16 +50,18 @@ def _lost(judgement: Judgement) -> TableRecord | None:
     for node, values in lost.items():
         if isinstance(values, Mapping):
             count = sum(map(len, values.values()))
-            text = "; ".join(f"key {key} at {', '.join(_ranges(offsets))}" for key, offsets in values.items())
+            text = "; ".join(
+                f"key {key} at {', '.join(_format_ranges(offsets))}" for key, offsets in values.items()
+            )
         else:
-            count, text = len(values), ", ".join(_ranges(values))
-        if len(text) > LONGEST_CELL:
-            text = text[:LONGEST_CELL].rpartition(" ")[0] + " ... (verdict.json has all)"
+            count, text = len(values), ", ".join(_format_ranges(values))
+        if len(text) > MAX_CELL_LENGTH:
+            text = text[:MAX_CELL_LENGTH].rpartition(" ")[0] + " ... (verdict.json has all)"
         rows.append((node, f"{count:,}", text))
     return TableRecord("What each node lacked in the end", ("node", "missing", "which"), tuple(rows), True)
 
 
-def _ranges(ordered: Sequence[int]) -> Iterator[str]:
+def _format_ranges(ordered: Sequence[int]) -> Iterator[str]:
     """Yields `1`, `2` and `5..9` for 1, 2, 5, 6, 7, 8, 9."""
     start = 0
     for end in range(1, len(ordered) + 1):
@@ -72,7 +74,7 @@ def _ranges(ordered: Sequence[int]) -> Iterator[str]:
         start = end
 
 
-def _totals(record: Record) -> TableRecord:
+def _totals_table(record: Record) -> TableRecord:
     """Counts the messages in the three groups of Maelstrom's `:net`."""
     traffic = record.traffic
     groups = [

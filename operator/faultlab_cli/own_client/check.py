@@ -15,8 +15,8 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab_cli.errors import CliError
 
 OPERATION_TIMEOUT_S: Final = 2.0
-_LONGEST_NAME: Final = 40
-_OF_FAULTS: Final = (
+_MAX_NAME_LENGTH: Final = 40
+_FAULT_FIELDS: Final = (
     "timeline",
     "nemesis",
     "changes",
@@ -25,34 +25,34 @@ _OF_FAULTS: Final = (
     "invocation",
     "description",
 )
-_ABOUT_THE_CLIENT: Final = ("acknowledgedWritesKept", "noUnexpectedValues")
+_CLIENT_CHECKS: Final = ("acknowledgedWritesKept", "noUnexpectedValues")
 """The checks that test the client itself.
 
 A sound store can fail the other checks without any fault, as a weak isolation level does.
 """
 
 
-def without_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
+def remove_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a short scenario with the same systems and load, but without faults. Raises CliError."""
     short = copy.deepcopy(dict(scenario))
     spec = short.get("spec") or {}
     load = spec.get("load")
     if not isinstance(load, dict) or str(load.get("workload")) not in CLIENT_WORKLOADS:
         raise CliError(f"the scenario needs load.workload: write one of {', '.join(CLIENT_WORKLOADS)}")
-    for field in _OF_FAULTS:
+    for field in _FAULT_FIELDS:
         spec.pop(field, None)
     for field in ("shape", "stop"):
         load.pop(field, None)
     # Keep the load light, or the client would be blamed for a slow machine.
     load["arrival"] = {"mode": "constantRate", "operationsPerSecond": 50}
-    checks = [name for name in CLIENT_WORKLOADS[load["workload"]].checks if name in _ABOUT_THE_CLIENT]
-    spec["expect"] = [{"check": name} for name in checks or _ABOUT_THE_CLIENT[:1]]
+    checks = [name for name in CLIENT_WORKLOADS[load["workload"]].checks if name in _CLIENT_CHECKS]
+    spec["expect"] = [{"check": name} for name in checks or _CLIENT_CHECKS[:1]]
     spec |= {"title": "Does the client work without faults?", "warmUp": {"duration": "2s"}, "settle": "1s"}
-    short["metadata"]["name"] = f"{short['metadata']['name'][:_LONGEST_NAME].rstrip('-.')}-check"
+    short["metadata"]["name"] = f"{short['metadata']['name'][:_MAX_NAME_LENGTH].rstrip('-.')}-check"
     return short
 
 
-def has_its_client(scenario: Mapping[str, Any]) -> bool:
+def has_client(scenario: Mapping[str, Any]) -> bool:
     """Returns whether the manifest has the client's code, or says where it is."""
     match scenario:
         case {"spec": {"load": {"client": dict(client)}}}:
@@ -60,7 +60,7 @@ def has_its_client(scenario: Mapping[str, Any]) -> bool:
     return False
 
 
-def workload_of(file: Path) -> str:
+def guess_workload(file: Path) -> str:
     """Guesses a client's workload from the names of the functions in its file. Raises CliError."""
     try:
         nodes = list(ast.walk(ast.parse(file.read_bytes())))
@@ -82,7 +82,7 @@ def workload_of(file: Path) -> str:
     return best[0]
 
 
-def members_of(options: Sequence[str]) -> list[PeerAddress]:
+def parse_members(options: Sequence[str]) -> list[PeerAddress]:
     """Parses `HOST:PORT`. Raises CliError."""
     members = []
     for option in options:
@@ -95,8 +95,8 @@ def members_of(options: Sequence[str]) -> list[PeerAddress]:
     return members
 
 
-def try_here(
-    file: Path, workload: str, members: Sequence[PeerAddress], limit_s: float, tell: Callable[[str], object]
+def try_locally(
+    file: Path, workload: str, members: Sequence[PeerAddress], limit_s: float, notify: Callable[[str], object]
 ) -> bool:
     """Imports the client, and tries it on the members if there are any. Returns whether it works."""
     if sys.platform == "win32":
@@ -112,10 +112,10 @@ def try_here(
         ClientCode(absolute_path, absolute_path.parent, workload), members, lambda _: None
     )
     try:
-        with _telling_the_log(tell):
+        with _forwarding_log(notify):
             try:
                 process.start()
-                tell(
+                notify(
                     f"{file} has the methods of the workload {workload}: {', '.join(sorted(process.methods))}"
                 )
                 if members:
@@ -125,9 +125,9 @@ def try_here(
             finally:
                 process.stop()
     except ClientContractError as mistake:
-        tell(f"The client does not work: {mistake}")
+        notify(f"The client does not work: {mistake}")
         return False
-    tell(
+    notify(
         "The client works."
         if members
         else "None was called. To try them, add a scenario or --member HOST:PORT."
@@ -136,12 +136,12 @@ def try_here(
 
 
 @contextmanager
-def _telling_the_log(tell: Callable[[str], object]) -> Iterator[None]:
+def _forwarding_log(notify: Callable[[str], object]) -> Iterator[None]:
     """Passes the lab's log to `notify`. The log has the trial's steps, and all that the client prints."""
 
     class Handler(logging.Handler):
         def emit(self, record: logging.LogRecord) -> None:
-            tell(f"  {record.getMessage()}")
+            notify(f"  {record.getMessage()}")
 
     logger, handler = logging.getLogger("faultlab"), Handler()
     level = logger.level

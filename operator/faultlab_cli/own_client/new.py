@@ -12,12 +12,12 @@ from faultlab_cli.errors import CliError
 SCENARIO_FILE: Final = "scenario.yaml"
 
 
-def _text(name: str) -> str:
+def _read_template(name: str) -> str:
     # The suffix keeps linters from taking the package's copies for source.
     return files(__package__).joinpath("starters", f"{name}.txt").read_text(encoding="utf-8")
 
 
-def starter_files(workload: str) -> dict[str, str]:
+def render_starter_files(workload: str) -> dict[str, str]:
     """Returns the texts of the starter client and its Scenario, by file name."""
     definition = CLIENT_WORKLOADS[workload]
     values = {
@@ -26,16 +26,16 @@ def starter_files(workload: str) -> dict[str, str]:
         "keys": "" if workload in ("set", "queue") else "    keys: {count: 5}\n",
         "expect": "\n".join(f"    - {{check: {check}}}" for check in definition.checks),
     }
-    head = Template(_text("head.py")).substitute(values)
+    head = Template(_read_template("head.py")).substitute(values)
     return {
-        DEFAULT_FILE: head + _text(f"{workload}.py") + _text("tail.py"),
-        SCENARIO_FILE: Template(_text(SCENARIO_FILE)).substitute(values),
+        DEFAULT_FILE: head + _read_template(f"{workload}.py") + _read_template("tail.py"),
+        SCENARIO_FILE: Template(_read_template(SCENARIO_FILE)).substitute(values),
     }
 
 
 def write_starter(workload: str, folder: Path) -> list[Path]:
     """Writes the starter files into the folder, and returns their paths. Raises CliError if one exists."""
-    texts = {folder / name: text for name, text in starter_files(workload).items()}
+    texts = {folder / name: text for name, text in render_starter_files(workload).items()}
     if existing := [path for path in texts if os.path.lexists(path)]:
         raise CliError(f"{existing[0]} exists already, and nothing was written: name another folder")
     folder.mkdir(parents=True, exist_ok=True)

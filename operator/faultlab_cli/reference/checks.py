@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from faultlab.checker.isolation.levels import Order, Rule
 from faultlab_cli.library import SCENARIOS
-from faultlab_cli.reference.fields import SCENARIO, documents, flow
+from faultlab_cli.reference.fields import SCENARIO, parse_documents, to_flow_yaml
 from faultlab_operator.judge.checks.general import CHECKS, collect_system_checks
 from faultlab_operator.judge.checks.levels import CHECKED_LEVELS
 from faultlab_operator.judge.declared import SYSTEM_MEASURES
@@ -28,12 +28,12 @@ from faultlab_operator.judge.steady.catalog import (
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check
 
-OF_REQUESTS: Final = "Errors, latency and recovery"
-OF_STORES: Final = "Consistency, durability and failover"
-OF_SYSTEMS: Final = "Checks of particular systems"
-GROUPS: Final = (OF_REQUESTS, OF_STORES, OF_SYSTEMS)
+REQUEST_GROUP: Final = "Errors, latency and recovery"
+STORE_GROUP: Final = "Consistency, durability and failover"
+SYSTEM_GROUP: Final = "Checks of particular systems"
+GROUPS: Final = (REQUEST_GROUP, STORE_GROUP, SYSTEM_GROUP)
 
-_USUAL: Final = {
+_EXAMPLE_BOUNDS: Final = {
     "errorRate": {"during": "fault", "atMost": "0.01"},
     "p99": {"during": "fault", "endpoint": "GET /cart", "atMost": "500ms"},
     "latencyMs": {"during": "fault", "atMost": "50"},
@@ -78,16 +78,16 @@ _ALL_INVARIANTS: Final = Check(
 
 
 @dataclass(frozen=True)
-class Explained:
+class CheckReference:
     """The reference documentation of one check."""
 
     check: Check[Any]
     group: str
     systems: tuple[str, ...]
     """The kinds that declare it; empty for a general check."""
-    needs: tuple[str, ...]
+    required_fields: tuple[str, ...]
     """The fields that an entry of `expect` must have besides `check`. `a or b` means at least one."""
-    takes: tuple[str, ...]
+    optional_fields: tuple[str, ...]
     """The further fields that an entry of `expect` may have."""
     example: dict[str, str]
     """An entry of `expect`."""
@@ -109,11 +109,11 @@ class Explained:
             return "stores whose members report this figure, during `warmUp`, `settle` or `timeline.N`"
         return "stores, not services"
 
-    def outcomes(self) -> tuple[str, str]:
+    def describe_outcomes(self) -> tuple[str, str]:
         """Returns when the check passes and when it fails, more exactly than a verdict's short clauses."""
         check = self.check
-        if check.measures and self.needs:
-            passes, fails = _COMPARISONS[self.needs[-1]]
+        if check.measures and self.required_fields:
+            passes, fails = _COMPARISONS[self.required_fields[-1]]
             comma = "," if "," in check.measures else ""  # It closes an insertion, such as the unit.
             return f"{check.measures}{comma} {passes}", fails
         if level := CHECKED_LEVELS.get(check.name):
@@ -121,37 +121,37 @@ class Explained:
             return "the history has no anomaly that this level forbids", f"the history has {anomalies}"
         return check.held, check.violated
 
-    def facts(self) -> list[tuple[str, str]]:
+    def list_facts(self) -> list[tuple[str, str]]:
         """Returns the facts about the check as pairs of a label and a text, with names in backticks."""
         check = self.check
-        passes, fails = self.outcomes()
+        passes, fails = self.describe_outcomes()
         lines = [
             ("Passes if", passes),
             ("Fails if", fails),
             ("Anomaly", f"`{check.anomaly}`" if check.anomaly else ""),
-            ("Systems", _code(self.systems) or self.applies_to),
+            ("Systems", _format_as_code(self.systems) or self.applies_to),
             ("Checked", "in every run, even if `expect` does not name it" if check.invariant else ""),
-            ("Needs", _code(self.needs).replace(" or ", "` or `")),
-            ("May have", _code(self.takes)),
-            ("Example", f"`{flow(self.example)}`"),
-            ("Expected by", _code(self.scenarios)),
-            ("Anomaly shown by", _code(self.anomaly_scenarios)),
+            ("Needs", _format_as_code(self.required_fields).replace(" or ", "` or `")),
+            ("May have", _format_as_code(self.optional_fields)),
+            ("Example", f"`{to_flow_yaml(self.example)}`"),
+            ("Expected by", _format_as_code(self.scenarios)),
+            ("Anomaly shown by", _format_as_code(self.anomaly_scenarios)),
         ]
         return [(label, text) for label, text in lines if text]
 
 
 @cache
-def library() -> dict[str, list[dict[str, Any]]]:
+def read_library() -> dict[str, list[dict[str, Any]]]:
     """Returns the Scenarios in each file of the library, by the file's name."""
     scenarios: dict[str, list[dict[str, Any]]] = {}
     for name in SCENARIOS.names():
-        manifests = documents(SCENARIOS.text(name))
+        manifests = parse_documents(SCENARIOS.read_text(name))
         scenarios[name] = [manifest for manifest in manifests if manifest and manifest["kind"] == SCENARIO]
     return scenarios
 
 
 @cache
-def explained() -> dict[str, Explained]:
+def explain_checks() -> dict[str, CheckReference]:
     """Returns the documentation of every check by its name, ordered by group."""
     declared: list[Check[Any]] = [
         *CHECKS.values(),
@@ -165,50 +165,52 @@ def explained() -> dict[str, Explained]:
     return {reference.check.name: reference for reference in references}
 
 
-def by_name(name: str) -> Explained:
+def find_check(name: str) -> CheckReference:
     """Returns the documentation of the check with this name, or of the check that finds this anomaly."""
     return next(
         reference
-        for reference in explained().values()
+        for reference in explain_checks().values()
         if name in (reference.check.name, reference.check.anomaly)
     )
 
 
-def _explain(check: Check[Any]) -> Explained:
+def _explain(check: Check[Any]) -> CheckReference:
     name = check.name
     systems: list[str] = []
     for kind, system in SYSTEMS.items():
         if any(declared.name == name for declared in system.checks.declared):
             systems.append(kind)
-    needs, takes = _fields(name)
-    entries_by_scenario = _entries("check", name)
+    needs, takes = _list_fields(name)
+    entries_by_scenario = _find_expectations("check", name)
     is_own = name in collect_system_checks() or name in INVARIANTS or name in SYSTEM_MEASURES
-    group = OF_SYSTEMS if is_own or name in FIGURES.keys() - STEADY_CHECKS.keys() else OF_STORES
-    return Explained(
+    group = SYSTEM_GROUP if is_own or name in FIGURES.keys() - STEADY_CHECKS.keys() else STORE_GROUP
+    return CheckReference(
         check=check,
-        group=OF_REQUESTS if name in SERVICE_CHECK_NAMES else group,
+        group=REQUEST_GROUP if name in SERVICE_CHECK_NAMES else group,
         systems=tuple(sorted(systems)),
-        needs=needs,
-        takes=takes,
-        example=_example(name, needs, entries_by_scenario),
+        required_fields=needs,
+        optional_fields=takes,
+        example=_build_example(name, needs, entries_by_scenario),
         scenarios=tuple(entries_by_scenario),
-        anomaly_scenarios=tuple(_entries("anomaly", check.anomaly)) if check.anomaly else (),
+        anomaly_scenarios=tuple(_find_expectations("anomaly", check.anomaly)) if check.anomaly else (),
     )
 
 
-def _example(name: str, needs: tuple[str, ...], using: dict[str, list[dict[str, str]]]) -> dict[str, str]:
+def _build_example(
+    name: str, required: tuple[str, ...], entries_by_scenario: dict[str, list[dict[str, str]]]
+) -> dict[str, str]:
     """Returns an example entry of `expect`: a typical bound, else the library's shortest entry, else a
     made-up one.
     """
-    if name in _USUAL:
-        return {"check": name, **_USUAL[name]}
-    fallback = {"check": name, **({"during": "settle"} if "during" in needs else {})}
-    if needs:
+    if name in _EXAMPLE_BOUNDS:
+        return {"check": name, **_EXAMPLE_BOUNDS[name]}
+    fallback = {"check": name, **({"during": "settle"} if "during" in required else {})}
+    if required:
         fallback["atMost"] = "2s" if name in MEASURES else "1"
-    return min(chain.from_iterable(using.values()), key=len, default=fallback)
+    return min(chain.from_iterable(entries_by_scenario.values()), key=len, default=fallback)
 
 
-def _fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _list_fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Returns the required and the optional fields of a check.
 
     A test compares them with `Expectation`'s rules.
@@ -227,10 +229,10 @@ def _fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
     return (), ("of",) if name in INVARIANTS else ()
 
 
-def _entries(field: str, value: str) -> dict[str, list[dict[str, str]]]:
+def _find_expectations(field: str, value: str) -> dict[str, list[dict[str, str]]]:
     """Returns the library's entries of `expect` whose `field` has this value, by scenario."""
     by_scenario: dict[str, list[dict[str, str]]] = {}
-    for name, scenarios in library().items():
+    for name, scenarios in read_library().items():
         for scenario in scenarios:
             for entry in scenario["spec"].get("expect", ()):
                 if entry.get(field) == value:
@@ -238,5 +240,5 @@ def _entries(field: str, value: str) -> dict[str, list[dict[str, str]]]:
     return by_scenario
 
 
-def _code(names: tuple[str, ...]) -> str:
+def _format_as_code(names: tuple[str, ...]) -> str:
     return ", ".join(f"`{name}`" for name in names)

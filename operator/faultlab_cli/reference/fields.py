@@ -13,8 +13,8 @@ from faultlab_kube.crds import crd_folder
 Schema = dict[str, Any]
 
 SCENARIO: Final = "Scenario"
-RULES: Final = "x-kubernetes-validations"
-OPEN: Final = "x-kubernetes-preserve-unknown-fields"
+VALIDATIONS: Final = "x-kubernetes-validations"
+PRESERVE_UNKNOWN_FIELDS: Final = "x-kubernetes-preserve-unknown-fields"
 INT_OR_STRING: Final = "x-kubernetes-int-or-string"
 
 _MATCHES: Final = re.compile(r"self\.matches\('([^']*)'\)")
@@ -25,7 +25,7 @@ _BOUNDS: Final = (
     ("minItems", "maxItems", " item"),
     ("minProperties", "maxProperties", " key"),
 )
-_COMMON: Final = {
+_COMMON_FIELD_DESCRIPTIONS: Final = {
     "apiVersion": "The API's group and version: {api_version}.",
     "kind": "The kind of this resource: {kind}.",
     "metadata": "Its `name`, and optionally `namespace`, `labels` and `annotations`, as for any Kubernetes "
@@ -97,12 +97,12 @@ class Field:
             for name, child in self.children.items()
             if "default" in child.schema
         }
-        return "" if value in (None, "", [], {}, child_defaults) else flow(value)
+        return "" if value in (None, "", [], {}, child_defaults) else to_flow_yaml(value)
 
     @property
     def values(self) -> list[str]:
         """The allowed values of the field or of its items; empty if they are not restricted to a list."""
-        return [flow(value) for value in self.layers[-1].get("enum", ())]
+        return [to_flow_yaml(value) for value in self.layers[-1].get("enum", ())]
 
     @property
     def limits(self) -> list[str]:
@@ -110,7 +110,7 @@ class Field:
         phrases = []
         for depth, layer in enumerate(self.layers):
             if type_name(layer) != "duration":
-                phrases += [f"each {phrase}" if depth else phrase for phrase in bounds(layer)]
+                phrases += [f"each {phrase}" if depth else phrase for phrase in describe_bounds(layer)]
         return phrases
 
     @property
@@ -119,17 +119,17 @@ class Field:
         messages: list[str] = []
         for layer in self.layers:
             if type_name(layer) != "duration":
-                messages += [rule["message"] for rule in layer.get(RULES, ())]
+                messages += [rule["message"] for rule in layer.get(VALIDATIONS, ())]
         return list(dict.fromkeys(messages))
 
     @property
     def nested_kinds(self) -> list["Kind"]:
         """The lab's kinds whose `spec` this field may contain, if it is a nested manifest or a patch."""
         children = self.children
-        if "spec" not in children or not children["spec"].schema.get(OPEN):
+        if "spec" not in children or not children["spec"].schema.get(PRESERVE_UNKNOWN_FIELDS):
             return []
         kind_field = children["kind"] if "kind" in children else children["system"].children["kind"]
-        return [kinds()[name] for name in kind_field.values if name in kinds()]
+        return [load_kinds()[name] for name in kind_field.values if name in load_kinds()]
 
 
 @dataclass(frozen=True)
@@ -144,7 +144,7 @@ class Kind:
 
     @cached_property
     def _version(self) -> Schema:
-        version: Schema = documents(self.file.read_text(encoding="utf-8"))[0]["spec"]["versions"][0]
+        version: Schema = parse_documents(self.file.read_text(encoding="utf-8"))[0]["spec"]["versions"][0]
         return version
 
     @property
@@ -155,24 +155,24 @@ class Kind:
     def root(self) -> Field:
         schema = self._version["schema"]["openAPIV3Schema"]
         properties = dict(schema["properties"])
-        for name, text in _COMMON.items():
+        for name, text in _COMMON_FIELD_DESCRIPTIONS.items():
             description = text.format(api_version=self.api_version, kind=self.name)
             properties[name] = {**properties[name], "description": description}
-        required = [*_COMMON, *schema.get("required", ())]
+        required = [*_COMMON_FIELD_DESCRIPTIONS, *schema.get("required", ())]
         return Field(self, (), {**schema, "properties": properties, "required": required})
 
-    def answers_to(self, word: str) -> bool:
+    def has_name(self, word: str) -> bool:
         """Returns whether the word is the kind's name, plural or short name, in any case."""
         return word.lower() in (self.name.lower(), self.plural, *self.short_names)
 
 
 @cache
-def kinds() -> dict[str, Kind]:
+def load_kinds() -> dict[str, Kind]:
     """Returns all of the lab's kinds by name. Only the head of each CRD is parsed."""
     by_name = {}
     for file in sorted(crd_folder().glob("*.yaml")):
         head, _, _ = file.read_text(encoding="utf-8").partition("\n  versions:")
-        spec = documents(head)[0]["spec"]
+        spec = parse_documents(head)[0]["spec"]
         names = spec["names"]
         by_name[names["kind"]] = Kind(
             names["kind"], names["plural"], tuple(names["shortNames"]), spec["group"], file
@@ -180,40 +180,40 @@ def kinds() -> dict[str, Kind]:
     return by_name
 
 
-def documents(text: str) -> list[Any]:
+def parse_documents(text: str) -> list[Any]:
     """Parses YAML, with the fast parser where there is one."""
     import yaml  # deferred: `faultlab --help` imports this module
 
     return list(yaml.load_all(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
 
 
-def pattern_of(schema: Schema) -> tuple[str, str] | None:
+def find_pattern(schema: Schema) -> tuple[str, str] | None:
     """Returns the regex that a CEL rule requires of a string, and that rule's message; or None."""
-    for rule in schema.get(RULES, ()):
+    for rule in schema.get(VALIDATIONS, ()):
         if match := _MATCHES.fullmatch(rule["rule"]):
             return match[1].replace("\\\\", "\\"), rule["message"]
     return None
 
 
-def flow(value: Any) -> str:
+def to_flow_yaml(value: Any) -> str:
     """Formats a value as YAML on one line, such as `{role: leader}`."""
     if isinstance(value, dict):
-        return "{" + ", ".join(f"{key}: {flow(inner)}" for key, inner in value.items()) + "}"
+        return "{" + ", ".join(f"{key}: {to_flow_yaml(inner)}" for key, inner in value.items()) + "}"
     if isinstance(value, list):
-        return "[" + ", ".join(map(flow, value)) + "]"
+        return "[" + ", ".join(map(to_flow_yaml, value)) + "]"
     if isinstance(value, float) and value.is_integer():
         return str(int(value))
     is_plain = (
         isinstance(value, str) and re.fullmatch(r"[\w/]([\w/.=: -]*[\w/])?", value) and ": " not in value
     )
-    if is_plain and documents(value) == [value]:
+    if is_plain and parse_documents(value) == [value]:
         return str(value)
     return json.dumps(value, ensure_ascii=False)
 
 
 def type_name(schema: Schema) -> str:
     """Returns the type as the reference calls it: JSON's type, or `duration`, `quantity`, `list` or `map`."""
-    pattern = pattern_of(schema)
+    pattern = find_pattern(schema)
     if pattern and pattern[0] == _DURATION:
         return "duration"
     if isinstance(schema.get("additionalProperties"), dict):
@@ -224,15 +224,19 @@ def type_name(schema: Schema) -> str:
     return "list" if name == "array" else name
 
 
-def bounds(schema: Schema) -> Iterator[str]:
+def describe_bounds(schema: Schema) -> Iterator[str]:
     """Yields phrases such as `1 to 16 items`."""
     for lower, upper, unit in _BOUNDS:
         minimum, maximum = schema.get(lower), schema.get(upper)
         units = unit + "s" if unit and (minimum if maximum is None else maximum) != 1 else unit
         if minimum is not None and maximum is not None:
-            span = flow(maximum) if minimum == maximum else f"{flow(minimum)} to {flow(maximum)}"
+            span = (
+                to_flow_yaml(maximum)
+                if minimum == maximum
+                else f"{to_flow_yaml(minimum)} to {to_flow_yaml(maximum)}"
+            )
             yield f"{span}{units}"
         elif minimum is not None:
-            yield f"at least {flow(minimum)}{units}"
+            yield f"at least {to_flow_yaml(minimum)}{units}"
         elif maximum is not None:
-            yield f"at most {flow(maximum)}{units}"
+            yield f"at most {to_flow_yaml(maximum)}{units}"

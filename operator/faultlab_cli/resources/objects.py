@@ -12,14 +12,14 @@ from faultlab_cli.cluster.kube import Document, Kube, Resource
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.resources import tables
-from faultlab_cli.resources.arguments import named, pointed
-from faultlab_cli.resources.tables import cell, print_columns
-from faultlab_cli.terminal.documents import Output, show, to_yaml
+from faultlab_cli.resources.arguments import resolve_named_refs, resolve_refs
+from faultlab_cli.resources.tables import format_cell, print_columns
+from faultlab_cli.terminal.documents import Output, print_document, to_yaml
 from faultlab_cli.terminal.plain import Printer
 
 POLL_S = 0.1
 OUTPUTS = ("table", "wide", "yaml", "json", "name")
-DESCRIBE = {"Kubectl-Command": "faultlab describe"}
+DESCRIBE_HEADERS = {"Kubectl-Command": "faultlab describe"}
 """The header that makes the embedded world add a warning that explains how to reach a pod."""
 _WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 
@@ -41,7 +41,7 @@ def get(
     """
     if output not in OUTPUTS:
         raise CliError(f"unknown output {output!r}; use one of {', '.join(OUTPUTS)}")
-    refs = pointed(kube, words)
+    refs = resolve_refs(kube, words)
     if selector and any(name for _, name in refs):
         raise CliError("--selector cannot be combined with a name: use one or the other")
     if output in ("table", "wide"):
@@ -52,7 +52,7 @@ def get(
         raise CliError("-w shows a table: leave -o out, or write -o wide")
     params = {"labelSelector": selector} if selector else {}
     documents = [kube.get(resource.path(namespace, name), params=params) for resource, name in refs]
-    document = documents[0] if len(documents) == 1 else _as_list(documents)
+    document = documents[0] if len(documents) == 1 else _merge_into_list(documents)
     if output == "name":
         for resource, response in zip((resource for resource, _ in refs), documents, strict=True):
             for manifest in response.get("items", [response]):
@@ -63,7 +63,7 @@ def get(
         sys.stdout.write(to_yaml(document))
 
 
-def _as_list(documents: Sequence[Document]) -> Document:
+def _merge_into_list(documents: Sequence[Document]) -> Document:
     items: list[Document] = []
     for document in documents:
         items += document.get("items", [document])
@@ -77,12 +77,17 @@ def apply(kube: Kube, console: Printer, documents: Sequence[Document], *, namesp
         applied, outcome = kube.apply(document, namespace)
         items.append(applied)
         console.print(f"{document['kind'].lower()}/{document['metadata']['name']} {outcome}", highlight=False)
-    return _as_list(items)
+    return _merge_into_list(items)
 
 
 def delete(kube: Kube, console: Printer, words: Sequence[str], *, namespace: str, wait_s: float) -> None:
     """Deletes the objects that the arguments name, and waits until they are gone."""
-    _delete(kube, console, [(resource, name, namespace) for resource, name in named(kube, words)], wait_s)
+    _delete(
+        kube,
+        console,
+        [(resource, name, namespace) for resource, name in resolve_named_refs(kube, words)],
+        wait_s,
+    )
 
 
 def delete_files(
@@ -101,7 +106,9 @@ def delete_files(
     _delete(kube, console, targets, wait_s)
 
 
-def _delete(kube: Kube, console: Printer, found: Sequence[tuple[Resource, str, str]], wait_s: float) -> None:
+def _delete(
+    kube: Kube, console: Printer, targets: Sequence[tuple[Resource, str, str]], wait_s: float
+) -> None:
     """Requests all deletions, then waits up to `wait_s` in total for them.
 
     Each target is a resource, a name and a namespace. A missing object does not stop the other deletions, and
@@ -109,7 +116,7 @@ def _delete(kube: Kube, console: Printer, found: Sequence[tuple[Resource, str, s
     """
     missing = []
     pending = []
-    for resource, name, namespace in found:
+    for resource, name, namespace in targets:
         path = resource.path(namespace, name)
         existing = kube.find(path)
         if existing is None or not kube.delete(path):
@@ -118,7 +125,7 @@ def _delete(kube: Kube, console: Printer, found: Sequence[tuple[Resource, str, s
             pending.append((resource, name, path, existing["metadata"].get("uid")))
     deadline = time.monotonic() + wait_s
     for resource, name, path, uid in pending:
-        while (still_exists := kube.holds(path, uid)) and time.monotonic() < deadline:
+        while (still_exists := kube.has_object(path, uid)) and time.monotonic() < deadline:
             time.sleep(POLL_S)
         deletion = "is being deleted" if still_exists else "deleted"
         console.print(f"{resource.plural}/{name} {deletion}", highlight=False)
@@ -133,13 +140,13 @@ def describe(
 
     As JSON or YAML, prints one List in which each object is followed by its events.
     """
-    refs = named(kube, words)
+    refs = resolve_named_refs(kube, words)
     if output is not Output.table:
         items = []
         for resource, name in refs:
             document = kube.get(resource.path(namespace, name))
-            items += [document, *_events(kube, resource, document, namespace)]
-        show(_as_list(items), output)
+            items += [document, *_fetch_events(kube, resource, document, namespace)]
+        print_document(_merge_into_list(items), output)
         return
     for number, (resource, name) in enumerate(refs):
         if number:
@@ -148,7 +155,7 @@ def describe(
 
 
 def _describe(kube: Kube, console: Printer, resource: Resource, name: str, namespace: str) -> None:
-    response = kube.request("GET", resource.path(namespace, name), headers=DESCRIBE)
+    response = kube.request("GET", resource.path(namespace, name), headers=DESCRIBE_HEADERS)
     document = response.json()
     document["metadata"].pop("managedFields", None)
     if document.get("kind") in ("Scenario", "LoadTest"):
@@ -163,7 +170,7 @@ def _describe(kube: Kube, console: Printer, resource: Resource, name: str, names
         rows: list[list[str]] = []
         for condition in conditions:
             values = map(condition.get, fields)
-            rows.append([cell(value) for value in values])
+            rows.append([format_cell(value) for value in values])
         print_columns(console, ["TYPE", "STATUS", "REASON", "SINCE", "MESSAGE"], rows)
     _print_events(kube, console, resource, document, namespace)
     for warning in _WARNING.findall(response.headers.get("Warning", "")):
@@ -197,28 +204,28 @@ def logs(
             sys.stdout.flush()
 
 
-def _events(kube: Kube, resource: Resource, document: Document, namespace: str) -> list[Document]:
+def _fetch_events(kube: Kube, resource: Resource, document: Document, namespace: str) -> list[Document]:
     """Fetches the object's latest events, oldest first."""
     selector = f"involvedObject.name={document['metadata']['name']},involvedObject.kind={resource.kind}"
     if "uid" in document["metadata"]:  # not those of an earlier object of this name
         selector += f",involvedObject.uid={document['metadata']['uid']}"
     events = kube.items(f"/api/v1/namespaces/{namespace}/events", params={"fieldSelector": selector})
-    return sorted(events, key=_when)[-20:]
+    return sorted(events, key=_event_time)[-20:]
 
 
 def _print_events(
     kube: Kube, console: Printer, resource: Resource, document: Document, namespace: str
 ) -> None:
-    events = _events(kube, resource, document, namespace)
+    events = _fetch_events(kube, resource, document, namespace)
     if not events:
         return
     console.print("\nEvents:")
     rows: list[list[str]] = []
     for event in events:
-        cells = [cell(event.get(field)) for field in ("type", "reason", "message")]
-        rows.append([_when(event), *cells])
+        cells = [format_cell(event.get(field)) for field in ("type", "reason", "message")]
+        rows.append([_event_time(event), *cells])
     print_columns(console, ["LAST SEEN", "TYPE", "REASON", "MESSAGE"], rows)
 
 
-def _when(event: Document) -> str:
+def _event_time(event: Document) -> str:
     return str(event.get("lastTimestamp") or event.get("eventTime") or "")

@@ -9,20 +9,20 @@ import httpx
 
 from faultlab_cli.cluster.kube import TABLE, ApiError, Document, Kube
 from faultlab_cli.errors import CliError
-from faultlab_cli.resources.arguments import Pointed
+from faultlab_cli.resources.arguments import ResourceRef
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.plain import Printer
 
-FOREVER = httpx.Timeout(10.0, read=None)
-EXPIRED = 410
+WATCH_TIMEOUT = httpx.Timeout(10.0, read=None)
+HTTP_GONE = 410
 """The HTTP status for an expired watch version."""
-PAUSE_S = 0.5
+REWATCH_DELAY_S = 0.5
 """The pause between two watches, so that a server that ends each watch at once is not flooded."""
 Identity = tuple[str, str, str]
 """An object's namespace, name and uid."""
 
 
-class Columns:
+class TablePrinter:
     """Prints the rows of one kind. The rows that are printed first determine the columns' widths."""
 
     def __init__(self, console: Printer, *, wide: bool, namespaces: bool, prefix: str = "") -> None:
@@ -31,26 +31,28 @@ class Columns:
         self._wide = wide
         self._namespaces = namespaces
         self._prefix = prefix
-        self._shown: list[int] | None = None
+        self._column_indexes: list[int] | None = None
         self._widths: list[int] = []
 
     def print(self, table: Document) -> None:
         """Prints the rows of a server-side Table. The first call also prints the header."""
         lines: list[list[str]] = []
-        if self._shown is None:
+        if self._column_indexes is None:
             columns = table.get("columnDefinitions")
             if columns is None:
                 raise CliError("the server did not return a Table; use -o yaml")
-            self._shown = [i for i, column in enumerate(columns) if self._wide or not column.get("priority")]
-            names = [columns[index]["name"].upper() for index in self._shown]
+            self._column_indexes = [
+                i for i, column in enumerate(columns) if self._wide or not column.get("priority")
+            ]
+            names = [columns[index]["name"].upper() for index in self._column_indexes]
             lines.append(["NAMESPACE", *names] if self._namespaces else names)
-        lines += [self._line(row, self._shown) for row in table.get("rows") or ()]
+        lines += [self._format_row(row, self._column_indexes) for row in table.get("rows") or ()]
         if not self._widths:
-            self._widths = widths(lines)
+            self._widths = column_widths(lines)
         print_lines(self._console, lines, self._widths)
 
-    def _line(self, row: Document, shown: Sequence[int]) -> list[str]:
-        cells = [cell(row["cells"][index]) for index in shown]
+    def _format_row(self, row: Document, column_indexes: Sequence[int]) -> list[str]:
+        cells = [format_cell(row["cells"][index]) for index in column_indexes]
         if cells:
             cells[0] = self._prefix + cells[0]
         return [row["object"]["metadata"].get("namespace", ""), *cells] if self._namespaces else cells
@@ -59,18 +61,18 @@ class Columns:
 def show(
     kube: Kube,
     console: Printer,
-    found: Sequence[Pointed],
+    refs: Sequence[ResourceRef],
     *,
     namespace: str | None,
     selector: str | None,
     wide: bool,
 ) -> None:
     """Prints a table for each kind. If there are several kinds, each name is prefixed with its kind."""
-    kinds = list(dict.fromkeys(resource for resource, _ in found))
+    kinds = list(dict.fromkeys(resource for resource, _ in refs))
     printed_tables = 0
     for resource in kinds:
-        names = [name for kind, name in found if kind == resource]
-        tables = [_table(kube, Pointed(resource, name), namespace, selector) for name in names]
+        names = [name for kind, name in refs if kind == resource]
+        tables = [_fetch_table(kube, ResourceRef(resource, name), namespace, selector) for name in names]
         rows: list[Document] = []
         for table in tables:
             rows += table.get("rows") or ()
@@ -80,7 +82,7 @@ def show(
             console.print()
         printed_tables += 1
         prefix = f"{resource.singular}/" if len(kinds) > 1 else ""
-        columns = Columns(
+        columns = TablePrinter(
             console, wide=wide, namespaces=namespace is None and resource.namespaced, prefix=prefix
         )
         columns.print({**tables[0], "rows": rows})
@@ -92,21 +94,21 @@ def show(
 def watch(
     kube: Kube,
     console: Printer,
-    found: Sequence[Pointed],
+    refs: Sequence[ResourceRef],
     *,
     namespace: str | None,
     selector: str | None,
     wide: bool,
 ) -> None:
     """Prints the table of one kind, and then a row for each change, until it is interrupted."""
-    if len(found) != 1:
+    if len(refs) != 1:
         raise CliError("-w watches only one kind or one object")
-    resource, name = found[0]
-    params = _params(selector)
+    resource, name = refs[0]
+    params = _selector_params(selector)
     if name:
         kube.get(resource.path(namespace, name))  # Raises if there is no such object; a list would be empty.
         params["fieldSelector"] = f"metadata.name={name}"
-    columns = Columns(console, wide=wide, namespaces=namespace is None and resource.namespaced)
+    columns = TablePrinter(console, wide=wide, namespaces=namespace is None and resource.namespaced)
     _Watch(kube, columns, resource.path(namespace), params).run()
 
 
@@ -116,7 +118,7 @@ class _Watch:
     It lists even a single object, whose own resource version may be older than the server remembers.
     """
 
-    def __init__(self, kube: Kube, columns: Columns, path: str, params: dict[str, str]) -> None:
+    def __init__(self, kube: Kube, columns: TablePrinter, path: str, params: dict[str, str]) -> None:
         self._kube = kube
         self._columns = columns
         self._path = path
@@ -132,10 +134,10 @@ class _Watch:
             try:
                 self._follow()
             except ApiError as error:
-                if error.http_status != EXPIRED:
+                if error.http_status != HTTP_GONE:
                     raise
                 self._list()
-            time.sleep(PAUSE_S)
+            time.sleep(REWATCH_DELAY_S)
 
     def _list(self) -> None:
         """Prints the rows that have changed. A deleted object gets its last row, as in a watch."""
@@ -143,10 +145,12 @@ class _Watch:
         before, self._rows = self._rows, {_identity(row): row for row in table.get("rows") or ()}
         changed_rows = [row for identity, row in before.items() if identity not in self._rows]
         for identity, row in self._rows.items():
-            if identity not in before or _version(before[identity]["object"]) != _version(row["object"]):
+            if identity not in before or _resource_version(before[identity]["object"]) != _resource_version(
+                row["object"]
+            ):
                 changed_rows.append(row)
         self._columns.print({**table, "rows": changed_rows})
-        self._version = _version(table)
+        self._version = _resource_version(table)
 
     def _follow(self) -> None:
         """Prints changes until the server ends the watch, as it does now and then."""
@@ -157,7 +161,7 @@ class _Watch:
             "allowWatchBookmarks": "true",
         }
         with self._kube.stream(
-            self._path, params=params, headers={"Accept": TABLE}, timeout=FOREVER
+            self._path, params=params, headers={"Accept": TABLE}, timeout=WATCH_TIMEOUT
         ) as response:
             for line in response.iter_lines():
                 event = json.loads(line)
@@ -171,28 +175,28 @@ class _Watch:
         if event == "ERROR":
             raise ApiError(int(content.get("code") or 0), content, self._kube.origin)
         if event == "BOOKMARK":
-            self._version = _version(content) or self._version
+            self._version = _resource_version(content) or self._version
             return
         self._columns.print(content)
         for row in content.get("rows") or ():
-            self._version = _version(row["object"])
+            self._version = _resource_version(row["object"])
             if event == "DELETED":
                 self._rows.pop(_identity(row), None)
             else:
                 self._rows[_identity(row)] = row
 
 
-def _table(kube: Kube, which: Pointed, namespace: str | None, selector: str | None) -> Document:
-    path = which.resource.path(namespace, which.name)
-    table: Document = kube.get(path, params=_params(selector), headers={"Accept": TABLE})
+def _fetch_table(kube: Kube, ref: ResourceRef, namespace: str | None, selector: str | None) -> Document:
+    path = ref.resource.path(namespace, ref.name)
+    table: Document = kube.get(path, params=_selector_params(selector), headers={"Accept": TABLE})
     return table
 
 
-def _params(selector: str | None) -> dict[str, str]:
+def _selector_params(selector: str | None) -> dict[str, str]:
     return {"labelSelector": selector} if selector else {}
 
 
-def _version(document: Document) -> str:
+def _resource_version(document: Document) -> str:
     return str(document.get("metadata", {}).get("resourceVersion", ""))
 
 
@@ -201,7 +205,7 @@ def _identity(row: Document) -> Identity:
     return metadata.get("namespace", ""), metadata.get("name", ""), metadata.get("uid", "")
 
 
-def widths(lines: Sequence[Sequence[str]]) -> list[int]:
+def column_widths(lines: Sequence[Sequence[str]]) -> list[int]:
     result: list[int] = []
     for column in range(len(lines[0])):
         cells = [line[column] for line in lines]
@@ -211,18 +215,18 @@ def widths(lines: Sequence[Sequence[str]]) -> list[int]:
 
 def print_columns(console: Printer, header: list[str], rows: list[list[str]]) -> None:
     """Prints a header and its rows in aligned columns."""
-    print_lines(console, [header, *rows], widths([header, *rows]))
+    print_lines(console, [header, *rows], column_widths([header, *rows]))
 
 
-def print_lines(console: Printer, lines: Sequence[Sequence[str]], wide: Sequence[int]) -> None:
+def print_lines(console: Printer, lines: Sequence[Sequence[str]], cell_widths: Sequence[int]) -> None:
     """Prints lines of cells in aligned columns.
 
     It never wraps, because a wrapped URL or name cannot be copied.
     """
     for line in lines:
-        text = "   ".join(cell.ljust(width) for cell, width in zip(line, wide, strict=True)).rstrip()
+        text = "   ".join(cell.ljust(width) for cell, width in zip(line, cell_widths, strict=True)).rstrip()
         console.print(text, soft_wrap=True, highlight=False, markup=False)
 
 
-def cell(value: Any) -> str:
+def format_cell(value: Any) -> str:
     return "" if value is None else single_line(str(value))

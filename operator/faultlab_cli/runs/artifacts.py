@@ -44,7 +44,7 @@ def fetch(operator: OperatorPod, base: str, names: Iterable[str], folder: Path) 
         raise CliError(f"{folder}: {error.strerror or error}; choose another folder with --out") from error
 
 
-def verdict_in(folder: Path) -> VerdictDocument | None:
+def read_verdict(folder: Path) -> VerdictDocument | None:
     """Reads the verdict.json in a run's folder.
 
     Returns None if there is none; raises CliError if it is invalid.

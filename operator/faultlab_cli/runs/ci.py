@@ -16,20 +16,20 @@ from typing import Final, NamedTuple
 from faultlab.contract.run import VerdictDocument
 from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_file
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 
-JOB_SUMMARY = "GITHUB_STEP_SUMMARY"
+JOB_SUMMARY_VARIABLE = "GITHUB_STEP_SUMMARY"
 """The variable that names GitHub's file for a step's summary. Runs are appended to that file."""
-NOT_RUN: Final = "the command ended before this scenario had a verdict"
+NOT_RUN_REASON: Final = "the command ended before this scenario had a verdict"
 
 
 @dataclass(frozen=True)
-class Papers:
+class CiReports:
     """The requested CI reports."""
 
     junit: Path | None = None
     summary: Path | None = None
-    printed: Output = Output.table
+    output: Output = Output.table
     """The format in which the verdict's document is printed on standard output, unless it is `table`."""
 
     def check(self) -> None:
@@ -46,34 +46,34 @@ class Papers:
         from faultlab_cli.runs import job_summary, junit
 
         if self.junit:
-            _write(self.junit, junit.of_verdict(verdict, folder))
+            _write(self.junit, junit.render_verdict(verdict, folder))
         if self.summary:
-            text = job_summary.of_verdict(verdict, folder, page, os.environ)
+            text = job_summary.render_verdict(verdict, folder, page, os.environ)
             _write(self.summary, text.encode())
-        if self.printed is not Output.table:
-            show(verdict, self.printed)
+        if self.output is not Output.table:
+            print_document(verdict, self.output)
 
     def write_failure(self, scenario: str, reason: str) -> None:
         """Writes the reports of a run without a verdict."""
         from faultlab_cli.runs import job_summary, junit
 
         if self.junit:
-            _write(self.junit, junit.of_failure(scenario, reason, datetime.now(UTC)))
+            _write(self.junit, junit.render_failure(scenario, reason, datetime.now(UTC)))
         if self.summary:
-            _write(self.summary, job_summary.of_failure(scenario, reason).encode())
+            _write(self.summary, job_summary.render_failure(scenario, reason).encode())
 
     @contextmanager
-    def of(self, scenario: str) -> Iterator[None]:
+    def reporting_errors(self, scenario: str) -> Iterator[None]:
         """Wraps a scenario's run. If the block raises CliError, the reports get that error."""
         self.check()
-        self._begin(scenario)
+        self._replace_stale_reports(scenario)
         try:
             yield
         except CliError as error:
             self.write_failure(scenario, str(error))
             raise
 
-    def _begin(self, scenario: str) -> None:
+    def _replace_stale_reports(self, scenario: str) -> None:
         """Replaces an earlier job's files at once, so that a command that is killed does not leave them
         green.
         """
@@ -83,12 +83,12 @@ class Papers:
 
         # A pipe or /dev/stdout must get one document only.
         if self.junit and self.junit.is_file():
-            _write(self.junit, junit.of_failure(scenario, NOT_RUN, datetime.now(UTC)))
+            _write(self.junit, junit.render_failure(scenario, NOT_RUN_REASON, datetime.now(UTC)))
         if self.summary and self.summary.is_file() and not _is_appended_to(self.summary):
-            _write(self.summary, job_summary.of_failure(scenario, NOT_RUN).encode())
+            _write(self.summary, job_summary.render_failure(scenario, NOT_RUN_REASON).encode())
 
 
-NONE = Papers()
+NO_REPORTS = CiReports()
 
 
 class _ScenarioResult(NamedTuple):
@@ -101,7 +101,7 @@ class _ScenarioResult(NamedTuple):
 
 
 @dataclass(frozen=True, kw_only=True)
-class SeriesPapers(Papers):
+class SeriesCiReports(CiReports):
     """The CI reports for several scenarios, combined into one file of each kind and one document."""
 
     scenarios: tuple[str, ...]
@@ -117,7 +117,7 @@ class SeriesPapers(Papers):
         self._write_junit()
 
     @contextmanager
-    def of_all(self) -> Iterator[None]:
+    def reporting_series(self) -> Iterator[None]:
         """Wraps the whole series, and writes the summary and the document at its end.
 
         The JUnit file lists every scenario from the start, so that a job which is killed leaves neither an
@@ -129,15 +129,17 @@ class SeriesPapers(Papers):
             yield
         finally:
             self._write_summary()
-            if self.printed is not Output.table:
-                entries = [_entry(name, result) for name, result in self._all().items()]
-                show({"scenarios": entries}, self.printed)
+            if self.output is not Output.table:
+                entries = [_to_document_entry(name, result) for name, result in self._all_results().items()]
+                print_document({"scenarios": entries}, self.output)
 
-    def _begin(self, scenario: str) -> None:
+    def _replace_stale_reports(self, scenario: str) -> None:
         """Does nothing, because `reporting_series` has already replaced the JUnit file."""
 
-    def _all(self) -> dict[str, _ScenarioResult]:
-        return {name: self._results.get(name, _ScenarioResult(error=NOT_RUN)) for name in self.scenarios}
+    def _all_results(self) -> dict[str, _ScenarioResult]:
+        return {
+            name: self._results.get(name, _ScenarioResult(error=NOT_RUN_REASON)) for name in self.scenarios
+        }
 
     def _write_junit(self) -> None:
         if not self.junit:
@@ -145,35 +147,35 @@ class SeriesPapers(Papers):
         from faultlab_cli.runs import junit
 
         documents = []
-        for name, result in self._all().items():
+        for name, result in self._all_results().items():
             if result.verdict is not None:
-                documents.append(junit.of_verdict(result.verdict, result.folder))
+                documents.append(junit.render_verdict(result.verdict, result.folder))
             else:
-                documents.append(junit.of_failure(name, result.error or "", datetime.now(UTC)))
-        _write(self.junit, junit.joined(documents))
+                documents.append(junit.render_failure(name, result.error or "", datetime.now(UTC)))
+        _write(self.junit, junit.merge_reports(documents))
 
     def _write_summary(self) -> None:
         if not self.summary:
             return
         from faultlab_cli.runs import job_summary
 
-        results = self._all()
-        sections = [job_summary.overview({name: result.verdict for name, result in results.items()})]
+        results = self._all_results()
+        sections = [job_summary.render_overview({name: result.verdict for name, result in results.items()})]
         for name, (verdict, folder, page, error) in results.items():
             if verdict is not None:
-                sections.append(job_summary.of_verdict(verdict, folder, page, os.environ))
+                sections.append(job_summary.render_verdict(verdict, folder, page, os.environ))
             else:
-                sections.append(job_summary.of_failure(name, error or ""))
+                sections.append(job_summary.render_failure(name, error or ""))
         _write(self.summary, "".join(sections).encode())
 
 
-def _entry(name: str, result: _ScenarioResult) -> dict[str, object]:
+def _to_document_entry(name: str, result: _ScenarioResult) -> dict[str, object]:
     folder = None if result.verdict is None else str(result.folder)
     return {"name": name, "verdict": result.verdict, "folder": folder, "error": result.error}
 
 
 def _is_appended_to(path: Path) -> bool:
-    return str(path) == os.environ.get(JOB_SUMMARY)
+    return str(path) == os.environ.get(JOB_SUMMARY_VARIABLE)
 
 
 def _write(path: Path, content: bytes) -> None:

@@ -10,16 +10,16 @@ from pathlib import Path
 
 from rich.console import Console
 
-from faultlab_cli.alternatives.variants import Request, Variant
+from faultlab_cli.alternatives.variants import RunRequest, Variant
 from faultlab_cli.cluster import contexts
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Manifest
 from faultlab_cli.runs.artifacts import default_folder
-from faultlab_cli.runs.ci import Papers, SeriesPapers
+from faultlab_cli.runs.ci import CiReports, SeriesCiReports
 from faultlab_cli.runs.outcome import NextStep, Outcome
-from faultlab_cli.runs.runner import Place, Run, world_for
+from faultlab_cli.runs.runner import RunTarget, ScenarioRunner, open_world
 from faultlab_cli.runs.series import run_series
-from faultlab_cli.validation.destination import Destination, destination_for
+from faultlab_cli.validation.destination import Destination, choose_destination
 from faultlab_cli.validation.running import check_scenarios
 
 
@@ -27,9 +27,9 @@ from faultlab_cli.validation.running import check_scenarios
 class RunCommand:
     """One call of `faultlab run`, with its options."""
 
-    request: Request
-    place: Place
-    papers: Papers
+    request: RunRequest
+    target: RunTarget
+    ci_reports: CiReports
     console: Console
     out: Path | None
     alternatives: bool
@@ -43,7 +43,7 @@ class RunCommand:
     def execute(self) -> int:
         """Validates and runs the scenarios, and returns the exit code. Raises CliError."""
         request = self.request
-        with self.papers.of(request.only or request.given.stem):
+        with self.ci_reports.reporting_errors(request.only or request.file_or_name.stem):
             if request.locustfile is None and request.client is None and (request.include or request.exclude):
                 raise CliError(
                     "--include and --exclude choose the files of a Locust file: add --locustfile FILE, or "
@@ -59,61 +59,61 @@ class RunCommand:
         return self._run_single(variant)
 
     def _destination(self) -> Destination:
-        target = self.place
+        target = self.target
         if target.is_simulation:
             return Destination()
-        return destination_for(
-            contexts.cluster(target.world), target.kubeconfig, target.context, target.namespace
+        return choose_destination(
+            contexts.to_cluster_world(target.world), target.kubeconfig, target.context, target.namespace
         )
 
     def _run_single(self, variant: Variant) -> int:
         name, out = variant.document["metadata"]["name"], self.out
         self._announce(variant)
         if self.keep:
-            if self.place.is_simulation:
+            if self.target.is_simulation:
                 raise CliError("a simulation leaves nothing running: leave --keep or --world simulation out")
             variant.document["spec"] = {**(variant.document.get("spec") or {}), "cleanup": "never"}
         if self.compare_with is None:
-            return self._conclude(self._run_in_a_world(name, variant, out))
+            return self._conclude(self._run_in_world(name, variant, out))
 
-        from faultlab_cli.runs.comparison import compare, earlier_run
+        from faultlab_cli.runs.comparison import compare, find_earlier_run
 
-        before = earlier_run(self.compare_with, name, out)
-        outcome = self._run_in_a_world(name, variant, out)
+        before = find_earlier_run(self.compare_with, name, out)
+        outcome = self._run_in_world(name, variant, out)
         try:
             compare(before, outcome.folder, self.console)
         finally:  # Print the verdict even if the earlier run cannot be read.
             self._conclude(outcome)
         return outcome.exit_code
 
-    def _run_in_a_world(self, name: str, variant: Variant, out: Path | None) -> Outcome:
-        with self.papers.of(name), self._world_for([variant]) as run:
-            return run(variant.document, out, self.papers)
+    def _run_in_world(self, name: str, variant: Variant, out: Path | None) -> Outcome:
+        with self.ci_reports.reporting_errors(name), self._open_world([variant]) as run:
+            return run(variant.document, out, self.ci_reports)
 
     def _run_with_alternatives(self, manifest: Manifest, requested: Variant, destination: Destination) -> int:
-        from faultlab_cli.alternatives.series import all_variants, compare_all, run_each
+        from faultlab_cli.alternatives.series import build_variants, compare_variants, run_variants
 
         single_run_options = {
-            "--junit": self.papers.junit,
-            "--summary": self.papers.summary,
+            "--junit": self.ci_reports.junit,
+            "--summary": self.ci_reports.summary,
             "--compare": self.compare_with,
             "--keep": self.keep,
         }
         for option, value in single_run_options.items():
             if value:
                 raise CliError(f"{option} applies to one run: leave it or --alternatives out")
-        variants = all_variants(manifest, requested, self.request, destination)
+        variants = build_variants(manifest, requested, self.request, destination)
         out = self.out or default_folder(requested.document["metadata"]["name"], datetime.now())
-        with self._world_for(variants) as run:
-            results = run_each(variants, run, self._conclude, out, self.console)
-        return compare_all(
+        with self._open_world(variants) as run:
+            results = run_variants(variants, run, self._conclude, out, self.console)
+        return compare_variants(
             variants,
             results,
             out,
             self.console,
             open_page=self.open_page,
-            output=self.papers.printed,
-            simulated=self.place.is_simulation,
+            output=self.ci_reports.output,
+            simulated=self.target.is_simulation,
         )
 
     def _run_several(self, variants: Sequence[Variant]) -> int:
@@ -128,19 +128,19 @@ class RunCommand:
                 raise CliError(
                     f"{option} applies to one scenario: add --only with one of {', '.join(by_name)}"
                 )
-        series_reports = SeriesPapers(
-            self.papers.junit, self.papers.summary, self.papers.printed, scenarios=tuple(by_name)
+        series_reports = SeriesCiReports(
+            self.ci_reports.junit, self.ci_reports.summary, self.ci_reports.output, scenarios=tuple(by_name)
         )
 
         def run_named(name: str, folder: Path | None) -> int:
             variant = by_name[name]
             self._announce(variant)
-            with self._world_for([variant]) as run:
+            with self._open_world([variant]) as run:
                 outcome = run(variant.document, folder, series_reports)
             return self._conclude(outcome)
 
         return run_series(
-            series_reports, run_named, self.out, self.console, simulated=self.place.is_simulation
+            series_reports, run_named, self.out, self.console, simulated=self.target.is_simulation
         )
 
     def _conclude(self, outcome: Outcome) -> int:
@@ -154,6 +154,6 @@ class RunCommand:
         if variant.alternative is not None:
             self.console.print(f"Alternative: {variant.alternative}", markup=False, highlight=False)
 
-    def _world_for(self, variants: Sequence[Variant]) -> AbstractContextManager[Run]:
+    def _open_world(self, variants: Sequence[Variant]) -> AbstractContextManager[ScenarioRunner]:
         scenarios = [variant.document for variant in variants]
-        return world_for(scenarios, self.place, self.console, open_page=self.open_page, keep=self.keep)
+        return open_world(scenarios, self.target, self.console, open_page=self.open_page, keep=self.keep)

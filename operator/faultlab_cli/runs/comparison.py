@@ -12,11 +12,11 @@ from rich.padding import Padding
 from rich.text import Text
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE, verdict_in
-from faultlab_cli.runs.summary import HARM_STYLES, badge
-from faultlab_cli.terminal.browser import browser_at_hand
-from faultlab_cli.terminal.documents import Output, show
-from faultlab_cli.terminal.fitted_table import Cells, fitted_table
+from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE, read_verdict
+from faultlab_cli.runs.summary import HARM_STYLES, render_badge
+from faultlab_cli.terminal.browser import can_open_browser
+from faultlab_cli.terminal.documents import Output, print_document
+from faultlab_cli.terminal.fitted_table import Cells, build_fitted_table
 from faultlab_operator.common.formatting import format_count
 
 if TYPE_CHECKING:
@@ -25,12 +25,12 @@ if TYPE_CHECKING:
 
 LAST: Final = "last"
 RESULTS: Final = Path("results")
-PAGE: Final = "comparison.html"
-NARROWEST_COLUMN: Final = 18
+PAGE_FILE: Final = "comparison.html"
+MIN_COLUMN_WIDTH: Final = 18
 """The width, in characters, that a column needs for sentences. Otherwise they are printed below the table."""
 
 
-def earlier_run(reference: str, name: str, out: Path | None = None) -> Path:
+def find_earlier_run(reference: str, name: str, out: Path | None = None) -> Path:
     """Returns the folder of the run to compare with. Raises CliError if there is none.
 
     `reference` is a folder, or `last` for the latest run of the scenario `name` in `results/` or beside
@@ -45,7 +45,7 @@ def earlier_run(reference: str, name: str, out: Path | None = None) -> Path:
         return folder
     results_folder = RESULTS if out is None else out.parent
     runs = [file.parent for file in results_folder.glob(f"*/{VERDICT_FILE}") if file.parent != out]
-    same_scenario = [folder for folder in runs if _scenario(folder) == name]
+    same_scenario = [folder for folder in runs if _read_scenario_name(folder) == name]
     if not same_scenario:
         raise CliError(
             f"there is no earlier run of {name} in {results_folder}/: run it once without --compare, "
@@ -54,10 +54,10 @@ def earlier_run(reference: str, name: str, out: Path | None = None) -> Path:
     return max(same_scenario, key=lambda folder: (folder / VERDICT_FILE).stat().st_mtime)
 
 
-def _scenario(folder: Path) -> str | None:
+def _read_scenario_name(folder: Path) -> str | None:
     """Returns the name of the run's scenario, or None if its verdict is damaged or from another version."""
     try:
-        verdict = verdict_in(folder)
+        verdict = read_verdict(folder)
     except CliError:
         return None
     return None if verdict is None else verdict.scenario
@@ -78,8 +78,8 @@ def compare(
     """
     from faultlab_operator.report import comparison
 
-    page = after / PAGE
-    old, new = runs = _judged(list(zip(comparison.DEFAULT_LABELS, (before, after), strict=True)), page)
+    page = after / PAGE_FILE
+    old, new = runs = _load_runs(list(zip(comparison.DEFAULT_LABELS, (before, after), strict=True)), page)
     _write(page, comparison.render_runs(runs))
     if output is not Output.table:
         differences = {
@@ -92,17 +92,21 @@ def compare(
         document: dict[str, object] = {}
         for name, changes in differences.items():
             document[name] = [change._asdict() for change in changes]
-        show({"runs": _described(runs, (before, after)), **document, "page": str(page)}, output)
+        print_document({"runs": _describe_runs(runs, (before, after)), **document, "page": str(page)}, output)
         return page
-    _print_lessons(console, runs)
+    _print_summaries(console, runs)
     if differing_rows := [row for row in comparison.build_further_rows(runs) if row.differs]:
-        console.print(fitted_table(_heads("also different", runs), [_cells(differing_rows)], console.width))
+        console.print(
+            build_fitted_table(
+                _header_cells("also different", runs), [_to_cells(differing_rows)], console.width
+            )
+        )
     console.print(Text(f"  compared with {before}"), soft_wrap=True)
-    _offer(console, "both on one axis", page, open_page)
+    _offer_page(console, "both on one axis", page, open_page)
     return page
 
 
-def compare_lessons(
+def compare_summaries(
     runs: Sequence[tuple[str, Path]],
     page: Path,
     console: Console,
@@ -120,24 +124,26 @@ def compare_lessons(
 
     if not runs:
         raise CliError("there is no run to compare")
-    judged = _judged(runs, page)
+    judged = _load_runs(runs, page)
     warnings = [f"{label} came to no verdict: {reason}" for label, reason in without_verdict]
     _write(page, comparison.render_runs(judged, warnings))
     if output is not Output.table:
         differing, _ = side_by_side.find_differences([run.verdict for run in judged])
         settings = [{"name": row.name, "values": row.texts} for row in differing]
-        described = _described(judged, [folder for _, folder in runs])
+        described = _describe_runs(judged, [folder for _, folder in runs])
         missing = [{"label": label, "reason": reason} for label, reason in without_verdict]
-        show({"runs": described, "withoutVerdict": missing, "settings": settings, "page": str(page)}, output)
+        print_document(
+            {"runs": described, "withoutVerdict": missing, "settings": settings, "page": str(page)}, output
+        )
     else:
-        _print_lessons(console, judged)
-        _offer(console, "comparison", page, open_page)
+        _print_summaries(console, judged)
+        _offer_page(console, "comparison", page, open_page)
     for warning in warnings:
         console.print(Text(warning, style="yellow"), soft_wrap=True)
     return page
 
 
-def _judged(runs: Sequence[tuple[str, Path]], page: Path) -> "list[JudgedRun]":
+def _load_runs(runs: Sequence[tuple[str, Path]], page: Path) -> "list[JudgedRun]":
     # Imported late: these modules load slowly, and are only needed after a run has ended.
     from faultlab_operator.judge.loaded_run import load_run
     from faultlab_operator.replay.playback import build_replay
@@ -146,7 +152,7 @@ def _judged(runs: Sequence[tuple[str, Path]], page: Path) -> "list[JudgedRun]":
 
     judged = []
     for label, folder in runs:
-        verdict = verdict_in(folder)
+        verdict = read_verdict(folder)
         if verdict is None:
             raise CliError(f"{folder} has no {VERDICT_FILE}: it is not the folder of a run that has ended")
         report = folder / REPORT_FILE
@@ -170,23 +176,27 @@ def _write(page: Path, text: str) -> None:
         raise CliError(f"{page} cannot be written: {error.strerror}") from error
 
 
-def _described(runs: "Sequence[JudgedRun]", folders: Sequence[Path]) -> list[dict[str, object]]:
+def _describe_runs(runs: "Sequence[JudgedRun]", folders: Sequence[Path]) -> list[dict[str, object]]:
     return [
         {"label": run.label, "folder": str(folder), "verdict": run.verdict.verdict, "lesson": run.lesson}
         for run, folder in zip(runs, folders, strict=True)
     ]
 
 
-def _print_lessons(console: Console, runs: "Sequence[JudgedRun]") -> None:
+def _print_summaries(console: Console, runs: "Sequence[JudgedRun]") -> None:
     from faultlab_operator.report import side_by_side
 
-    has_room = console.width // (len(runs) + 1) >= NARROWEST_COLUMN
+    has_room = console.width // (len(runs) + 1) >= MIN_COLUMN_WIDTH
     differing, brief = side_by_side.find_differences([run.verdict for run in runs])
-    outcomes = [[Text("Verdict"), *(badge(run.verdict, run.lesson) for run in runs)]]
+    outcomes = [[Text("Verdict"), *(render_badge(run.verdict, run.lesson) for run in runs)]]
     if has_room:
         outcomes.append([Text("What happened"), *(Text(run.lesson.happened) for run in runs)])
-    figures = _cells(side_by_side.build_figure_rows([run.lesson for run in runs]))
-    console.print(fitted_table(_heads("", runs), [outcomes, figures, _cells(brief, "dim")], console.width))
+    figures = _to_cells(side_by_side.build_figure_rows([run.lesson for run in runs]))
+    console.print(
+        build_fitted_table(
+            _header_cells("", runs), [outcomes, figures, _to_cells(brief, "dim")], console.width
+        )
+    )
     if not has_room:
         for run in runs:
             console.print(Padding.indent(Text.assemble((f"{run.label}: ", "bold"), run.lesson.happened), 2))
@@ -199,11 +209,11 @@ def _print_lessons(console: Console, runs: "Sequence[JudgedRun]") -> None:
         )
 
 
-def _heads(title: str, runs: "Sequence[JudgedRun]") -> Cells:
+def _header_cells(title: str, runs: "Sequence[JudgedRun]") -> Cells:
     return [Text(title), *(Text(run.label) for run in runs)]
 
 
-def _cells(rows: "Sequence[Row]", style: str = "") -> list[Cells]:
+def _to_cells(rows: "Sequence[Row]", style: str = "") -> list[Cells]:
     table_rows: list[Cells] = []
     for row in rows:
         values = [Text(cell.text, HARM_STYLES[cell.harm] or style) for cell in row.cells]
@@ -211,8 +221,8 @@ def _cells(rows: "Sequence[Row]", style: str = "") -> list[Cells]:
     return table_rows
 
 
-def _offer(console: Console, title: str, page: Path, open_page: bool | None) -> None:
+def _offer_page(console: Console, title: str, page: Path, open_page: bool | None) -> None:
     """Prints the page's path, and opens the page as `open_page` demands (None: if there is a browser)."""
     console.print(Text.assemble(f"  {title}  ", (str(page), "bold")), soft_wrap=True)
-    if browser_at_hand() if open_page is None else open_page:
+    if can_open_browser() if open_page is None else open_page:
         webbrowser.open(page.absolute().as_uri())

@@ -19,12 +19,12 @@ from faultlab.contract.run import RunEvent
 from faultlab.contract.wording import add_missing_weight
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.escaping import single_line
-from faultlab_cli.terminal.in_order import InOrder
+from faultlab_cli.terminal.in_order import ReorderBuffer
 from faultlab_operator.common.formatting import format_duration, format_number, join_names
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.common.workloads import MAX_NAMED
 
-HOLD_S: Final = 1.0
+REORDER_DELAY_S: Final = 1.0
 """How long a line waits for earlier events, which reach the operator from several pods."""
 _REDUNDANT: Final = {
     ("fault", "Selected"),
@@ -44,23 +44,25 @@ class EventLog:
 
     def __init__(self, console: Console) -> None:
         self._console = console
-        self._waiting: InOrder[RunEvent] = InOrder(HOLD_S, lambda event: parse_wall_ns(event.wall_time))
-        self._editor = _Editor()
+        self._pending: ReorderBuffer[RunEvent] = ReorderBuffer(
+            REORDER_DELAY_S, lambda event: parse_wall_ns(event.wall_time)
+        )
+        self._rewriter = _EventRewriter()
         self._latest_ns = 0
 
     def add(self, events: Iterable[RunEvent], now_s: float) -> None:
         """Queues these events, and prints those that have waited long enough. Any clock can give `now_s`."""
         weighed_events = map(add_missing_weight, events)
-        self._waiting.add((event for event in weighed_events if event.weight in ("alarm", "news")), now_s)
-        self._print_ripe(now_s)
+        self._pending.add((event for event in weighed_events if event.weight in ("alarm", "news")), now_s)
+        self._print_due(now_s)
 
     def flush(self) -> None:
         """Prints all events that are still waiting."""
-        self._print_ripe(inf)
+        self._print_due(inf)
 
-    def _print_ripe(self, now_s: float) -> None:
-        for event in self._waiting.ripe(now_s):
-            for edited in self._editor.edit(event):
+    def _print_due(self, now_s: float) -> None:
+        for event in self._pending.pop_due(now_s):
+            for edited in self._rewriter.rewrite(event):
                 self._print(edited)
 
     def _print(self, event: RunEvent) -> None:
@@ -80,19 +82,19 @@ class EventLog:
         self._console.print(line)
 
 
-class _Editor:
+class _EventRewriter:
     """Drops the events that repeat others, and rewords the rest for somebody who watches the run."""
 
     def __init__(self) -> None:
         self._phase: str | None = None
         self._fault_labels: dict[str, str] = {}
-        self._onsets: dict[str | None, RunEvent] = {}
-        self._said_in_term: set[tuple[str | None, int, str]] = set()
+        self._injection_events: dict[str | None, RunEvent] = {}
+        self._reported_in_term: set[tuple[str | None, int, str]] = set()
         self._lowered_rates: tuple[float, float] | None = None
         self._has_stalled = False
         self._last_message = ""
 
-    def edit(self, event: RunEvent) -> Iterator[RunEvent]:
+    def rewrite(self, event: RunEvent) -> Iterator[RunEvent]:
         """Yields the events to print in place of this event."""
         if self._phase == "Done" or (event.source, event.type) in _REDUNDANT:
             return
@@ -117,10 +119,10 @@ class _Editor:
         """Returns the text to print for a member's event, or an empty string to drop the event."""
         if event.term is not None:  # A member that is cut off campaigns several times a second.
             key = (event.subject, event.term, event.message)
-            if key in self._said_in_term:
+            if key in self._reported_in_term:
                 return ""
-            self._said_in_term.add(key)
-        if self._phase is None or self._onsets or event.weight == "alarm":
+            self._reported_in_term.add(key)
+        if self._phase is None or self._injection_events or event.weight == "alarm":
             return event.message
         # Members elect leaders as they start, and whenever a busy machine delays a heartbeat.
         if event.type == "LeaderElected":
@@ -131,16 +133,16 @@ class _Editor:
         """Returns the text to print for a fault's event, with the fault's name replaced by a label."""
         name, effect = event.subject or "", facts_of(event, FaultEffect)
         if event.type == "Injected":
-            self._onsets[name] = event
+            self._injection_events[name] = event
             label = self._fault_labels.setdefault(name, f"Fault {len(self._fault_labels) + 1}")
             if effect and effect.cut_off:
-                return f"{label}: {_are(effect.cut_off)} cut off from {_list(effect.others)}"
-        if event.type == "Healed" and effect is not None and name in self._onsets:
+                return f"{label}: {_format_members_with_verb(effect.cut_off)} cut off from {_format_members(effect.others)}"
+        if event.type == "Healed" and effect is not None and name in self._injection_events:
             if effect.cut_off:
-                return f"Healed: {_are(effect.cut_off)} connected again"
+                return f"Healed: {_format_members_with_verb(effect.cut_off)} connected again"
             if effect.killed:
-                return f"Healed: {_list(effect.killed)} may run again"
-            undone = self._onsets[name].message.replace(
+                return f"Healed: {_format_members(effect.killed)} may run again"
+            undone = self._injection_events[name].message.replace(
                 name, f"{self._fault_labels[name].lower()} no longer", 1
             )
             return f"Healed: {undone}"
@@ -178,10 +180,10 @@ class _Editor:
             yield replace(event, type="LoadChanged", message=message)
 
 
-def _list(members: Sequence[str]) -> str:
+def _format_members(members: Sequence[str]) -> str:
     return join_names(members) if len(members) <= MAX_NAMED else f"{members[0]} and {len(members) - 1} others"
 
 
-def _are(members: Sequence[str]) -> str:
+def _format_members_with_verb(members: Sequence[str]) -> str:
     """Returns the members followed by `is` or `are`."""
-    return f"{_list(members)} {'is' if len(members) == 1 else 'are'}"
+    return f"{_format_members(members)} {'is' if len(members) == 1 else 'are'}"

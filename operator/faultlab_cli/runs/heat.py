@@ -12,10 +12,10 @@ from faultlab.contract.heat import LEVELS, MAX_LOAD_RATIO, node_levels
 from faultlab.contract.run import HeatMap, HeatMark
 
 BLOCKS: Final = "▁▂▃▄▅▆▇█"
-NOTHING: Final = "·"
-UNKNOWN: Final = " "
+ZERO_BLOCK: Final = "·"
+UNKNOWN_BLOCK: Final = " "
 MARK: Final = "▲"
-NARROWEST: Final = 20
+MIN_WIDTH: Final = 20
 """The number of columns below which a heat map is unreadable."""
 
 
@@ -34,13 +34,13 @@ def print_heat(console: Console, heat: HeatMap) -> None:
     )
     columns = len(rows[0].values) if rows else 0
     width = min(columns, console.width - name_width - 6)
-    if width < min(NARROWEST, columns) or not rows:
+    if width < min(MIN_WIDTH, columns) or not rows:
         return
     boundaries = [columns * position // width for position in range(width + 1)]
     console.print(Text(f"  {heat.title}: {rows[0].group}, {BLOCKS[-1]} is {unit}", style="dim"))
     for row in rows:
         values, top = (levels[row.name], LEVELS) if row.name in levels else (row.values, heat.greatest)
-        blocks = "".join(_blocks(values, boundaries, top))
+        blocks = "".join(_draw_blocks(values, boundaries, top))
         console.print(Text.assemble((f"  {row.name:>{name_width}}  ", "bold"), blocks), no_wrap=True)
     marks = "".join(_draw_marks(heat, boundaries)).rstrip()
     if marks:
@@ -49,22 +49,22 @@ def print_heat(console: Console, heat: HeatMap) -> None:
     console.print()
 
 
-def _blocks(values: Sequence[float | None], ends: Sequence[int], top: float) -> Iterator[str]:
+def _draw_blocks(values: Sequence[float | None], boundaries: Sequence[int], top: float) -> Iterator[str]:
     """Yields one block for each range of columns between two boundaries, as high as its greatest value."""
-    for begin, end in pairwise(ends):
+    for begin, end in pairwise(boundaries):
         known = [value for value in values[begin:end] if value is not None]
         if not known:
-            yield UNKNOWN
+            yield UNKNOWN_BLOCK
         elif max(known) <= 0:
-            yield NOTHING
+            yield ZERO_BLOCK
         else:
             yield BLOCKS[ceil(max(known) / top * len(BLOCKS)) - 1]
 
 
-def _draw_marks(heat: HeatMap, ends: Sequence[int]) -> Iterator[str]:
-    for begin, end in pairwise(ends):
-        yield MARK if any(begin <= _column(heat, mark) < end for mark in heat.marks) else " "
+def _draw_marks(heat: HeatMap, boundaries: Sequence[int]) -> Iterator[str]:
+    for begin, end in pairwise(boundaries):
+        yield MARK if any(begin <= _column_of_mark(heat, mark) < end for mark in heat.marks) else " "
 
 
-def _column(heat: HeatMap, mark: HeatMark) -> int:
+def _column_of_mark(heat: HeatMap, mark: HeatMark) -> int:
     return (mark.time_ns - heat.start_ns) // heat.column_ns

@@ -36,10 +36,10 @@ RESULTS: Final[dict[CheckState, str]] = {
     "fail": "❌ broken",
     "unknown": "⚠️ unknown",
 }
-MAX_CELL: Final = 300
+MAX_CELL_LENGTH: Final = 300
 """The length limit of a check's message or a reason. The report has the full text."""
 
-_ONLY_HERE: Final = frozenset({"localhost", "127.0.0.1", "::1"})
+_LOCAL_HOSTS: Final = frozenset({"localhost", "127.0.0.1", "::1"})
 _SPECIAL: Final = re.compile(r"([\\`*_\[\]<>|#~&$])")
 _LIST_MARKER: Final = re.compile(r"^(\d+(?=[.)])|(?=[-+]))(.)(?= )")
 """Matches text that Markdown would take for a list item, so that it can be escaped.
@@ -48,101 +48,105 @@ Below a list item, an indented command would be a paragraph instead of code.
 """
 
 
-def of_verdict(verdict: VerdictDocument, folder: Path, page: str | None, environ: Mapping[str, str]) -> str:
+def render_verdict(
+    verdict: VerdictDocument, folder: Path, page: str | None, environ: Mapping[str, str]
+) -> str:
     """Renders the job summary of a run with a verdict.
 
     `folder` has the run's files. `page` is the report's URL in the cluster, if it has one.
     """
     return "\n".join(
         [
-            *_lines(upgrade_verdict(verdict), folder),
+            *_verdict_lines(upgrade_verdict(verdict), folder),
             "",
-            f"Report: {_report(folder / REPORT_FILE, page, environ)}",
+            f"Report: {_format_report_link(folder / REPORT_FILE, page, environ)}",
             "",
             "",
         ]
     )
 
 
-def of_failure(scenario: str, reason: str) -> str:
+def render_failure(scenario: str, reason: str) -> str:
     """Renders the job summary of a run without a verdict."""
-    return f"## {MARKS['unproven']} No verdict: {_text(scenario)}\n\n{_text(reason)}\n\n"
+    return f"## {MARKS['unproven']} No verdict: {_escape(scenario)}\n\n{_escape(reason)}\n\n"
 
 
-def overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
+def render_overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
     """Renders the table that precedes the summaries of several scenarios."""
     lines = ["| scenario | verdict | what happened |", "|---|---|---|"]
     for name, verdict in verdicts.items():
         if verdict is None:
-            lines.append(f"| {_text(name)} | {MARKS['unproven']} No verdict | |")
+            lines.append(f"| {_escape(name)} | {MARKS['unproven']} No verdict | |")
             continue
         summary = get_summary(upgrade_verdict(verdict))
-        happened = _text(_shorten(summary.happened))
-        lines.append(f"| {_text(name)} | {MARKS[summary.tone]} {verdict.verdict} | {happened} |")
+        happened = _escape(_shorten(summary.happened))
+        lines.append(f"| {_escape(name)} | {MARKS[summary.tone]} {verdict.verdict} | {happened} |")
     return "\n".join([*lines, "", ""])
 
 
-def _lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
+def _verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
     summary = get_summary(verdict)
-    yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_text(summary.title)}"
-    yield from ("", f"**{_text(summary.happened)}**")
+    yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_escape(summary.title)}"
+    yield from ("", f"**{_escape(summary.happened)}**")
     if reasons := [*verdict.reasons, *verdict.substitutions]:
         yield ""
-        yield from (f"- {_text(_shorten(reason))}" for reason in reasons)
-    if explanation := _text(" ".join([summary.cause, *summary.remarks])):
+        yield from (f"- {_escape(_shorten(reason))}" for reason in reasons)
+    if explanation := _escape(" ".join([summary.cause, *summary.remarks])):
         yield from ("", explanation)
     if summary.why:
-        yield from ("", _text(summary.why))
+        yield from ("", _escape(summary.why))
     if lead := format_quotes(read_quotes(folder, verdict)):
         yield from ("", "### Where to look", "", *(f"    {single_line(line)}" for line in lead))
-    yield from _remedies(summary)
-    yield from _figures(summary)
+    yield from _remedy_lines(summary)
+    yield from _figure_lines(summary)
     tested = f" Tested: {'; '.join(verdict.programs.values())}" if verdict.programs else ""
-    yield from ("", _text(f"Scenario: {verdict.scenario}.{tested}"))
+    yield from ("", _escape(f"Scenario: {verdict.scenario}.{tested}"))
     if verdict.checks:
         yield from ("", "| check | result | what was found |", "|---|---|---|")
     for check in verdict.checks:
-        yield f"| {_text(check.name)} | {RESULTS[get_check_state(check)]} | {_text(_shorten(check.message))} |"
+        yield f"| {_escape(check.name)} | {RESULTS[get_check_state(check)]} | {_escape(_shorten(check.message))} |"
 
 
-def _remedies(summary: Summary) -> Iterator[str]:
+def _remedy_lines(summary: Summary) -> Iterator[str]:
     if summary.remedies or summary.no_remedy:
         yield from ("", f"### {REMEDIES_HEADING}")
     for remedy in summary.remedies:
         # An indented block, which nothing in the command can close.
-        yield from ("", f"{_text(remedy.title)}:", "", f"    {single_line(remedy.command)}")
+        yield from ("", f"{_escape(remedy.title)}:", "", f"    {single_line(remedy.command)}")
     if summary.no_remedy:
-        yield from ("", _text(summary.no_remedy))
+        yield from ("", _escape(summary.no_remedy))
 
 
-def _figures(summary: Summary) -> Iterator[str]:
+def _figure_lines(summary: Summary) -> Iterator[str]:
     figures = summary.figures[:MAX_TILES]
     if not figures:
         return
     values = []
     for figure in figures:
         harm = classify_harm(figure, summary)
-        value = _text(format_quantity(figure.value, figure.unit))
+        value = _escape(format_quantity(figure.value, figure.unit))
         values.append(f"{MARKS[harm]} **{value}**" if harm else value)
     yield ""
-    yield f"| {' | '.join(_text(figure.label) for figure in figures)} |"
+    yield f"| {' | '.join(_escape(figure.label) for figure in figures)} |"
     yield f"|{'---|' * len(figures)}"
     yield f"| {' | '.join(values)} |"
 
 
 def _shorten(text: str) -> str:
-    return text if len(text) <= MAX_CELL else f"{text[:MAX_CELL]} …"
+    return text if len(text) <= MAX_CELL_LENGTH else f"{text[:MAX_CELL_LENGTH]} …"
 
 
-def _report(file: Path, page: str | None, environ: Mapping[str, str]) -> str:
+def _format_report_link(file: Path, page: str | None, environ: Mapping[str, str]) -> str:
     """Returns a link to the report that others can follow, or else the path of its file."""
-    address = page if page and urlsplit(page).hostname not in _ONLY_HERE else _kept_by_ci(file, environ)
+    address = (
+        page if page and urlsplit(page).hostname not in _LOCAL_HOSTS else _find_artifact_url(file, environ)
+    )
     if address:
         return f"[{REPORT_FILE}]({quote(address, safe=':/?#[]@&=+%,;')})"
-    return _text(str(file)) if "`" in str(file) else f"`{single_line(str(file))}`"
+    return _escape(str(file)) if "`" in str(file) else f"`{single_line(str(file))}`"
 
 
-def _kept_by_ci(file: Path, environ: Mapping[str, str]) -> str | None:
+def _find_artifact_url(file: Path, environ: Mapping[str, str]) -> str | None:
     """Returns the file's future artifact URL, if the CI system provides one."""
     if environ.get("GITHUB_RUN_ID"):
         project = f"{environ.get('GITHUB_SERVER_URL')}/{environ.get('GITHUB_REPOSITORY')}"
@@ -157,7 +161,7 @@ def _kept_by_ci(file: Path, environ: Mapping[str, str]) -> str | None:
     return None
 
 
-def _text(text: str) -> str:
+def _escape(text: str) -> str:
     """Flattens text to one line and escapes Markdown."""
     escaped = _SPECIAL.sub(r"\\\1", escape_controls(" ".join(text.split())))
     return _LIST_MARKER.sub(r"\1\\\2", escaped)

@@ -10,7 +10,7 @@ from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.terminal.console import PipedConsole
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.limits import check_timeout_s
@@ -32,5 +32,5 @@ def judge_folder(folder: Path, time_limit_s: float | None, output: Output, *, ve
     if output is Output.table:
         print_last_screen(PipedConsole(), Outcome(verdict, folder), verbose=verbose)
     else:
-        show(msgspec.json.decode(msgspec.json.encode(verdict)), output)
+        print_document(msgspec.json.decode(msgspec.json.encode(verdict)), output)
     return EXIT_CODES[verdict.verdict]

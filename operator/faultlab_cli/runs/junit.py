@@ -23,13 +23,13 @@ from faultlab_operator.judge.lesson.stored import get_summary
 from faultlab_operator.judge.steady.evidence import build_evidence_tables
 from faultlab_operator.runs.lead import format_quotes, read_quotes
 
-COUNTS: Final = "the run counts"
+VALIDITY_CASE: Final = "the run counts"
 """The test case for run validity: the fault took effect, and there was enough load."""
 
-MAX_EVIDENCE: Final = 4000
+MAX_EVIDENCE_LENGTH: Final = 4000
 """The length limit of a failure's evidence. verdict.json has all of it."""
 
-REQUESTS_SHOWN: Final = 20
+MAX_REQUESTS_SHOWN: Final = 20
 
 _FORBIDDEN: Final = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 """Characters that XML 1.0 forbids even when escaped."""
@@ -40,7 +40,7 @@ _TYPES: Final = {"failure": "Fail", "error": "Inconclusive"}
 """Type names by which some consumers group results."""
 
 
-class _Case(NamedTuple):
+class _TestCase(NamedTuple):
     name: str
     outcome: Literal["failure", "error"] | None = None
     """None if the test case passed."""
@@ -50,33 +50,33 @@ class _Case(NamedTuple):
     time_ms: float = 0.0
 
 
-def of_verdict(verdict: VerdictDocument, folder: Path | None = None) -> bytes:
+def render_verdict(verdict: VerdictDocument, folder: Path | None = None) -> bytes:
     """Renders the JUnit report of a run with a verdict. It quotes the lead in the run's `folder`, if any."""
     began, ended = (datetime.fromisoformat(text) for text in (verdict.started_at, verdict.ended_at))
     if verdict.world == SIMULATION:
         began = ended  # The start is in virtual time, and the end in real time.
     summary = get_summary(verdict)
     lead = format_quotes(read_quotes(folder, verdict)) if folder else []
-    summary_text = "\n".join([*_lesson_lines(verdict, summary), *lead])
+    summary_text = "\n".join([*_summary_lines(verdict, summary), *lead])
     properties = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
     properties |= {"title": summary.title, "tone": summary.tone, "happened": summary.happened}
     properties |= {f"figure.{figure.name}": f"{figure.value:.15g}" for figure in summary.figures}
-    return _document(
+    return _render_document(
         verdict.scenario,
-        tuple(_cases(verdict, summary_text)),
+        tuple(_build_cases(verdict, summary_text)),
         began=began,
-        lasted_s=(ended - began).total_seconds(),
+        duration_s=(ended - began).total_seconds(),
         facts={**properties, **{f"version.{name}": version for name, version in verdict.versions.items()}},
         system_out="\n".join([summary_text, "", *verdict.story]),
     )
 
 
-def of_failure(scenario: str, reason: str, now: datetime) -> bytes:
+def render_failure(scenario: str, reason: str, now: datetime) -> bytes:
     """Renders the JUnit report of a run without a verdict."""
-    return _document(scenario, (_Case(COUNTS, "error", reason),), began=now)
+    return _render_document(scenario, (_TestCase(VALIDITY_CASE, "error", reason),), began=now)
 
 
-def joined(documents: Sequence[bytes]) -> bytes:
+def merge_reports(documents: Sequence[bytes]) -> bytes:
     """Merges JUnit documents into one, with all their suites and the totals."""
     suites: list[ElementTree.Element] = []
     for document in documents:
@@ -86,10 +86,10 @@ def joined(documents: Sequence[bytes]) -> bytes:
         root.set(count, str(sum(int(suite.attrib[count]) for suite in suites)))
     root.set("time", f"{sum(float(suite.attrib['time']) for suite in suites):.3f}")
     root.extend(suites)
-    return _serialized(root)
+    return _serialize(root)
 
 
-def reasons_not_to_count(verdict: VerdictDocument) -> list[str]:
+def find_validity_reasons(verdict: VerdictDocument) -> list[str]:
     """Returns the verdict's reasons that are not about one of its checks."""
     check_reasons: set[str] = set()
     for check in verdict.checks:
@@ -97,7 +97,7 @@ def reasons_not_to_count(verdict: VerdictDocument) -> list[str]:
     return [reason for reason in verdict.reasons if reason not in check_reasons]
 
 
-def _lesson_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[str]:
+def _summary_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[str]:
     yield f"{verdict.verdict}: {summary.title}"
     yield summary.happened
     yield from verdict.reasons
@@ -110,13 +110,15 @@ def _lesson_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[str]:
     yield from (f"{figure.label}: {format_quantity(figure.value, figure.unit)}" for figure in summary.figures)
 
 
-def _cases(verdict: VerdictDocument, top: str) -> Iterator[_Case]:
+def _build_cases(verdict: VerdictDocument, summary_text: str) -> Iterator[_TestCase]:
     """Yields the test cases.
 
     Many CI systems show only the red ones, so those begin with the run's summary.
     """
-    validity_reasons = reasons_not_to_count(verdict)
-    yield _Case(COUNTS, "error" if validity_reasons else None, "; ".join(validity_reasons), top)
+    validity_reasons = find_validity_reasons(verdict)
+    yield _TestCase(
+        VALIDITY_CASE, "error" if validity_reasons else None, "; ".join(validity_reasons), summary_text
+    )
     name_counts: Counter[str] = Counter()
     for check in verdict.checks:
         outcome = _OUTCOMES.get(check.result)
@@ -125,27 +127,33 @@ def _cases(verdict: VerdictDocument, top: str) -> Iterator[_Case]:
         name = check.name if name_counts[check.name] == 1 else f"{check.name} ({name_counts[check.name]})"
         # The summary has the messages of the checks that the verdict rests on.
         is_in_summary = any(check.message in reason for reason in verdict.reasons)
-        texts = (top, "" if is_in_summary else check.message, _evidence(check)) if outcome else ()
+        texts = (
+            (summary_text, "" if is_in_summary else check.message, _format_evidence(check)) if outcome else ()
+        )
         details = "\n\n".join(filter(None, texts))
-        yield _Case(name, outcome, check.message, details, check.time_ms)
+        yield _TestCase(name, outcome, check.message, details, check.time_ms)
 
 
-def _evidence(check: CheckRecord) -> str:
+def _format_evidence(check: CheckRecord) -> str:
     if check.evidence is None:
         return ""
-    if tables := build_evidence_tables(check.evidence, REQUESTS_SHOWN):
+    if tables := build_evidence_tables(check.evidence, MAX_REQUESTS_SHOWN):
         lines = ([f"{table.title}:", *map(" | ".join, (table.heads, *table.rows))] for table in tables)
         return "\n\n".join(map("\n".join, lines))
     text = msgspec.json.format(msgspec.json.encode(check.evidence), indent=2).decode()
-    return text if len(text) <= MAX_EVIDENCE else f"{text[:MAX_EVIDENCE]}\n... (all of it is in verdict.json)"
+    return (
+        text
+        if len(text) <= MAX_EVIDENCE_LENGTH
+        else f"{text[:MAX_EVIDENCE_LENGTH]}\n... (all of it is in verdict.json)"
+    )
 
 
-def _document(
+def _render_document(
     scenario: str,
-    cases: Sequence[_Case],
+    cases: Sequence[_TestCase],
     *,
     began: datetime,
-    lasted_s: float = 0.0,
+    duration_s: float = 0.0,
     facts: dict[str, str] | None = None,
     system_out: str = "",
 ) -> bytes:
@@ -153,40 +161,40 @@ def _document(
         "tests": str(len(cases)),
         "failures": str(sum(case.outcome == "failure" for case in cases)),
         "errors": str(sum(case.outcome == "error" for case in cases)),
-        "time": f"{lasted_s:.3f}",
+        "time": f"{duration_s:.3f}",
     }
     root = ElementTree.Element("testsuites", {"name": "faultlab", **counts})
     # The schema that CI systems share knows no time zones.
     timestamp = began.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S")
     attributes = {"name": scenario, **counts, "skipped": "0", "timestamp": timestamp}
     suite = ElementTree.SubElement(
-        root, "testsuite", {name: _clean(text) for name, text in attributes.items()}
+        root, "testsuite", {name: _sanitize(text) for name, text in attributes.items()}
     )
     if facts:
         properties = ElementTree.SubElement(suite, "properties")
         for name, value in facts.items():
-            ElementTree.SubElement(properties, "property", name=_clean(name), value=_clean(value))
+            ElementTree.SubElement(properties, "property", name=_sanitize(name), value=_sanitize(value))
     for case in cases:
-        case_attributes = {"classname": _clean(f"faultlab.{scenario}"), "name": _clean(case.name)}
+        case_attributes = {"classname": _sanitize(f"faultlab.{scenario}"), "name": _sanitize(case.name)}
         element = ElementTree.SubElement(
             suite, "testcase", case_attributes, time=f"{case.time_ms / 1000:.3f}"
         )
         if case.outcome is not None:
-            attributes = {"type": _TYPES[case.outcome], "message": _clean(case.message)}
+            attributes = {"type": _TYPES[case.outcome], "message": _sanitize(case.message)}
             outcome_element = ElementTree.SubElement(element, case.outcome, attributes)
-            outcome_element.text = _clean(case.details or case.message)
+            outcome_element.text = _sanitize(case.details or case.message)
         elif case.message:
-            ElementTree.SubElement(element, "system-out").text = _clean(case.message)
+            ElementTree.SubElement(element, "system-out").text = _sanitize(case.message)
     if system_out:
-        ElementTree.SubElement(suite, "system-out").text = _clean(system_out)
-    return _serialized(root)
+        ElementTree.SubElement(suite, "system-out").text = _sanitize(system_out)
+    return _serialize(root)
 
 
-def _serialized(root: ElementTree.Element) -> bytes:
+def _serialize(root: ElementTree.Element) -> bytes:
     ElementTree.indent(root)
     text: bytes = ElementTree.tostring(root, encoding="utf-8", xml_declaration=True)
     return text + b"\n"
 
 
-def _clean(text: str) -> str:
+def _sanitize(text: str) -> str:
     return _FORBIDDEN.sub("\ufffd", escape_controls(text))

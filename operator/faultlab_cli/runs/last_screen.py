@@ -19,7 +19,7 @@ from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.runs.summary import MARKS, print_verdict
-from faultlab_cli.runs.verdict_line import verdict_line
+from faultlab_cli.runs.verdict_line import format_verdict_line
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.formatting import format_count, join_names
@@ -89,11 +89,11 @@ def print_last_screen(
     lead = list(_format_lead(read_quotes(outcome.folder, verdict)))
     if verbose:
         print_verdict(console, verdict, outcome.folder, outcome.page)
-        sections = [lead, [*_remedies(verdict, width), *_steps(next_steps)]]
+        sections = [lead, [*_remedy_paragraphs(verdict, width), *_step_paragraphs(next_steps)]]
     else:
-        sections = [list(_story(verdict, summary)), list(_checks(verdict, width)), lead]
-        sections.append(_ending(outcome, verdict, summary, next_steps, width))
-    for line in (*_lay_out(sections, console, width), verdict_line(verdict, summary, width)):
+        sections = [list(_story_paragraphs(verdict, summary)), list(_check_paragraphs(verdict, width)), lead]
+        sections.append(_closing_paragraphs(outcome, verdict, summary, next_steps, width))
+    for line in (*_lay_out(sections, console, width), format_verdict_line(verdict, summary, width)):
         console.print(line, soft_wrap=True)
 
 
@@ -132,7 +132,7 @@ def _describe_left_out(kinds: Counter[str], width: int) -> Text:
     return Text(line, "dim")
 
 
-def _story(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
+def _story_paragraphs(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
     indent = Text("  ")
     yield Paragraph(Text(), summary.title, _Priority.TITLE, first_share=0, style="bold")
     if summary.cause:
@@ -144,7 +144,7 @@ def _story(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
         yield Paragraph(indent, warning, _Priority.WARNING, "note", style="yellow")
 
 
-def _checks(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
+def _check_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     """Yields the checks as aligned rows, the failed ones first."""
     if verdict.verdict == "Inconclusive" and _find_retry_advice(verdict):
         return  # The run never started, so there was nothing to check.
@@ -193,20 +193,20 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
             yield Paragraph(_label(""), detail, priority, first_share=1)
 
 
-def _ending(
+def _closing_paragraphs(
     outcome: Outcome, verdict: VerdictDocument, summary: Summary, next_steps: Sequence[NextStep], width: int
 ) -> list[Paragraph]:
     """Returns the reasons, the advice and the links. The links are last, or first if Inconclusive."""
     links = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
     if outcome.page:
         links.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))
-    steps = _steps(next_steps, list(_advice(outcome, summary)))
+    steps = _step_paragraphs(next_steps, list(_suggest_next_steps(outcome, summary)))
     if verdict.verdict == "Inconclusive":
-        return [*links, *_reasons(verdict), *_remedies(verdict, width), *steps]
-    return [*_reasons(verdict), *steps, *links]
+        return [*links, *_reason_paragraphs(verdict), *_remedy_paragraphs(verdict, width), *steps]
+    return [*_reason_paragraphs(verdict), *steps, *links]
 
 
-def _reasons(verdict: VerdictDocument) -> Iterator[Paragraph]:
+def _reason_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
     """Yields the doubts about the run. In a Fail they did not decide the verdict."""
     reasons = _reasons_beyond_checks(verdict)
     if verdict.verdict == "Inconclusive" and not reasons:
@@ -239,7 +239,7 @@ def _find_retry_advice(verdict: VerdictDocument) -> dict[str, str]:
     return {}
 
 
-def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
+def _remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     """Yields what to change about an Inconclusive run, the most important first."""
     if verdict.verdict != "Inconclusive":
         return
@@ -270,7 +270,7 @@ def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
         yield Paragraph(_label("Remedy"), remedy, priority, "suggestion", first_share=3)
 
 
-def _advice(outcome: Outcome, summary: Summary) -> Iterator[NextStep]:
+def _suggest_next_steps(outcome: Outcome, summary: Summary) -> Iterator[NextStep]:
     """Yields the steps that follow from a Pass or a Fail."""
     verdict = outcome.verdict
     if verdict.verdict == "Inconclusive":
@@ -288,10 +288,10 @@ def _advice(outcome: Outcome, summary: Summary) -> Iterator[NextStep]:
         yield NextStep("Open the report for the whole story, or pick another scenario:", "faultlab scenarios")
 
 
-def _steps(given: Sequence[NextStep], advice: Sequence[NextStep] = ()) -> list[Paragraph]:
+def _step_paragraphs(caller_steps: Sequence[NextStep], advice: Sequence[NextStep] = ()) -> list[Paragraph]:
     paragraphs = []
-    for position, step in enumerate((*given, *advice)):
-        priority = _Priority.FIRST_STEP if position <= len(given) else _Priority.FURTHER_STEP
+    for position, step in enumerate((*caller_steps, *advice)):
+        priority = _Priority.FIRST_STEP if position <= len(caller_steps) else _Priority.FURTHER_STEP
         paragraphs.append(Paragraph(_label("Next"), step.text, priority, "suggestion", 3, step.command))
     return paragraphs
 

@@ -22,7 +22,7 @@ from faultlab_operator.common.formatting import format_count, format_millisecond
 
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
 HANGING_MS = 1000
-STARTING = ("Pending", "Deploy", "Healthy")
+STARTING_PHASES = ("Pending", "Deploy", "Healthy")
 """Phases in which a member that has never responded is taken to be starting."""
 SPARKS = " ▁▂▃▄▅▆▇█"
 SPARK_SECONDS = 60
@@ -50,15 +50,17 @@ class LiveScreen:
         self._second = -1
 
     def render(self, view: LiveView) -> RenderableType:
-        self._remember(view)
+        self._record_throughput(view)
         body = Group(
-            _phases(view),
+            _render_phases(view),
             Text(),
-            Columns([_members(view), _side(view, list(self._throughput))], padding=(0, 4)),
+            Columns(
+                [_render_members(view), _render_side_panel(view, list(self._throughput))], padding=(0, 4)
+            ),
         )
         return Panel(body, title=Text(self._title, style="bold"), title_align="left", border_style="dim")
 
-    def _remember(self, view: LiveView) -> None:
+    def _record_throughput(self, view: LiveView) -> None:
         second = view.elapsed_ms // 1000
         if view.load and second != self._second:
             self._second = second
@@ -70,7 +72,7 @@ def print_title(console: Console, title: str) -> None:
     console.print(Text(single_line(mask_text(title)), style="bold"))
 
 
-def _phases(view: LiveView) -> RenderableType:
+def _render_phases(view: LiveView) -> RenderableType:
     line = Text()
     phases = list(PHASES)
     if view.phase == "Setup" or any(phase.name == "Setup" for phase in view.phases):  # Few runs have it.
@@ -98,23 +100,23 @@ def _phases(view: LiveView) -> RenderableType:
     return Group(line, bar)
 
 
-def _pods(view: LiveView) -> RenderableType:
+def _render_pods(view: LiveView) -> RenderableType:
     """Renders the table of a service's members, which have no roles, terms or logs."""
     table = Table("POD", "STATE", box=None, pad_edge=False, header_style="dim")
     for member in view.members:
         if member.reachable and member.status is not None:
             state = Text("ready", "cyan") if member.status.ready else Text("not ready", "yellow")
         else:
-            state = Text("starting", "dim") if view.phase in STARTING else Text("not running", "red")
+            state = Text("starting", "dim") if view.phase in STARTING_PHASES else Text("not running", "red")
         table.add_row(member.name, state)
     if not view.members:
         table.add_row(Text("none yet", style="dim"))
     return table
 
 
-def _members(view: LiveView) -> RenderableType:
+def _render_members(view: LiveView) -> RenderableType:
     if view.of_requests:
-        return _pods(view)
+        return _render_pods(view)
     statuses = [member.status for member in view.members if member.status is not None]
     has_column = {
         "TERM": any(status.term is not None for status in statuses),
@@ -129,18 +131,20 @@ def _members(view: LiveView) -> RenderableType:
     for member in view.members:
         status = member.status
         if status is None:
-            starting = member.reachable or view.phase in STARTING
+            starting = member.reachable or view.phase in STARTING_PHASES
             table.add_row(member.name, Text("starting", "dim") if starting else Text("unreachable", "red"))
             continue
         values = zip(has_column.values(), (status.term, status.applied_index), strict=True)
         cells = ["" if value is None else str(value) for is_known, value in values if is_known]
-        table.add_row(member.name, _role(status) if member.reachable else Text("unreachable", "red"), *cells)
+        table.add_row(
+            member.name, _render_role(status) if member.reachable else Text("unreachable", "red"), *cells
+        )
     if not view.members:
         table.add_row(Text("none yet", style="dim"))
     return table
 
 
-def _role(status: MemberStatus) -> Text:
+def _render_role(status: MemberStatus) -> Text:
     if status.leads:
         style = "bold green"
     elif status.ready:
@@ -154,25 +158,29 @@ def _role(status: MemberStatus) -> Text:
     return role
 
 
-def _side(view: LiveView, throughput: list[float]) -> RenderableType:
+def _render_side_panel(view: LiveView, throughput: list[float]) -> RenderableType:
     status = view.load
-    load = _requests(status, throughput) if status and view.of_requests else _load(status, throughput)
-    return Group(load, Text(), _cuts(view.cut_edges))
+    load = (
+        _render_service_load(status, throughput)
+        if status and view.of_requests
+        else _render_store_load(status, throughput)
+    )
+    return Group(load, Text(), _render_cuts(view.cut_edges))
 
 
-def _requests(load: LoadStatus, throughput: list[float]) -> RenderableType:
+def _render_service_load(load: LoadStatus, throughput: list[float]) -> RenderableType:
     window = load.window
     failed = window.fail + window.info
     line = Text(f"{window.ok:5d} ok/s", style="green")
     line.append(f"  {failed:4d} failed/s", style="red" if failed else "dim")
-    latency = Text(f"p50 {_ms(window.p50_ms)}   p99 {_ms(window.p99_ms)}", style="cyan")
+    latency = Text(f"p50 {_format_ms(window.p50_ms)}   p99 {_format_ms(window.p99_ms)}", style="cyan")
     hangs = load.longest_wait_ms >= HANGING_MS
     waiting = Text(f"a request has waited {load.longest_wait_ms / 1000:.0f} s" if hangs else "", style="red")
     totals = Text(f"{load.ok + load.fail + load.info} requests by {load.users} users", style="dim")
-    return Group(line, latency, Text(_sparkline(throughput), style="green"), totals, waiting)
+    return Group(line, latency, Text(_draw_sparkline(throughput), style="green"), totals, waiting)
 
 
-def _load(load: LoadStatus | None, throughput: list[float]) -> RenderableType:
+def _render_store_load(load: LoadStatus | None, throughput: list[float]) -> RenderableType:
     if load is None:
         return Text("no load yet", style="dim")
     window = load.window
@@ -180,13 +188,13 @@ def _load(load: LoadStatus | None, throughput: list[float]) -> RenderableType:
     line.append(f"{window.ok:5d} ok/s", style="green")
     line.append(f"  {window.fail:4d} fail/s", style="yellow" if window.fail else "dim")
     line.append(f"  {window.info:3d} unknown/s", style="red" if window.info else "dim")
-    latency = Text(f"p50 {_ms(window.p50_ms)}   p99 {_ms(window.p99_ms)}", style="cyan")
+    latency = Text(f"p50 {_format_ms(window.p50_ms)}   p99 {_format_ms(window.p99_ms)}", style="cyan")
     operations = load.ok + load.fail + load.info
     totals = Text(f"{operations} operations by {format_count(load.users, 'client')}", style="dim")
-    return Group(line, latency, Text(_sparkline(throughput), style="green"), totals)
+    return Group(line, latency, Text(_draw_sparkline(throughput), style="green"), totals)
 
 
-def _cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
+def _render_cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
     if not edges:
         return Text("network intact", style="dim")
     cut = {(edge.source, edge.target) for edge in edges}
@@ -201,10 +209,10 @@ def _cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
     return text
 
 
-def _ms(value: float | None) -> str:
+def _format_ms(value: float | None) -> str:
     return "-" if value is None else format_milliseconds(value)
 
 
-def _sparkline(values: list[float]) -> str:
+def _draw_sparkline(values: list[float]) -> str:
     top = max(values, default=0) or 1
     return "".join(SPARKS[round(value / top * (len(SPARKS) - 1))] for value in values)

@@ -12,15 +12,23 @@ from faultlab.contract.locustfile.left_behind import REASON_PHRASES
 from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.load_files.inventory import left_behind
-from faultlab_cli.runs.load_files.parcel import Parcel
-from faultlab_cli.runs.load_files.search import Found, Search
-from faultlab_cli.runs.load_files.settings import Settings, settings_for
+from faultlab_cli.runs.load_files.inventory import encode_left_behind
+from faultlab_cli.runs.load_files.parcel import Bundle
+from faultlab_cli.runs.load_files.search import FileSearch, SearchResult
+from faultlab_cli.runs.load_files.settings import LocustSettings, collect_settings
 from faultlab_operator.common.formatting import format_bytes, format_count
 from faultlab_operator.loads.locustfile import DEFAULT_KEY, MAX_INLINE_LENGTH
 
-MOST_LISTED: Final = 20
-_REPLACED: Final = ("inline", "configMap", "files", "packedFiles", "leftBehind", "path", "workingDirectory")
+MAX_LISTED: Final = 20
+_REPLACED_FIELDS: Final = (
+    "inline",
+    "configMap",
+    "files",
+    "packedFiles",
+    "leftBehind",
+    "path",
+    "workingDirectory",
+)
 
 
 def with_locustfile(
@@ -29,7 +37,7 @@ def with_locustfile(
     *,
     include: Sequence[str] = (),
     exclude: Sequence[str] = (),
-    tell: Callable[[str], object] = lambda _: None,
+    notify: Callable[[str], object] = lambda _: None,
 ) -> dict[str, Any]:
     """Returns the scenario with this file as its load's locustfile, together with the files that it needs.
 
@@ -44,27 +52,29 @@ def with_locustfile(
             "name: NAME}}"
         )
     locustfile = {
-        key: value for key, value in _mapping(load.get("locustfile")).items() if key not in _REPLACED
+        key: value
+        for key, value in _as_mapping(load.get("locustfile")).items()
+        if key not in _REPLACED_FIELDS
     }
     if os.path.isdir(file):
         file /= DEFAULT_KEY
     text = _read_source(file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task")
     cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
-    bundle = Parcel(file, cwd, include, exclude)
-    settings = settings_for(file, cwd, bundle.is_excluded)
-    env = settings.env | _mapping(locustfile.get("env"))
-    values = settings.below(_mapping(locustfile.get("settings")))
+    bundle = Bundle(file, cwd, include, exclude)
+    settings = collect_settings(file, cwd, bundle.is_excluded)
+    env = settings.env | _as_mapping(locustfile.get("env"))
+    values = settings.merge_with(_as_mapping(locustfile.get("settings")))
     fields: dict[str, Any] = {"inline": text}
     if file.is_file():  # A pipe has no folder, and is empty by now.
         texts = {name: str(value) for name, value in env.items()}
-        search = Search(file, cwd, texts, bundle.may_send)
+        search = FileSearch(file, cwd, texts, bundle.may_send)
         found = search.run([*texts.values(), *map(str, values.values())], bundle.included)
         bundle.fill(found)
         settings.note_variables(found.variables)
-        fields = _fields(file, text, bundle, found, env)
+        fields = _build_file_fields(file, text, bundle, found, env)
     fields = {"env": env, "settings": values, **fields}
-    for line in _report(file, bundle, settings, {*env, *_secret_variables(locustfile)}):
-        tell(line)
+    for line in _describe_bundle(file, bundle, settings, {*env, *_secret_variables(locustfile)}):
+        notify(line)
     locustfile |= {name: value for name, value in fields.items() if value}
     return {**scenario, "spec": {**spec, "load": {**load, "locustfile": locustfile}}}
 
@@ -75,7 +85,7 @@ def with_client(
     *,
     include: Sequence[str] = (),
     exclude: Sequence[str] = (),
-    tell: Callable[[str], object] = lambda _: None,
+    notify: Callable[[str], object] = lambda _: None,
 ) -> dict[str, Any]:
     """Returns the scenario with this file as its load's client, like `with_locustfile` but without Locust's
     settings.
@@ -87,34 +97,40 @@ def with_client(
             "--client needs a scenario whose load has a workload: write spec.load.workload with one of "
             f"{', '.join(CLIENT_WORKLOADS)}. `faultlab client new WORKLOAD` writes an example"
         )
-    client = {key: value for key, value in _mapping(load.get("client")).items() if key not in _REPLACED}
+    client = {
+        key: value for key, value in _as_mapping(load.get("client")).items() if key not in _REPLACED_FIELDS
+    }
     if os.path.isdir(file):
         file /= DEFAULT_FILE
     text = _read_source(file, "--client", "`class Client` with the workload's methods")
     cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
-    bundle, settings, env = Parcel(file, cwd, include, exclude), Settings(), _mapping(client.get("env"))
+    bundle, settings, env = (
+        Bundle(file, cwd, include, exclude),
+        LocustSettings(),
+        _as_mapping(client.get("env")),
+    )
     fields: dict[str, Any] = {"inline": text}
     if file.is_file():
         texts = {name: str(value) for name, value in env.items()}
-        found = Search(file, cwd, texts, bundle.may_send).run(list(texts.values()), bundle.included)
+        found = FileSearch(file, cwd, texts, bundle.may_send).run(list(texts.values()), bundle.included)
         bundle.fill(found)
         settings.note_variables(found.variables)
-        fields = _fields(file, text, bundle, found, env, DEFAULT_FILE)
+        fields = _build_file_fields(file, text, bundle, found, env, DEFAULT_FILE)
         del fields["leftBehind"]
         if file.name != DEFAULT_FILE:
             fields.setdefault("path", file.name)  # Errors name the file.
-    for line in _report(file, bundle, settings, {*env, *_secret_variables(client)}, "client"):
-        tell(line)
+    for line in _describe_bundle(file, bundle, settings, {*env, *_secret_variables(client)}, "client"):
+        notify(line)
     client |= {name: value for name, value in fields.items() if value}
     return {**scenario, "spec": {**spec, "load": {**load, "client": client}}}
 
 
-def _mapping(value: Any) -> dict[str, Any]:
+def _as_mapping(value: Any) -> dict[str, Any]:
     """Returns the value if it is a dict, or else an empty dict. The API server refuses other values later."""
     return value if isinstance(value, dict) else {}
 
 
-def _read_source(file: Path, option: str, wanted: str) -> str:
+def _read_source(file: Path, option: str, expected_content: str) -> str:
     """Returns the text of a Python file. Raises CliError if it is unreadable, too large, invalid or empty."""
     try:
         with file.open("rb") as stream:
@@ -132,25 +148,33 @@ def _read_source(file: Path, option: str, wanted: str) -> str:
     except (ValueError, RecursionError, MemoryError) as error:
         raise CliError(f"{file} is not a Python file: {error}") from error
     if not tree.body:
-        raise CliError(f"{file} is empty: write {wanted}")
+        raise CliError(f"{file} is empty: write {expected_content}")
     return text
 
 
-def _fields(
-    file: Path, text: str, parcel: Parcel, found: Found, env: dict[str, Any], default_name: str = DEFAULT_KEY
+def _build_file_fields(
+    file: Path,
+    text: str,
+    bundle: Bundle,
+    found: SearchResult,
+    env: dict[str, Any],
+    default_name: str = DEFAULT_KEY,
 ) -> dict[str, Any]:
     """Returns the load's fields with the files, laid out as on this machine below their deepest common
     folder.
     """
     is_inline = len(text.encode()) <= MAX_INLINE_LENGTH
-    if is_inline and len(parcel.contents) == 1:
-        return {"inline": text, "leftBehind": left_behind(parcel, found, file, Path.cwd(), file.parent)}
-    working_directory = file.parent if found.runs_beside else Path.cwd()
-    folders = [working_directory, *found.passed, *(path.parent for path in parcel.contents)]
+    if is_inline and len(bundle.contents) == 1:
+        return {
+            "inline": text,
+            "leftBehind": encode_left_behind(bundle, found, file, Path.cwd(), file.parent),
+        }
+    working_directory = file.parent if found.runs_in_own_folder else Path.cwd()
+    folders = [working_directory, *found.traversed_folders, *(path.parent for path in bundle.contents)]
     root = Path(os.path.commonpath([*folders, *found.import_folders]))
-    files = parcel.files(root, file if is_inline else None)
+    files = bundle.to_files(root, file if is_inline else None)
     fields: dict[str, Any] = {"inline": is_inline and text, "files": files.text, "packedFiles": files.packed}
-    fields["leftBehind"] = left_behind(parcel, found, file, Path.cwd(), root)
+    fields["leftBehind"] = encode_left_behind(bundle, found, file, Path.cwd(), root)
     if file != root / default_name:
         fields["path"] = str(file.relative_to(root))
     if working_directory != root:
@@ -170,38 +194,38 @@ def _secret_variables(locustfile: dict[str, Any]) -> list[str]:
     The keys of a whole Secret are known only in the cluster.
     """
     sources = locustfile.get("secrets")
-    entries = map(_mapping, sources if isinstance(sources, list) else ())
+    entries = map(_as_mapping, sources if isinstance(sources, list) else ())
     return [str(entry.get("variable") or entry["key"]) for entry in entries if "key" in entry]
 
 
-def _report(
-    file: Path, parcel: Parcel, settings: Settings, supplied: set[str], field: str = "locustfile"
+def _describe_bundle(
+    file: Path, bundle: Bundle, settings: LocustSettings, supplied: set[str], field: str = "locustfile"
 ) -> Iterator[str]:
     """Yields the lines that say what is sent and what is not.
 
     `supplied` are the variables that the load gets.
     """
-    sent = [parcel.shown(path) for path in (file, *sorted(parcel.contents.keys() - {file}))]
-    size = f" ({format_bytes(sum(map(len, parcel.contents.values())))})" if parcel.contents else ""
-    yield f"Sending {format_count(len(sent), 'file')}{size}: {_listed(sent)}"
+    sent = [bundle.format_path(path) for path in (file, *sorted(bundle.contents.keys() - {file}))]
+    size = f" ({format_bytes(sum(map(len, bundle.contents.values())))})" if bundle.contents else ""
+    yield f"Sending {format_count(len(sent), 'file')}{size}: {_format_list(sent)}"
     if settings.values or settings.env:
-        sources = [*map(parcel.shown, settings.sources), *(["the shell"] if settings.env else [])]
-        yield f"Sending settings from {', '.join(sources)}: {_listed([*settings.values, *settings.env])}"
-    if parcel.not_sent:
+        sources = [*map(bundle.format_path, settings.sources), *(["the shell"] if settings.env else [])]
+        yield f"Sending settings from {', '.join(sources)}: {_format_list([*settings.values, *settings.env])}"
+    if bundle.not_sent:
         reasons = [
-            f"{parcel.shown(path)} ({REASON_PHRASES[reason]})"
-            for path, reason in sorted(parcel.not_sent.items())
+            f"{bundle.format_path(path)} ({REASON_PHRASES[reason]})"
+            for path, reason in sorted(bundle.not_sent.items())
         ]
-        yield f"Not sent: {_listed(reasons)}. If the load needs one, name it with --include FILE"
+        yield f"Not sent: {_format_list(reasons)}. If the load needs one, name it with --include FILE"
     if variables := [name for name in settings.other_variables if name not in supplied]:
         yield (
-            f"Not sent: {_listed(variables)}. If the load needs one: --set load.{field}.env.NAME=VALUE, "
+            f"Not sent: {_format_list(variables)}. If the load needs one: --set load.{field}.env.NAME=VALUE, "
             "or --secret for a token"
         )
     if settings.set_aside:
         yield f"Note: {describe_ignored_settings(settings.set_aside)}"
 
 
-def _listed(names: Sequence[str]) -> str:
-    more = f" and {len(names) - MOST_LISTED:,} more" if len(names) > MOST_LISTED else ""
-    return ", ".join(names[:MOST_LISTED]) + more
+def _format_list(names: Sequence[str]) -> str:
+    more = f" and {len(names) - MAX_LISTED:,} more" if len(names) > MAX_LISTED else ""
+    return ", ".join(names[:MAX_LISTED]) + more

@@ -8,7 +8,7 @@ from faultlab_kube.errors import InputError
 from faultlab_operator import overrides
 
 
-def vary(scenario: Document, settings: Sequence[str]) -> Document:
+def apply_settings(scenario: Document, settings: Sequence[str]) -> Document:
     """Returns the scenario with each `FIELD=VALUE` applied. Raises CliError if one does not fit."""
     try:
         return overrides.apply_overrides(

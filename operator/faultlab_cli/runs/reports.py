@@ -23,33 +23,33 @@ from faultlab_cli.runs import artifacts, ci, comparison
 from faultlab_cli.runs.artifacts import EXIT_CODES, HISTORY_FILE, REPORT_FILE, VERDICT_FILE
 from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import Outcome
-from faultlab_cli.runs.run import SCENARIOS
-from faultlab_cli.terminal.browser import browser_at_hand
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.runs.run import SCENARIOS_PATH
+from faultlab_cli.terminal.browser import can_open_browser
+from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_operator.common.formatting import format_bytes, format_milliseconds
 
-SHORT_UID = 8
+SHORT_UID_LENGTH = 8
 """How many characters of a uid are shown. Any unique prefix selects a run."""
-NO_VERDICT = 2
+EXIT_NO_VERDICT = 2
 
 
 def list_runs(
     operator: OperatorPod, console: Console, namespace: str | None, output: Output = Output.table
 ) -> None:
     """Prints the runs that the lab keeps, oldest first. The namespace None means all namespaces."""
-    runs = _runs(operator, namespace=namespace)
+    runs = _fetch_runs(operator, namespace=namespace)
     if output is not Output.table:
-        show(RunList(tuple(runs)), output)
+        print_document(RunList(tuple(runs)), output)
         return
     if not runs:
         where = f" in namespace {namespace}" if namespace else ""
         console.print(f"The lab has no stored runs{where}.")
         return
     header = ["NAMESPACE", "NAME", "RUN", "PHASE", "VERDICT", "STARTED", "FAILOVER", "SIZE"]
-    print_columns(console, header, [_row(run) for run in runs])
+    print_columns(console, header, [_format_row(run) for run in runs])
 
 
-def fetch(
+def fetch_report(
     operator: OperatorPod,
     console: Console,
     name: str,
@@ -58,8 +58,8 @@ def fetch(
     uid: str | None,
     out: Path | None,
     open_page: bool | None,
-    papers: ci.Papers = ci.NONE,
-    page_of: Callable[[str], str | None] = lambda _: None,
+    ci_reports: ci.CiReports = ci.NO_REPORTS,
+    get_report_url: Callable[[str], str | None] = lambda _: None,
     compare_with: str | None = None,
     skip_refused: bool = True,
     verbose: bool = False,
@@ -72,27 +72,27 @@ def fetch(
     shown side by side. `skip_refused` skips attempts that were refused before they started. Raises CliError
     if there is no such run.
     """
-    runs = _runs(operator, namespace=namespace, name=name)
-    run = _choose(runs, name, namespace, uid, operator.options)
+    runs = _fetch_runs(operator, namespace=namespace, name=name)
+    run = _choose_run(runs, name, namespace, uid, operator.options)
     if skip_refused and not uid:
-        run = _last_started(runs, run, console)
-    before = None if compare_with is None else _earlier(operator, runs, run, compare_with)
-    folder = out or _folder(run)
+        run = _skip_refused(runs, run, console)
+    before = None if compare_with is None else _fetch_earlier_run(operator, runs, run, compare_with)
+    folder = out or _default_folder(run)
     artifacts.fetch(operator, f"/v1/runs/{run.uid}", run.files, folder)
-    verdict = artifacts.verdict_in(folder)
+    verdict = artifacts.read_verdict(folder)
     if verdict is None:
         reasons = "; ".join(run.reasons) or "no reason is known"
         message = f"Run {run.uid} of {namespace}/{name} has no verdict ({run.phase}): {reasons}"
         console.print(message)
-        papers.write_failure(name, message)
+        ci_reports.write_failure(name, message)
         console.print(f"  files    {folder}", soft_wrap=True)
-        return NO_VERDICT
+        return EXIT_NO_VERDICT
     page = folder / REPORT_FILE
     try:
-        papers.write(verdict, folder, page_of(run.uid))
+        ci_reports.write(verdict, folder, get_report_url(run.uid))
         if before is not None:
             comparison.compare(before, folder, console, open_page=open_page)
-        elif page.exists() and (browser_at_hand() if open_page is None else open_page):
+        elif page.exists() and (can_open_browser() if open_page is None else open_page):
             _open(page, console)
     finally:
         print_last_screen(console, Outcome(verdict, folder), verbose=verbose)
@@ -104,31 +104,33 @@ def _was_refused(run: RunSummary) -> bool:
     return run.phase == "Done" and not run.files.keys() & {VERDICT_FILE, HISTORY_FILE}
 
 
-def _last_started(runs: Sequence[RunSummary], latest: RunSummary, console: Console) -> RunSummary:
+def _skip_refused(runs: Sequence[RunSummary], latest: RunSummary, console: Console) -> RunSummary:
     """Returns `latest`, or the last run that really started if `latest` was refused."""
     started = [run for run in runs if run.ended_at is not None and not _was_refused(run)]
     if not started or not _was_refused(latest):
         return latest
     console.print(
-        f"The latest attempt did not run (--run {latest.uid[:SHORT_UID]} shows why). "
-        f"Showing run {started[-1].uid[:SHORT_UID]}, the last one that did.",
+        f"The latest attempt did not run (--run {latest.uid[:SHORT_UID_LENGTH]} shows why). "
+        f"Showing run {started[-1].uid[:SHORT_UID_LENGTH]}, the last one that did.",
         style="yellow",
         soft_wrap=True,
     )
     return started[-1]
 
 
-def _folder(run: RunSummary) -> Path:
+def _default_folder(run: RunSummary) -> Path:
     return artifacts.default_folder(run.name, datetime.fromisoformat(run.started_at))
 
 
-def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary, reference: str) -> Path:
+def _fetch_earlier_run(
+    operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary, reference: str
+) -> Path:
     """Fetches the run to compare with, and returns its folder. Raises CliError if there is none.
 
     `reference` is `last` for the previous run, a prefix of a uid, or a folder.
     """
     if Path(reference).is_dir():
-        return comparison.earlier_run(reference, run.name)
+        return comparison.find_earlier_run(reference, run.name)
     judged = [other for other in runs if VERDICT_FILE in other.files and other.uid != run.uid]
     if reference == comparison.LAST:
         matches = [other for other in judged if other.started_at < run.started_at][-1:]
@@ -140,15 +142,15 @@ def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary,
             f"--compare {reference} does not match exactly one other run of {run.namespace}/{run.name}; "
             f"runs with a verdict: {known}. You can also give a run's folder"
         )
-    folder = _folder(matches[0])
+    folder = _default_folder(matches[0])
     artifacts.fetch(operator, f"/v1/runs/{matches[0].uid}", matches[0].files, folder)
     return folder
 
 
-def address(kube: Kube, namespace: str, name: str, uid: str) -> str | None:
+def find_report_url(kube: Kube, namespace: str, name: str, uid: str) -> str | None:
     """Returns the report URL of the run with this uid, while its Scenario exists."""
     with contextlib.suppress(CliError):
-        scenario = kube.find(f"{SCENARIOS.format(namespace=namespace)}/{name}") or {}
+        scenario = kube.find(f"{SCENARIOS_PATH.format(namespace=namespace)}/{name}") or {}
         if scenario.get("metadata", {}).get("uid") == uid:
             return (scenario.get("status") or {}).get("reportURL")
     return None
@@ -159,8 +161,8 @@ def _open(page: Path, console: Console) -> None:
         console.print(f"No browser could be started; open {page} in one.", soft_wrap=True)
 
 
-def _runs(operator: OperatorPod, **chosen: str | None) -> Sequence[RunSummary]:
-    query = urlencode({key: value for key, value in chosen.items() if value})
+def _fetch_runs(operator: OperatorPod, **filters: str | None) -> Sequence[RunSummary]:
+    query = urlencode({key: value for key, value in filters.items() if value})
     response = operator.get("/v1/runs" + (f"?{query}" if query else ""))
     try:
         return msgspec.json.decode(response.content, type=RunList).runs
@@ -170,7 +172,7 @@ def _runs(operator: OperatorPod, **chosen: str | None) -> Sequence[RunSummary]:
         ) from error
 
 
-def _choose(
+def _choose_run(
     runs: Sequence[RunSummary], name: str, namespace: str, uid: str | None, options: str
 ) -> RunSummary:
     """Returns the finished run with this uid prefix, by default the last one. Raises CliError.
@@ -201,13 +203,13 @@ def _choose(
     return finished[-1]
 
 
-def _row(run: RunSummary) -> list[str]:
+def _format_row(run: RunSummary) -> list[str]:
     failover = run.headline.failover_ms if run.headline else None
     started = datetime.fromisoformat(run.started_at).astimezone()
     return [
         run.namespace,
         run.name,
-        run.uid[:SHORT_UID],
+        run.uid[:SHORT_UID_LENGTH],
         run.phase,
         run.verdict or "-",
         started.strftime("%Y-%m-%d %H:%M:%S"),

@@ -18,10 +18,10 @@ from rich.text import Text
 
 from faultlab.contract.labels import SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.run import LiveView, VerdictDocument
-from faultlab_cli.cluster.fields import with_fields
+from faultlab_cli.cluster.fields import add_field_hints
 from faultlab_cli.cluster.kube import STRICT, ApiError, Document, Kube, Unreachable, check_name
-from faultlab_cli.cluster.operator_pod import OperatorAway, OperatorPod
-from faultlab_cli.cluster.page import page_of
+from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
+from faultlab_cli.cluster.page import get_page_url
 from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_folder
@@ -30,7 +30,7 @@ from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.event_log import EventLog
 from faultlab_cli.runs.live import LiveScreen, print_title
 from faultlab_cli.runs.outcome import Outcome
-from faultlab_cli.terminal.browser import browser_at_hand, open_beside
+from faultlab_cli.terminal.browser import can_open_browser, open_lab_page
 from faultlab_operator.common.masking import ManifestSecrets
 
 POLL_S = 0.25
@@ -41,21 +41,21 @@ SILENCE_NOTICE_S = 2.0
 GRACE_S = 90.0
 """Time added to the scenario's timeout for deploying, checking and fetching."""
 CHILDREN_TIMEOUT_S = 60.0
-SCENARIOS = "/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/scenarios"
+SCENARIOS_PATH = "/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/scenarios"
 
 
-def namespace_for(scenario: Document, given: str | None, default: str) -> str:
+def choose_namespace(scenario: Document, requested: str | None, default: str) -> str:
     """Returns the run's namespace: the requested one, else the manifest's, else the default.
 
     Raises CliError if the first two differ, as kubectl does.
     """
     manifest_namespace = scenario["metadata"].get("namespace")
-    if given and manifest_namespace and given != manifest_namespace:
+    if requested and manifest_namespace and requested != manifest_namespace:
         raise CliError(
             f"the scenario is for namespace {manifest_namespace} by its own metadata.namespace, "
-            f"not for {given}: remove either -n or metadata.namespace"
+            f"not for {requested}: remove either -n or metadata.namespace"
         )
-    return check_name(str(given or manifest_namespace or default))
+    return check_name(str(requested or manifest_namespace or default))
 
 
 class RunningScenario:
@@ -81,13 +81,13 @@ class RunningScenario:
         self._namespace = namespace
         self._console = console
         self.name: str = scenario["metadata"]["name"]
-        self._collection = SCENARIOS.format(namespace=namespace)
+        self._collection = SCENARIOS_PATH.format(namespace=namespace)
         self._path = f"{self._collection}/{self.name}"
         self._uid = ""
         self._created = False
 
     @property
-    def _named(self) -> str:
+    def _command_arguments(self) -> str:
         """The arguments that name this scenario in other commands."""
         return f"{self.name} -n {self._namespace}{self._kube.options}"
 
@@ -97,21 +97,21 @@ class RunningScenario:
         Raises CliError if one of this name is running.
         """
         prepare(self._kube, self._operator, self._namespace, self._notify)
-        page = page_of(self._operator)
+        page = get_page_url(self._operator)
         if page is not None:
             # The token opens the pods' logs, so it must not end up in a file or a CI job's output.
             if not self._console.is_terminal or os.environ.get("CI"):
                 page = page.partition("#")[0]
             self._console.print(f"Watch it live: {page}", soft_wrap=True, markup=False, highlight=False)
-            if self._is_to_open():
-                open_beside(page)
+            if self._should_open_page():
+                open_lab_page(page)
         existing = self._kube.find(self._path)
         if existing is not None:
             phase = existing.get("status", {}).get("phase", "Pending")
             if phase != "Done" and "deletionTimestamp" not in existing["metadata"]:
                 raise CliError(
                     f"scenario {self._namespace}/{self.name} is running (phase {phase}); wait for it, delete "
-                    f"it with `faultlab delete scenario {self._named}`, or use another namespace"
+                    f"it with `faultlab delete scenario {self._command_arguments}`, or use another namespace"
                 )
             self._kube.delete(self._path, wait_s=15)
             self._await_children_gone(existing["metadata"]["uid"])
@@ -126,10 +126,10 @@ class RunningScenario:
             raise
         self._uid = created["metadata"]["uid"]
 
-    def _is_to_open(self) -> bool:
+    def _should_open_page(self) -> bool:
         if self._open_page is not None:
             return self._open_page
-        return self._kube.ends_with_us() and browser_at_hand()
+        return self._kube.is_temporary() and can_open_browser()
 
     def watch(self) -> LiveView:
         """Shows the run until it is Done and returns the last view."""
@@ -141,7 +141,7 @@ class RunningScenario:
         live = Live(console=console, auto_refresh=False, transient=True) if console.is_terminal else None
         with live or contextlib.nullcontext():
             try:
-                for view in self._views():
+                for view in self._poll_views():
                     log.add(() if _never_began(view) else view.events, time.monotonic())
                     if live:
                         live.update(screen.render(view), refresh=True)
@@ -149,28 +149,28 @@ class RunningScenario:
                 log.flush()
         return view
 
-    def _views(self) -> Iterator[LiveView]:
+    def _poll_views(self) -> Iterator[LiveView]:
         """Yields the live view until the run is Done.
 
         Raises CliError on a timeout, or if the scenario is gone.
         """
         deadline = time.monotonic() + _timeout_s(self._scenario) + GRACE_S
-        outage = _Silence(self._notify)
+        outage = _OutageTracker(self._notify)
         last_event_id = 0
         while time.monotonic() < deadline:
             try:
                 view = self._poll(last_event_id)
-            except (OperatorAway, Unreachable, ApiError) as error:
+            except (OperatorUnavailable, Unreachable, ApiError) as error:
                 if isinstance(error, ApiError) and error.http_status != 404:
                     raise
-                self._check_still_there()
-                if outage.lasts_too_long(str(error)):
+                self._check_still_exists()
+                if outage.is_too_long(str(error)):
                     raise CliError(
                         f"the operator has not answered for {OPERATOR_SILENCE_LIMIT_S:.0f} s "
-                        f"({error}); {self._left_behind()}"
+                        f"({error}); {self._describe_leftover()}"
                     ) from error
             else:
-                outage.ends()
+                outage.record_contact()
                 last_event_id = max([last_event_id, *(event.id for event in view.events)])
                 yield view
                 if view.phase == "Done":
@@ -179,7 +179,7 @@ class RunningScenario:
                     # The operator limits these phases by the size of the history.
                     deadline = max(deadline, time.monotonic() + GRACE_S)
             time.sleep(POLL_S)
-        raise CliError(f"scenario {self.name} did not end within its timeout; {self._left_behind()}")
+        raise CliError(f"scenario {self.name} did not end within its timeout; {self._describe_leftover()}")
 
     def _poll(self, after: int) -> LiveView:
         path = f"/v1/namespaces/{self._namespace}/scenarios/{self.name}/live?after={after}"
@@ -191,7 +191,7 @@ class RunningScenario:
                 f"cannot read the operator's answer ({error}): is it running another version of Faultlab?"
             ) from error
 
-    def _check_still_there(self) -> None:
+    def _check_still_exists(self) -> None:
         """Raises CliError if the scenario was deleted or replaced, or its whole cluster has ended.
 
         A cluster that merely does not respond raises nothing.
@@ -207,8 +207,8 @@ class RunningScenario:
         if found is None or found["metadata"].get("uid") != self._uid:
             raise CliError(f"scenario {self._namespace}/{self.name} was deleted while it ran")
 
-    def _left_behind(self) -> str:
-        arguments = self._named
+    def _describe_leftover(self) -> str:
+        arguments = self._command_arguments
         return (
             f"the scenario is still there: `faultlab get scenario {arguments}` shows it, "
             f"`faultlab report {arguments}` fetches its files once it is Done, "
@@ -218,10 +218,10 @@ class RunningScenario:
     def fetch(self, view: LiveView, out: Path) -> VerdictDocument:
         """Downloads the run's files into `out`, and returns the verdict. Raises CliError if there is none."""
         if _never_began(view):
-            problems = map(with_fields, view.reasons)
+            problems = map(add_field_hints, view.reasons)
             raise CliError("\n  ".join(["the scenario cannot run, and nothing was created:", *problems]))
         artifacts.fetch(self._operator, f"/v1/runs/{self._uid}", view.artifacts, out)
-        verdict = artifacts.verdict_in(out)
+        verdict = artifacts.read_verdict(out)
         if verdict is None:
             reasons = "; ".join(view.reasons) or "no reason was given"
             if artifacts.HISTORY_FILE in view.artifacts:
@@ -229,7 +229,7 @@ class RunningScenario:
             raise CliError(f"{view.verdict or 'no verdict'}: {reasons}", EXIT_CODES.get(str(view.verdict), 2))
         return verdict
 
-    def page(self) -> str | None:
+    def find_report_url(self) -> str | None:
         """Returns the report's URL, if the operator knows it."""
         with contextlib.suppress(CliError):
             return ((self._kube.find(self._path) or {}).get("status") or {}).get("reportURL")
@@ -248,7 +248,7 @@ class RunningScenario:
             self._kube.delete(self._path, wait_s=3)
         except CliError as error:
             self._notify(f"It could not be deleted: {error}")
-            self._notify(f"Do it by hand: faultlab delete scenario {self._named}")
+            self._notify(f"Do it by hand: faultlab delete scenario {self._command_arguments}")
         else:
             self._notify(f"Scenario {full_name} is deleted.")
 
@@ -271,7 +271,7 @@ class RunningScenario:
         names = {system["metadata"]["name"] for system in systems}
         deadline = time.monotonic() + CHILDREN_TIMEOUT_S
         reported = False
-        while any(_is_owned(self._kube.find(path), uid) for path in paths) or self._pods_of(systems):
+        while any(_is_owned(self._kube.find(path), uid) for path in paths) or self._has_pods_left(systems):
             if time.monotonic() > deadline:
                 raise CliError(
                     f"the last run's systems ({', '.join(sorted(names))}) were not removed from namespace "
@@ -282,7 +282,7 @@ class RunningScenario:
                 reported = True
             time.sleep(0.2)
 
-    def _pods_of(self, systems: list[dict[str, Any]]) -> bool:
+    def _has_pods_left(self, systems: list[dict[str, Any]]) -> bool:
         """Returns whether pods are left of these systems, or of the scenario's own workloads."""
         system_keys = {(system["kind"], system["metadata"]["name"]) for system in systems}
         path = f"/api/v1/namespaces/{self._namespace}/pods"
@@ -303,7 +303,7 @@ def _is_owned(obj: Document | None, uid: str) -> bool:
     return any(owner.get("uid") == uid for owner in owners)
 
 
-class _Silence:
+class _OutageTracker:
     """Reports a long outage when it starts, when its cause changes, and when it ends."""
 
     def __init__(self, notify: Callable[[str], None]) -> None:
@@ -311,7 +311,7 @@ class _Silence:
         self._reported_cause = ""
         self._last_contact = time.monotonic()
 
-    def lasts_too_long(self, cause: str) -> bool:
+    def is_too_long(self, cause: str) -> bool:
         """Reports the outage's cause if needed, and returns whether the outage has exceeded the limit."""
         silent_s = time.monotonic() - self._last_contact
         if silent_s > SILENCE_NOTICE_S and cause != self._reported_cause:
@@ -319,7 +319,7 @@ class _Silence:
             self._reported_cause = cause
         return silent_s > OPERATOR_SILENCE_LIMIT_S
 
-    def ends(self) -> None:
+    def record_contact(self) -> None:
         if self._reported_cause:
             self._notify("The operator is responding again.")
         self._reported_cause = ""
@@ -334,7 +334,7 @@ def run_scenario(
     out: Path | None,
     console: Console,
     operator: OperatorPod | None = None,
-    papers: ci.Papers = ci.NONE,
+    ci_reports: ci.CiReports = ci.NO_REPORTS,
     open_page: bool | None = False,
 ) -> Outcome:
     """Runs the scenario and writes its files. On Ctrl-C, deletes the scenario and then re-raises."""
@@ -349,8 +349,8 @@ def run_scenario(
     except KeyboardInterrupt:
         run.abandon()
         raise
-    page = None if kube.ends_with_us() else run.page()
-    papers.write(verdict, folder, page)
+    page = None if kube.is_temporary() else run.find_report_url()
+    ci_reports.write(verdict, folder, page)
     return Outcome(verdict, folder, page)
 
 

@@ -16,15 +16,15 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, RunWorld, World
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.outcome import Outcome
-from faultlab_cli.runs.run import namespace_for, run_scenario
+from faultlab_cli.runs.run import choose_namespace, run_scenario
 from faultlab_operator.common.masking import describe_placeholder_problem
 
-Run = Callable[[Document, Path | None, ci.Papers], Outcome]
+ScenarioRunner = Callable[[Document, Path | None, ci.CiReports], Outcome]
 """Runs a scenario into a folder. The caller prints its last screen. Raises CliError."""
 
 
 @dataclass(frozen=True)
-class Place:
+class RunTarget:
     """The options that say where scenarios run."""
 
     world: RunWorld | None = None
@@ -43,7 +43,10 @@ class Place:
     def is_embedded(self) -> bool:
         if self.is_simulation:
             return False
-        return contexts.chosen(contexts.cluster(self.world), self.kubeconfig, self.context) is World.embedded
+        return (
+            contexts.choose_world(contexts.to_cluster_world(self.world), self.kubeconfig, self.context)
+            is World.embedded
+        )
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -64,14 +67,14 @@ class Place:
 
 
 @contextmanager
-def world_for(
+def open_world(
     scenarios: Sequence[Document],
-    place: Place,
+    target: RunTarget,
     console: Console,
     *,
     open_page: bool | None = None,
     keep: bool = False,
-) -> Iterator[Run]:
+) -> Iterator[ScenarioRunner]:
     """Keeps one world running for all these scenarios, and yields the function that runs a scenario in it.
 
     With `keep`, the world outlives a run that came to a verdict.
@@ -79,63 +82,72 @@ def world_for(
     for scenario in scenarios:
         if problem := describe_placeholder_problem(scenario.get("spec")):
             raise CliError(problem)
-    if place.is_simulation:
+    if target.is_simulation:
         from faultlab_cli.simulated.run import simulate_scenario
 
-        def simulate(scenario: Document, out: Path | None, papers: ci.Papers) -> Outcome:
+        def simulate(scenario: Document, out: Path | None, ci_reports: ci.CiReports) -> Outcome:
             return simulate_scenario(
-                scenario, namespace=place.namespace, out=out, seed=place.seed, console=console, papers=papers
+                scenario,
+                namespace=target.namespace,
+                out=out,
+                seed=target.seed,
+                console=console,
+                ci_reports=ci_reports,
             )
 
         yield simulate
         return
     from faultlab_cli.cluster.operator_pod import OperatorPod
 
-    with contexts.held(contexts.cluster(place.world), place.kubeconfig, place.context, console) as kube:
-        if place.is_embedded:
+    with contexts.use_cluster(
+        contexts.to_cluster_world(target.world), target.kubeconfig, target.context, console
+    ) as kube:
+        if target.is_embedded:
             # This imports the models of all systems, so it runs while the world's operator starts.
             from faultlab_cli.images import prefetch
 
             for scenario in scenarios:
                 prefetch(scenario, console)
 
-        def run(scenario: Document, out: Path | None, papers: ci.Papers) -> Outcome:
+        def run(scenario: Document, out: Path | None, ci_reports: ci.CiReports) -> Outcome:
             nonlocal open_page
-            namespace = namespace_for(scenario, place.namespace, kube.namespace)
+            namespace = choose_namespace(scenario, target.namespace, kube.namespace)
             outcome = run_scenario(
                 kube,
                 scenario,
                 namespace=namespace,
                 out=out,
                 console=console,
-                operator=OperatorPod(kube, place.lab_namespace),
-                papers=papers,
+                operator=OperatorPod(kube, target.lab_namespace),
+                ci_reports=ci_reports,
                 open_page=open_page,
             )
             open_page = False  # The same page shows the next run.
             if keep:
                 namespace_option = "" if namespace == kube.namespace else f" -n {shlex.quote(namespace)}"
-                _keep(scenario, namespace_option + kube.options, console, is_embedded=place.is_embedded)
+                _keep_running(
+                    scenario, namespace_option + kube.options, console, is_embedded=target.is_embedded
+                )
             return outcome
 
         yield run
 
 
-def _keep(scenario: Document, where: str, console: Console, *, is_embedded: bool) -> None:
+def _keep_running(scenario: Document, cli_options: str, console: Console, *, is_embedded: bool) -> None:
     """Leaves the world running, and prints how to inspect and end it.
 
     `cli_options` is added to the commands.
     """
     from faultlab_operator.systems import SYSTEMS
 
-    commands = {f"faultlab get pods{where}": "lists its pods"}
+    commands = {f"faultlab get pods{cli_options}": "lists its pods"}
     for system in scenario["spec"].get("systems") or ():
         if system["kind"] in SYSTEMS:
             name = system["metadata"]["name"]
             purpose = "opens a prompt, or names the client to use"
-            commands[f"faultlab connect {name}{where}"] = purpose
-    commands[f"faultlab exec POD{where} -- sh"] = "opens a shell in a pod"
-    commands[f"faultlab delete scenario {scenario['metadata']['name']}{where}"] = "removes the systems"
+            commands[f"faultlab connect {name}{cli_options}"] = purpose
+    commands[f"faultlab exec POD{cli_options} -- sh"] = "opens a shell in a pod"
+    commands[f"faultlab delete scenario {scenario['metadata']['name']}{cli_options}"] = "removes the systems"
     if is_embedded:
         from faultlab_cli import lab
 

@@ -17,10 +17,10 @@ def load_series(path: Path, only: str | None) -> list[Document]:
 def select_scenarios(manifests: Sequence[Manifest], path: Path, only: str | None) -> list[Manifest]:
     """Selects Scenarios like `load_series`, from a file already read: a pipe can be read only once."""
     manifests = [manifest for manifest in manifests if manifest.document]
-    kinds = [_kind(manifest.document) for manifest in manifests]
+    kinds = [_describe_kind(manifest.document) for manifest in manifests]
     if set(kinds) != {"Scenario"}:
-        raise _not_one_scenario(path, kinds)
-    names = [_checked_scenario(manifest.document, path)["metadata"]["name"] for manifest in manifests]
+        raise _not_one_scenario_error(path, kinds)
+    names = [_check_scenario(manifest.document, path)["metadata"]["name"] for manifest in manifests]
     if duplicates := [name for name in names if names.count(name) > 1]:
         raise CliError(f"{path} has two Scenarios named {duplicates[0]}: rename one")
     if only is not None and only not in names:
@@ -32,15 +32,15 @@ def load_scenario(path: Path) -> Document:
     """Returns the only Scenario of a manifest file. Raises CliError if it is invalid or not the only one."""
     scenarios = load_series(path, None)
     if len(scenarios) > 1:
-        raise _not_one_scenario(path, ["Scenario"] * len(scenarios))
+        raise _not_one_scenario_error(path, ["Scenario"] * len(scenarios))
     return scenarios[0]
 
 
-def _not_one_scenario(path: Path, kinds: Sequence[str]) -> CliError:
+def _not_one_scenario_error(path: Path, kinds: Sequence[str]) -> CliError:
     return CliError(f"{path} must contain exactly one Scenario; it contains {', '.join(kinds) or 'nothing'}")
 
 
-def _checked_scenario(scenario: Document, path: Path) -> Document:
+def _check_scenario(scenario: Document, path: Path) -> Document:
     """Returns the scenario. Raises CliError for a field that the command reads and cannot use."""
     metadata = scenario.get("metadata")
     if not isinstance(metadata, dict) or not metadata.get("name"):
@@ -50,7 +50,7 @@ def _checked_scenario(scenario: Document, path: Path) -> Document:
     return scenario
 
 
-def _kind(document: Any) -> str:
+def _describe_kind(document: Any) -> str:
     if not isinstance(document, dict):
         return "no object"
     return str(document.get("kind") or "an object without kind")

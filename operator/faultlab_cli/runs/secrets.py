@@ -15,7 +15,7 @@ def with_secrets(scenario: Document, options: Sequence[str], *, gets_locustfile:
 
     `gets_locustfile` says that `--locustfile` will supply the file, so the scenario needs none of its own.
     """
-    sources = [_parse(option) for option in options]
+    sources = [_parse_secret_option(option) for option in options]
     scenario = copy.deepcopy(scenario)
     load = (scenario.get("spec") or {}).get("load")
     field = "client" if isinstance(load, dict) and load.get("client") else "locustfile"
@@ -31,7 +31,7 @@ def with_secrets(scenario: Document, options: Sequence[str], *, gets_locustfile:
     return scenario
 
 
-def _parse(option: str) -> Document:
+def _parse_secret_option(option: str) -> Document:
     variable, has_variable, reference = option.rpartition("=")
     name, has_key, key = reference.partition("/")
     source = {"name": name}

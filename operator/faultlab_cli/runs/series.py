@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from faultlab_cli.runs.artifacts import EXIT_CODES
-from faultlab_cli.runs.ci import SeriesPapers
+from faultlab_cli.runs.ci import SeriesCiReports
 from faultlab_cli.terminal.plain import Printer
 from faultlab_operator.common.formatting import format_count, join_names
 
@@ -13,7 +13,7 @@ _VERBS = {"Pass": "passed", "Fail": "failed", "Inconclusive": "proved nothing"}
 
 
 def run_series(
-    papers: SeriesPapers,
+    ci_reports: SeriesCiReports,
     run_one: Callable[[str, Path | None], int],
     out: Path | None,
     console: Printer,
@@ -24,13 +24,13 @@ def run_series(
 
     A scenario that cannot run ends the series. Raises CliError.
     """
-    scenarios = papers.scenarios
+    scenarios = ci_reports.scenarios
     codes: dict[str, int] = {}
     try:
-        with papers.of_all():
+        with ci_reports.reporting_series():
             for number, name in enumerate(scenarios, 1):
                 console.print(f"\nScenario {number} of {len(scenarios)}: {name}", highlight=False)
-                with papers.of(name):
+                with ci_reports.reporting_errors(name):
                     codes[name] = run_one(name, out and out / name)
     finally:
         verdicts = {code: verdict for verdict, code in EXIT_CODES.items()}
@@ -38,12 +38,12 @@ def run_series(
         if codes:
             console.print("\n".join(["\nAll scenarios:", *lines]), highlight=False)
     console.print(f"\n{describe_worst(codes.values(), 'scenario', simulated=simulated)}", highlight=False)
-    return worst(codes.values())
+    return worst_exit_code(codes.values())
 
 
 def describe_worst(codes: Collection[int], noun: str, *, simulated: bool) -> str:
     """Returns the last line of several runs, such as `FAIL  Of 3 scenarios, 2 passed and 1 failed.`"""
-    verdict = next(verdict for verdict, code in EXIT_CODES.items() if code == worst(codes))
+    verdict = next(verdict for verdict, code in EXIT_CODES.items() if code == worst_exit_code(codes))
     counts = Counter(codes)
     clauses = [
         f"{counts[EXIT_CODES[name]]} {verb}" for name, verb in _VERBS.items() if counts[EXIT_CODES[name]]
@@ -52,6 +52,6 @@ def describe_worst(codes: Collection[int], noun: str, *, simulated: bool) -> str
     return f"{verdict.upper()}{suffix}  Of {format_count(len(codes), noun)}, {join_names(clauses)}."
 
 
-def worst(codes: Collection[int]) -> int:
+def worst_exit_code(codes: Collection[int]) -> int:
     """Returns the exit code of several runs: Fail if any failed, else Inconclusive if any was, else Pass."""
     return EXIT_CODES["Fail"] if EXIT_CODES["Fail"] in codes else max(codes)

@@ -14,7 +14,7 @@ from rich.text import Text
 from faultlab.contract.lesson import Summary, Tone
 from faultlab.contract.run import PartRecord, VerdictDocument
 from faultlab_cli.runs.heat import print_heat
-from faultlab_cli.terminal.fitted_table import fitted_table
+from faultlab_cli.terminal.fitted_table import build_fitted_table
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import (
     REMEDIES_HEADING,
@@ -44,7 +44,7 @@ MARKS: Final[dict[CheckState, tuple[str, str]]] = {
     "fail": ("✘", "red"),
     "unknown": ("?", "yellow"),
 }
-REQUESTS_SHOWN = 5
+MAX_REQUESTS_SHOWN = 5
 """How many of the requests that prove a violation are shown. The report and verdict.json have more."""
 
 
@@ -62,13 +62,13 @@ def print_verdict(
     """
     verdict = upgrade_verdict(verdict)
     summary = get_summary(verdict)
-    _print_lesson(console, verdict, summary)
+    _print_summary(console, verdict, summary)
     for sentence in verdict.story:
         console.print(Padding.indent(Text(sentence), 2))
     if verdict.story:
         console.print()
     if verdict.parts:
-        console.print(_parts(verdict.parts, console.width))
+        console.print(_comparison_table(verdict.parts, console.width))
     for heat in verdict.heat_maps:
         print_heat(console, heat)
     for record in (
@@ -82,7 +82,7 @@ def print_verdict(
             console.print(Text(f"  {record.title}", style="italic"), rendered)
     if details:
         console.print(Group(*details, Text()))
-    console.print(_statistics(verdict, summary))
+    console.print(_statistics_table(verdict, summary))
     printed_proofs = []
     for check in verdict.checks:
         mark, style = MARKS[get_check_state(check)]
@@ -90,7 +90,7 @@ def print_verdict(
         line.append(f"{check.name}", style="bold")
         line.append(f"  {check.message}" if check.message else "")
         console.print(line)
-        proof = build_evidence_tables(check.evidence, REQUESTS_SHOWN)
+        proof = build_evidence_tables(check.evidence, MAX_REQUESTS_SHOWN)
         if proof and proof in printed_proofs:
             console.print(Text("    shown by the same requests as above", style="dim"))
         elif proof:
@@ -110,16 +110,16 @@ def print_verdict(
         console.print(f"  page     {page}", soft_wrap=True)
 
 
-def badge(verdict: VerdictDocument, summary: Summary) -> Text:
+def render_badge(verdict: VerdictDocument, summary: Summary) -> Text:
     """Renders the verdict's word in the colour of its summary's tone."""
     colour = COLOURS[summary.tone]
     text_colour = "black" if colour == "yellow" else "white"
     return Text.assemble((f" {verdict.verdict.upper()} ", f"bold {text_colour} on {colour}"))
 
 
-def _print_lesson(console: Console, verdict: VerdictDocument, summary: Summary) -> None:
+def _print_summary(console: Console, verdict: VerdictDocument, summary: Summary) -> None:
     colour = COLOURS[summary.tone]
-    lines = Text.assemble(badge(verdict, summary), "  ", (summary.title, "bold"))
+    lines = Text.assemble(render_badge(verdict, summary), "  ", (summary.title, "bold"))
     lines.append(f"\n\n{summary.happened}", style=f"bold {colour}")
     for reason in verdict.reasons:
         lines.append(f"\n{reason}")
@@ -151,7 +151,7 @@ def _print_lesson(console: Console, verdict: VerdictDocument, summary: Summary) 
         console.print()
 
 
-def _parts(parts: Sequence[PartRecord], width: int) -> Table:
+def _comparison_table(parts: Sequence[PartRecord], width: int) -> Table:
     """Renders a row for each of the compared components, such as the backends of a lock."""
     rows = [(part.name, part.expected, part.why, part.happened) for part in parts]
     return _build_table(("", "expected", "why", "happened"), rows, width)
@@ -159,10 +159,10 @@ def _parts(parts: Sequence[PartRecord], width: int) -> Table:
 
 def _build_table(heads: Sequence[str], rows: Sequence[Sequence[str]], width: int) -> Table:
     body = [[Text(name, style="bold"), *map(Text, cells)] for name, *cells in rows]
-    return fitted_table([Text(head) for head in heads], [body], width)
+    return build_fitted_table([Text(head) for head in heads], [body], width)
 
 
-def _statistics(verdict: VerdictDocument, summary: Summary) -> Table:
+def _statistics_table(verdict: VerdictDocument, summary: Summary) -> Table:
     table = Table(box=None, show_header=False, padding=(0, 2))
     table.add_column(style="dim")
     table.add_column()

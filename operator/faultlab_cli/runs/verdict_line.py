@@ -4,7 +4,7 @@ from rich.text import Text
 
 from faultlab.contract.lesson import Summary
 from faultlab.contract.run import CheckRecord, VerdictDocument
-from faultlab_cli.runs.summary import badge
+from faultlab_cli.runs.summary import render_badge
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_operator.common.formatting import format_count, join_names
 from faultlab_operator.judge.declared import get_declaration
@@ -12,14 +12,14 @@ from faultlab_operator.judge.lesson.happened import is_shown_anomaly, select_fai
 from faultlab_operator.judge.steady.catalog import AUDIT
 
 
-def verdict_line(verdict: VerdictDocument, summary: Summary, width: int) -> Text:
+def format_verdict_line(verdict: VerdictDocument, summary: Summary, width: int) -> Text:
     """Returns the verdict as one line of at most `width` columns.
 
     Numbers are left to the checks' own rows.
     """
-    start = badge(verdict, summary)
+    start = render_badge(verdict, summary)
     start.append(" (simulated) " if verdict.world == "simulation" else " ")
-    meaning, details = _meaning(verdict, summary)
+    meaning, details = _explain_verdict(verdict, summary)
     line = Text.assemble(start, (f"{meaning}.", "bold"))
     if details:
         listed = single_line("; ".join(dict.fromkeys(details)))
@@ -30,7 +30,7 @@ def verdict_line(verdict: VerdictDocument, summary: Summary, width: int) -> Text
     return line
 
 
-def _meaning(verdict: VerdictDocument, summary: Summary) -> tuple[str, list[str]]:
+def _explain_verdict(verdict: VerdictDocument, summary: Summary) -> tuple[str, list[str]]:
     """Returns a sentence without its full stop, and clauses that may follow if there is room."""
     checks = verdict.checks
     match summary.tone:

@@ -2,7 +2,7 @@
 
 from functools import cache
 
-from faultlab_cli.cluster.fields import with_fields
+from faultlab_cli.cluster.fields import add_field_hints
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_embedded.store.catalog import Resource
@@ -12,7 +12,7 @@ from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import WriteOptions
 from faultlab_kube.crds import load_crds
 
-_CHECK = WriteOptions(dry_run=True, strict=True)
+_DRY_RUN = WriteOptions(dry_run=True, strict=True)
 
 
 @cache
@@ -55,6 +55,6 @@ class Admission:
         except NotFound as error:
             raise CliError(f"the simulation does not know {api_version} {kind}") from error
         try:
-            return self._registry.create(resource.key, namespaced, _CHECK)
+            return self._registry.create(resource.key, namespaced, _DRY_RUN)
         except ApiError as error:
-            raise CliError(with_fields(error.message)) from error
+            raise CliError(add_field_hints(error.message)) from error

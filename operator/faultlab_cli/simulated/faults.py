@@ -21,7 +21,7 @@ from faultlab_operator.resources.duration import Duration
 from faultlab_operator.scenario.world import ObservedFault
 
 
-def unsupported(kind: str, spec: Mapping[str, Any]) -> list[str]:
+def find_unsupported(kind: str, spec: Mapping[str, Any]) -> list[str]:
     """Returns the features of a fault that cannot be simulated.
 
     There are no connections, ports or DNS names.
@@ -39,8 +39,8 @@ class SimulatedFaults:
         self._simulation = simulation
         self._load_pod = load_pod
         self._now = now
-        self._heals: dict[str, Callable[[FaultRecord], FaultRecord]] = {}
-        self.seen: dict[str, ObservedFault] = {}
+        self._heal_functions: dict[str, Callable[[FaultRecord], FaultRecord]] = {}
+        self.states: dict[str, ObservedFault] = {}
 
     def create(self, name: str, manifest: Mapping[str, Any], seed: int) -> None:
         """Injects the fault for its duration.
@@ -59,19 +59,19 @@ class SimulatedFaults:
             return
         except Refusal as error:
             record = structs.replace(record, message=str(error))
-            self.seen[name] = ObservedFault(record, over=True, closed=True, refused=str(error))
+            self.states[name] = ObservedFault(record, over=True, closed=True, refused=str(error))
             return
-        self.seen[name] = ObservedFault(
+        self.states[name] = ObservedFault(
             structs.replace(record, injected_at=self._now()), selected_at=self._now()
         )
         self._simulation.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)
 
     def heal(self, name: str) -> None:
         """Ends the fault, unless it is already over."""
-        if heal := self._heals.pop(name, None):
-            state = self.seen[name]
+        if heal := self._heal_functions.pop(name, None):
+            state = self.states[name]
             record = structs.replace(heal(state.record), healed_at=self._now())
-            self.seen[name] = replace(state, record=record, over=True, closed=True)
+            self.states[name] = replace(state, record=record, over=True, closed=True)
 
     def _cut(self, record: FaultRecord, manifest: Mapping[str, Any], scope: Scope, seed: int) -> FaultRecord:
         """Injects a NetworkPartition, and returns its updated record."""
@@ -86,7 +86,7 @@ class SimulatedFaults:
             return structs.replace(record, heal_verified_at=None if is_cut() else self._now())
 
         links.cut(grudge_to_cut(selection.grudge))
-        self._heals[record.name] = heal
+        self._heal_functions[record.name] = heal
         return structs.replace(
             record,
             observed_at=self._now() if is_cut() else None,
@@ -103,7 +103,7 @@ class SimulatedFaults:
         fault.status.seed = seed
         network.FAULT.choose(fault, scope, ())
         links = DegradedLinks(self._simulation.network, fault)
-        self._heals[record.name] = lambda record: structs.replace(
+        self._heal_functions[record.name] = lambda record: structs.replace(
             record, measured=links.heal(), heal_verified_at=self._now()
         )
         return structs.replace(

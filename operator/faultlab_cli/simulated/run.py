@@ -19,13 +19,13 @@ from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
-from faultlab_cli.runs.artifacts import default_folder, verdict_in
+from faultlab_cli.runs.artifacts import default_folder, read_verdict
 from faultlab_cli.runs.event_log import EventLog
 from faultlab_cli.runs.live import print_title
 from faultlab_cli.runs.outcome import Outcome
-from faultlab_cli.runs.run import namespace_for
+from faultlab_cli.runs.run import choose_namespace
 from faultlab_cli.simulated.admission import Admission
-from faultlab_cli.simulated.world import SimulatedWorld, only_cluster
+from faultlab_cli.simulated.world import SimulatedEnvironment, get_simulated_cluster
 from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.times import NS_PER_S, parse_time, parse_wall_ns
@@ -72,10 +72,10 @@ def simulate_scenario(
     out: Path | None,
     seed: int | None,
     console: Console,
-    papers: ci.Papers = ci.NONE,
+    ci_reports: ci.CiReports = ci.NO_REPORTS,
 ) -> Outcome:
     """Simulates the scenario, and writes the same files as a run in another world."""
-    scenario = _admitted(document, namespace_for(document, namespace, DEFAULT_NAMESPACE))
+    scenario = _admit_scenario(document, choose_namespace(document, namespace, DEFAULT_NAMESPACE))
     chosen_seed = seed if seed is not None else scenario.spec.seed
     chosen_seed = DEFAULT_SEED if chosen_seed is None else chosen_seed
     folder = out or default_folder(scenario.metadata.name, datetime.now())
@@ -88,22 +88,22 @@ def simulate_scenario(
         directory = Path(scratch)
         recorder = PrintingRecorder(directory, console)
         try:
-            world = SimulatedWorld(scenario, recorder, directory, chosen_seed)
+            world = SimulatedEnvironment(scenario, recorder, directory, chosen_seed)
             with show_progress(lambda text: console.print(f"judging: {text}")):
-                virtual_s, progress = asyncio.run(_drive(world))
+                virtual_s, progress = asyncio.run(_run_phases(world))
         finally:
             recorder.close()
-        _keep(directory, folder)
+        _copy_artifacts(directory, folder)
     console.print(f"{virtual_s:.0f} s of virtual time in {time.monotonic() - started_at:.1f} s.")
-    verdict = verdict_in(folder)
+    verdict = read_verdict(folder)
     if verdict is None:
         reasons = "; ".join(progress.reasons) or "no reason was given"
         raise CliError(f"no verdict: {reasons}\nTo judge it again: faultlab judge {shlex.quote(str(folder))}")
-    papers.write(verdict, folder)
+    ci_reports.write(verdict, folder)
     return Outcome(verdict, folder)
 
 
-async def _drive(world: SimulatedWorld) -> tuple[float, Progress]:
+async def _run_phases(world: SimulatedEnvironment) -> tuple[float, Progress]:
     """Runs the scenario's phases to their end. Returns the virtual seconds that took, and the final progress.
 
     The scenario's state machine limits the length of each phase.
@@ -125,7 +125,7 @@ async def _drive(world: SimulatedWorld) -> tuple[float, Progress]:
         await asyncio.sleep(0)
 
 
-def _admitted(document: Document, namespace: str) -> Scenario:
+def _admit_scenario(document: Document, namespace: str) -> Scenario:
     """Returns the scenario as a cluster would store it.
 
     Raises CliError for an invalid field of the scenario, or of an object that it would create.
@@ -139,7 +139,7 @@ def _admitted(document: Document, namespace: str) -> Scenario:
         raise CliError(f"the scenario is not valid: {describe_validation_error(error)}") from error
     except msgspec.ValidationError as error:
         raise CliError(f"the scenario is not valid: {error}") from error
-    only_cluster(scenario)
+    get_simulated_cluster(scenario)
     spec_errors = find_unsupported_expectations(scenario)
     for manifest in build_all_manifests(scenario, scenario.spec.seed or 0):
         try:
@@ -151,7 +151,7 @@ def _admitted(document: Document, namespace: str) -> Scenario:
     return scenario
 
 
-def _keep(directory: Path, target: Path) -> None:
+def _copy_artifacts(directory: Path, target: Path) -> None:
     try:
         target.mkdir(parents=True, exist_ok=True)
         for name in ARTIFACTS:

@@ -31,7 +31,7 @@ POLL_INTERVAL_NS = 250_000_000
 """The interval at which the load plan is checked."""
 
 
-class Users:
+class SimulatedLoad:
     """The load of one scenario, with one greenlet for each user."""
 
     def __init__(
@@ -54,19 +54,19 @@ class Users:
             connect=self._connect,
         )
         self._base_rate = config.arrival.rate
-        self._times = 1.0
+        self._rate_factor = 1.0
         self._begun_at_ns: int | None = None
-        self._ended = ""
+        self._end_reason = ""
         self._change_log = ChangeLog(
             simulation.loop.now, lambda: simulation.loop.now, lambda: datetime.fromisoformat(now())
         )
         for _ in range(config.users):
-            user = greenlet(self._use, parent=self._hub)
+            user = greenlet(self._run_user, parent=self._hub)
             simulation.loop.after(ONE_WAY_NS, user.switch, self._worker.new_client())
 
     def finish(self) -> None:
         """Simulates `POST /faultlab/finish`: ends the load, does the final reads and closes the history."""
-        if self._worker.phase in ("starting", "running") or (self._ended and self._worker.drained):
+        if self._worker.phase in ("starting", "running") or (self._end_reason and self._worker.drained):
             ending = greenlet(self._end, parent=self._hub)
             self.simulation.loop.after(0, ending.switch)
 
@@ -84,16 +84,16 @@ class Users:
             return
         at_ms = (loop.now - self._begun_at_ns) / 1e6
         done = sum(worker.recorder.totals.values())
-        self._ended = describe_met_stop_condition(self._config.stop, at_ms, done, worker.pace())
-        if self._ended:
-            self._change_log.record("ended", "plan", f"ended {self._ended},")
+        self._end_reason = describe_met_stop_condition(self._config.stop, at_ms, done, worker.pace())
+        if self._end_reason:
+            self._change_log.record("ended", "plan", f"ended {self._end_reason},")
             for event in self._change_log.events():
                 worker.recorder.note(event)
             loop.after(0, greenlet(worker.drain, parent=self._hub).switch)
             return
         factor = multiplier_at(self._config.shape, at_ms)
-        if factor != self._times and self._base_rate is not None:
-            self._times = factor
+        if factor != self._rate_factor and self._base_rate is not None:
+            self._rate_factor = factor
             worker.adjust_rate(self._base_rate * factor)
         loop.after(POLL_INTERVAL_NS, self._follow_plan)
 
@@ -117,8 +117,8 @@ class Users:
             unread=worker.unread,
             told=LoadOffer(begin=True) if self._begun_at_ns is not None else None,
             changes=tuple(self._change_log.changes),
-            times=self._times if self._config.shape else None,
-            ended=self._ended,
+            times=self._rate_factor if self._config.shape else None,
+            ended=self._end_reason,
         )
 
     @property
@@ -129,13 +129,13 @@ class Users:
     def sleep(self, duration_s: float) -> None:
         """Suspends the calling greenlet in virtual time."""
         self.simulation.loop.after(max(1, int(duration_s * 1e9)), getcurrent().switch)
-        self.put_aside()
+        self.suspend()
 
-    def put_aside(self) -> Any:
+    def suspend(self) -> Any:
         """Suspends the calling greenlet until something switches back to it, and returns the value passed."""
         return self._hub.switch()
 
-    def _use(self, client: LoadClient) -> None:
+    def _run_user(self, client: LoadClient) -> None:
         while self._worker.run_one(client) is not None:
             # A closed loop offers the next operation at once; time passes with each request.
             pass
@@ -151,14 +151,14 @@ class Users:
         return connection
 
 
-class _Waiting:
+class _PendingReply:
     """A greenlet's wait for one reply, or for its timeout. Implements `Slot`."""
 
-    def __init__(self, users: Users, member: str) -> None:
+    def __init__(self, users: SimulatedLoad, member: str) -> None:
         self._users = users
         self._member = member
         self._greenlet = getcurrent()
-        self._over = False
+        self._is_done = False
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Completes the request and sends the reply."""
@@ -169,27 +169,27 @@ class _Waiting:
     def wait(self, timeout_s: float) -> Any:
         """Waits for the reply. Returns its result, member and term, or None on a timeout."""
         self._users.simulation.loop.after(int(timeout_s * 1e9), self._wake, None)
-        return self._users.put_aside()
+        return self._users.suspend()
 
-    def _wake(self, with_what: Any) -> None:
-        if not self._over:
-            self._over = True
-            self._greenlet.switch(with_what)
+    def _wake(self, reply: Any) -> None:
+        if not self._is_done:
+            self._is_done = True
+            self._greenlet.switch(reply)
 
 
 class SimConnection:
     """A simulated connection from the load to one member. Implements `faultlab.load.client.Connected`."""
 
-    def __init__(self, users: Users, member: str) -> None:
+    def __init__(self, users: SimulatedLoad, member: str) -> None:
         self._users = users
         self._member = member
 
     def open(self, timeout_s: float) -> None:
         """Simulates the handshake. Raises NotSent if the member does not listen, or cannot be reached."""
-        pending, simulation = _Waiting(self._users, self._member), self._users.simulation
+        pending, simulation = _PendingReply(self._users, self._member), self._users.simulation
 
         def arrive() -> None:
-            if self._reaches():
+            if self._can_reach_member():
                 listening = simulation.machines[self._member].process is not None
                 pending.resolve("+OK" if listening else None, None, None)
 
@@ -202,33 +202,33 @@ class SimConnection:
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
         """Sends the command once. Raises Indefinite if no reply comes in time."""
-        pending = _Waiting(self._users, self._member)
+        pending = _PendingReply(self._users, self._member)
         self._users.simulation.loop.after(ONE_WAY_NS, self._arrive, command, pending)
         reply = pending.wait(timeout_s)
         if reply is None:
             raise Indefinite("no answer within the operation's timeout")
         result, member, term = reply
-        return Reply(_as_parsed(result), member, term)
+        return Reply(_to_hiredis_reply(result), member, term)
 
     def close(self) -> None:
         """Does nothing, because the connection has no resources."""
 
-    def _arrive(self, command: tuple[str, ...], waiting: _Waiting) -> None:
+    def _arrive(self, command: tuple[str, ...], pending: _PendingReply) -> None:
         """Delivers a command to the member, unless a partition drops it."""
-        if not self._reaches():
+        if not self._can_reach_member():
             return
         spec = COMMANDS[command[0]]
         prepared = prepare(spec, [word.encode("utf-8", "surrogateescape") for word in command])
         if isinstance(prepared, str):
-            waiting.resolve(prepared, None, None)
+            pending.resolve(prepared, None, None)
         else:
-            self._users.simulation.submit(self._member, spec.kind, prepared, waiting)
+            self._users.simulation.submit(self._member, spec.kind, prepared, pending)
 
-    def _reaches(self) -> bool:
+    def _can_reach_member(self) -> bool:
         return self._users.simulation.network.can_hear(self._member, self._users.pod)
 
 
-def _as_parsed(result: Result) -> Any:
+def _to_hiredis_reply(result: Result) -> Any:
     """Converts a result to the value that hiredis would parse from the reply."""
     if isinstance(result, str):
         return hiredis.ReplyError(result[1:]) if result.startswith("-") else result[1:].encode()

@@ -16,8 +16,8 @@ from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.supervisor import Supervisor
 from faultlab.systems.raft.simulation.world import RaftSimulation
 from faultlab_cli.errors import CliError
-from faultlab_cli.simulated.faults import SimulatedFaults, unsupported
-from faultlab_cli.simulated.users import Users
+from faultlab_cli.simulated.faults import SimulatedFaults, find_unsupported
+from faultlab_cli.simulated.users import SimulatedLoad
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.errors import OperatorError
@@ -70,7 +70,7 @@ _TICKS_PER_HEARTBEAT = 5
 """Matches the setting of a real Raft member."""
 
 
-class SimulatedWorld:
+class SimulatedEnvironment:
     """Simulates one scenario. Implements the scenario's port `Environment`."""
 
     def __init__(self, scenario: Scenario, recorder: Recorder, directory: Path, seed: int) -> None:
@@ -83,7 +83,7 @@ class SimulatedWorld:
         self.seed = seed
         self.recorder = recorder
         self.sim = RaftSimulation(
-            RandomStreams(seed), _options(scenario), _broken_rule(scenario), keep_events=True
+            RandomStreams(seed), _build_options(scenario), _broken_rule(scenario), keep_events=True
         )
         self._clock = MachineClock(self.sim.loop, 1.0, 0, 0)
         for machine in self.sim.machines.values():
@@ -91,7 +91,7 @@ class SimulatedWorld:
         self._supervisor = Supervisor(self.sim)
         self._pod = get_load_pod_name(get_load_name(scenario))
         self._faults = SimulatedFaults(self.sim, self._pod, self.now)
-        self._users: Users | None = None
+        self._users: SimulatedLoad | None = None
         self._load_started_at: str | None = None
         self._deployed = False
         self._event_cursors: dict[str, int] = {}
@@ -116,12 +116,12 @@ class SimulatedWorld:
     async def observe(self) -> Observation:
         """Returns the current state of the simulated run."""
         return Observation(
-            systems={self._system: self._see_system()},
+            systems={self._system: self._observe_system()},
             refusals=(),  # The scenario and all that it creates were already admitted.
             load=ObservedLoad()
             if self._users is None
             else ObservedLoad(exists=True, status=self._users.status()),
-            faults=dict(self._faults.seen),
+            faults=dict(self._faults.states),
             history_collected=(self.directory / HISTORY_FILE).exists(),
             verdict=self._verdict,
             judge_error=self._judge_error,
@@ -162,7 +162,7 @@ class SimulatedWorld:
         assert system is not None, "only a scenario with a load is simulated"
         return system
 
-    def _see_system(self) -> ObservedSystem:
+    def _observe_system(self) -> ObservedSystem:
         if not self._deployed:
             return ObservedSystem()
         leaderless = [name for name in self.sim.machines if not self._knows_leader(name)]
@@ -177,10 +177,10 @@ class SimulatedWorld:
         manifest = build_load_manifest(self.scenario, self.seed)
         # The prefix of keys comes from the LoadTest's uid, which only an API server gives.
         manifest["metadata"]["uid"] = f"{self.seed:08x}"
-        cluster = only_cluster(self.scenario)
+        cluster = get_simulated_cluster(self.scenario)
         config = build_load_config(LoadTest.parse(manifest), list_peer_addresses(cluster), self.seed)
         config = msgspec.structs.replace(config, workers=1, data_dir=str(self.directory))
-        self._users = Users(self.sim, config, self._pod, self.now)
+        self._users = SimulatedLoad(self.sim, config, self._pod, self.now)
         self._load_started_at = self.now()
         self.recorder.load_start_ns = parse_wall_ns(self._load_started_at)
 
@@ -205,7 +205,7 @@ class SimulatedWorld:
         record = build_run_record(
             self.scenario,
             progress,
-            [fault.record for fault in self._faults.seen.values()],
+            [fault.record for fault in self._faults.states.values()],
             LoadInfo(self._load_started_at, missed, self._history_complete),
             world=SIMULATION,
             seed=self.seed,
@@ -246,7 +246,7 @@ class SimulatedWorld:
             )
 
 
-def only_cluster(scenario: Scenario) -> RaftCluster:
+def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
     """Returns the scenario's only system, a RaftCluster.
 
     Raises CliError if the scenario has other systems, or faults, checks or a load that cannot be simulated.
@@ -260,7 +260,7 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
         )
     unsupported_features: set[str] = set()
     for entry in scenario.spec.timeline:
-        unsupported_features.update(unsupported(entry.fault.kind, entry.fault.spec.wire()))
+        unsupported_features.update(find_unsupported(entry.fault.kind, entry.fault.spec.wire()))
     specs = [scenario.spec.wire(), *(entry.fault.spec.wire() for entry in scenario.spec.timeline)]
     for field in ("nemesis", "flapping", "dryRun"):
         if any(spec.get(field) for spec in specs):
@@ -281,14 +281,14 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
     return RaftCluster.parse(build_system_manifest(scenario, scenario.spec.systems[0]))
 
 
-def _config(scenario: Scenario) -> RaftConfig:
+def _build_raft_config(scenario: Scenario) -> RaftConfig:
     """Builds the configuration that each member would read on a cluster."""
-    cluster = only_cluster(scenario)
+    cluster = get_simulated_cluster(scenario)
     return build_raft_config(cluster, build_initial_membership(cluster, cluster.spec.replicas))
 
 
-def _options(scenario: Scenario) -> Options:
-    config = _config(scenario)
+def _build_options(scenario: Scenario) -> Options:
+    config = _build_raft_config(scenario)
     tick_ns = config.heartbeat_interval_ms * 1_000_000 // _TICKS_PER_HEARTBEAT
     election_ns = config.election_timeout_ms * 1_000_000
     return Options(
@@ -317,4 +317,4 @@ def _options(scenario: Scenario) -> Options:
 
 
 def _broken_rule(scenario: Scenario) -> Rule | None:
-    return parse_rule(_config(scenario).break_rule)
+    return parse_rule(_build_raft_config(scenario).break_rule)

@@ -11,9 +11,9 @@ from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 Document = dict[str, Any]
 
 _DEFAULT_TIMEOUT_S: Final = 180
-_SPARE_S: Final = 30
+_TIMEOUT_SLACK_S: Final = 30
 """The time that a fault and its recovery may add to a run before it needs more than the default timeout."""
-_LONGEST_TIMEOUT_MIN: Final = 120
+_MAX_TIMEOUT_MINUTES: Final = 120
 
 
 class Proposal(NamedTuple):
@@ -31,11 +31,11 @@ class Proposal(NamedTuple):
     """Whether a service's users replace their connections regularly."""
 
 
-def fault(kind: str, duration_s: int = 8, /, **spec: Any) -> Document:
+def build_fault(kind: str, duration_s: int = 8, /, **spec: Any) -> Document:
     return {"kind": kind, "spec": {**spec, "duration": f"{duration_s}s"}}
 
 
-def container_field(workloads: Sequence[Workload]) -> Document:
+def build_container_field(workloads: Sequence[Workload]) -> Document:
     """Returns the fault's field `container` if the pods have several, or else an empty dict.
 
     If the container's name varies, the fault finds it by its port. A guess is never written: the lab checks
@@ -46,19 +46,23 @@ def container_field(workloads: Sequence[Workload]) -> Document:
     return {"container": serving.pop()} if has_several and len(serving) == 1 and None not in serving else {}
 
 
-def scenario(namespace: str, proposal: Proposal, system: str, spec: Document, load: Document) -> Document:
+def build_scenario(
+    namespace: str, proposal: Proposal, system: str, spec: Document, load: Document
+) -> Document:
     """Builds the Scenario for a proposal.
 
     `system` is the name, and `spec` the spec, of its ExistingSystem.
     """
-    name = _short(system)
+    name = _shorten_name(system)
     if not name[0].isalpha():
-        name = _short(f"the-{name}")  # A workload's name may begin with a digit, and a system's may not.
-    minutes = min(math.ceil((_DEFAULT_TIMEOUT_S + proposal.extra_s) / 60), _LONGEST_TIMEOUT_MIN)
+        name = _shorten_name(
+            f"the-{name}"
+        )  # A workload's name may begin with a digit, and a system's may not.
+    minutes = min(math.ceil((_DEFAULT_TIMEOUT_S + proposal.extra_s) / 60), _MAX_TIMEOUT_MINUTES)
     return {
         "apiVersion": API_VERSION,
         "kind": "Scenario",
-        "metadata": {"name": _short(proposal.name), "namespace": namespace},
+        "metadata": {"name": _shorten_name(proposal.name), "namespace": namespace},
         "spec": {
             "title": proposal.title[:200],
             "description": proposal.why[:4096],
@@ -66,7 +70,7 @@ def scenario(namespace: str, proposal: Proposal, system: str, spec: Document, lo
             "load": {"system": {"kind": EXTERNAL_SYSTEM_KIND, "name": name}, "users": proposal.users, **load},
             "timeline": [{"at": "1s", "fault": proposal.fault}],
             "expect": list(proposal.expect),
-            **({"timeout": f"{minutes}m"} if proposal.extra_s > _SPARE_S else {}),
+            **({"timeout": f"{minutes}m"} if proposal.extra_s > _TIMEOUT_SLACK_S else {}),
         },
     }
 
@@ -84,6 +88,6 @@ def number_duplicates(scenarios: Sequence[Document]) -> None:
         taken.add(manifest["metadata"]["name"])
 
 
-def _short(name: str) -> str:
+def _shorten_name(name: str) -> str:
     """Shortens a name and replaces its dots, because the lab derives the names of a run's objects from it."""
     return name.replace(".", "-")[:48].rstrip("-")

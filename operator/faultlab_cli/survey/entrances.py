@@ -4,15 +4,15 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
-from faultlab_cli.survey.settings import WEB_PORTS, labels_of, probes_of
+from faultlab_cli.survey.settings import WEB_PORTS, get_labels, get_probes
 from faultlab_cli.survey.workloads import Workload
 from faultlab_operator.common.containers import list_containers
 
 Object = Mapping[str, Any]
 Protocol = Literal["HTTP", "gRPC", "TLS", "metrics", "a store's protocol", "unknown"]
 
-ROUTES: Final = ("Ingress", "HTTPRoute", "GRPCRoute")
-_BY_NAME: Final[dict[Protocol, str]] = {
+ROUTE_KINDS: Final = ("Ingress", "HTTPRoute", "GRPCRoute")
+_PROTOCOL_PATTERNS: Final[dict[Protocol, str]] = {
     "metrics": r".*\b(metrics?|exporter|prom|prometheus|monitoring|telemetry|health|healthz)\b",
     "gRPC": r"grpc\b(?!-web)|.*\b(grpc|h2c|http2)$",
     "TLS": r"(https|tls|websecure)\b",
@@ -31,7 +31,7 @@ class Route(NamedTuple):
     protocol: Protocol
 
 
-class Entrance(NamedTuple):
+class ServicePort(NamedTuple):
     """A TCP port of a Service."""
 
     service: str
@@ -52,8 +52,8 @@ class Entrance(NamedTuple):
         return self.protocol in ("HTTP", "metrics", "unknown")
 
 
-def routes_of(obj: Object) -> Iterator[Route]:
-    """Yields the routes of an object whose kind is one of `ROUTES`."""
+def parse_routes(obj: Object) -> Iterator[Route]:
+    """Yields the routes of an object whose kind is one of `ROUTE_KINDS`."""
     return _ingress_routes(obj) if obj["kind"] == "Ingress" else _gateway_routes(obj)
 
 
@@ -74,7 +74,7 @@ def _backend_protocol(ingress: Object) -> Protocol:
     """Returns the protocol that the Ingress speaks to its Services. Controllers read it in an annotation."""
     for key, value in (ingress["metadata"].get("annotations") or {}).items():
         if key.endswith("/backend-protocol"):
-            return _by_name(value.lower()) or "HTTP"
+            return _protocol_by_name(value.lower()) or "HTTP"
     return "HTTP"
 
 
@@ -91,7 +91,7 @@ def _gateway_routes(route: Object) -> Iterator[Route]:
                 yield Route(kind, backend["name"], backend.get("port"), is_root, protocol)
 
 
-def behind(service: Object, workloads: Sequence[Workload]) -> list[Workload]:
+def find_workloads_behind(service: Object, workloads: Sequence[Workload]) -> list[Workload]:
     """Returns the workloads to which the Service leads, the largest first."""
     selector = service["spec"].get("selector")
     if not selector:
@@ -100,12 +100,12 @@ def behind(service: Object, workloads: Sequence[Workload]) -> list[Workload]:
         return [workload for workload in workloads if workload.store and workload.name == name]
 
     def is_selected(workload: Workload) -> bool:
-        return any(selector.items() <= labels_of(pod).items() for pod in workload.pods)
+        return any(selector.items() <= get_labels(pod).items() for pod in workload.pods)
 
     return sorted(filter(is_selected, workloads), key=lambda workload: -workload.replicas)
 
 
-def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -> Iterator[Entrance]:
+def list_service_ports(service: Object, workload: Workload, routes: Sequence[Route]) -> Iterator[ServicePort]:
     """Yields the TCP ports of a Service that leads to the workload."""
     name, spec = service["metadata"]["name"], service["spec"]
     kind = "Headless" if spec.get("clusterIP") == "None" else spec.get("type", "ClusterIP")
@@ -121,15 +121,15 @@ def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -
             if candidate.service == name and candidate.port in (port["port"], port.get("name"))
         ]
         route = max(port_routes, key=lambda candidate: candidate.is_root, default=None)
-        number, pod_port = port["port"], _target(port, workload).get("containerPort")
+        number, pod_port = port["port"], _find_container_port(port, workload).get("containerPort")
         if kind == "Headless":
             # The name of a headless Service resolves to the pods, so nothing translates its ports.
             number = pod_port or number
-        protocol = _protocol(port, workload, route)
-        yield Entrance(name, number, workload, protocol, kind, route, endpoints, pod_port)
+        protocol = _guess_protocol(port, workload, route)
+        yield ServicePort(name, number, workload, protocol, kind, route, endpoints, pod_port)
 
 
-def _target(port: Object, workload: Workload) -> Object:
+def _find_container_port(port: Object, workload: Workload) -> Object:
     """Returns the container's port to which a Service's port leads, as far as the pod declares it."""
     target = port.get("targetPort") or port["port"]
     for container in list_containers(workload.pods[0]):
@@ -140,17 +140,17 @@ def _target(port: Object, workload: Workload) -> Object:
     return {"containerPort": target} if isinstance(target, int) else {}
 
 
-def _protocol(port: Object, workload: Workload, route: Route | None) -> Protocol:
+def _guess_protocol(port: Object, workload: Workload, route: Route | None) -> Protocol:
     """Returns what a Service's port speaks.
 
     The strongest evidence comes first, because charts often name a port `http` that speaks something else.
     """
     if workload.purpose in ("store", "pooler"):
         return "a store's protocol"
-    target = _target(port, workload)
+    target = _find_container_port(port, workload)
     probes: list[Object] = []
     for container in list_containers(workload.pods[0]):
-        probes += probes_of(container)
+        probes += get_probes(container)
     if _probe_actions(probes, "grpc", target):
         return "gRPC"
     http_probes = _probe_actions(probes, "httpGet", target)
@@ -182,10 +182,12 @@ def _probe_actions(probes: Sequence[Object], kind: str, target: Object) -> list[
 def _named_protocol(port: Object, target: Object) -> Protocol | None:
     """Returns the protocol that the Service's port names, or else the one that the container's port names."""
     for name in (port.get("appProtocol"), port.get("name"), target.get("name")):
-        if protocol := _by_name(name or ""):
+        if protocol := _protocol_by_name(name or ""):
             return protocol
     return None
 
 
-def _by_name(name: str) -> Protocol | None:
-    return next((protocol for protocol, pattern in _BY_NAME.items() if re.match(pattern, name)), None)
+def _protocol_by_name(name: str) -> Protocol | None:
+    return next(
+        (protocol for protocol, pattern in _PROTOCOL_PATTERNS.items() if re.match(pattern, name)), None
+    )

@@ -9,9 +9,23 @@ from faultlab.contract.labels import CHAOS, SCENARIO, SYSTEM_KIND
 from faultlab.contract.replacement import POLICY_NAME
 from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
-from faultlab_cli.survey.entrances import ROUTES, Entrance, Route, behind, entrances_of, routes_of
-from faultlab_cli.survey.settings import labels_of
-from faultlab_cli.survey.workloads import BUILT_IN, Source, Surroundings, Workload, sources_of, workload_from
+from faultlab_cli.survey.entrances import (
+    ROUTE_KINDS,
+    Route,
+    ServicePort,
+    find_workloads_behind,
+    list_service_ports,
+    parse_routes,
+)
+from faultlab_cli.survey.settings import get_labels
+from faultlab_cli.survey.workloads import (
+    BUILT_IN_CONTROLLERS,
+    Controller,
+    RelatedObjects,
+    Workload,
+    build_workload,
+    find_controllers,
+)
 from faultlab_operator.faults.partition.resource import ZONE_LABEL
 from faultlab_operator.faults.pods import explain_protection
 from faultlab_operator.resources.base import DNS_LABEL
@@ -19,13 +33,13 @@ from faultlab_operator.systems.existing.selection import MAX_NAME_LENGTH
 
 Object = Mapping[str, Any]
 
-_NEEDED: Final = {
+_REQUIRED_KINDS: Final = {
     "Deployment": "/apis/apps/v1/{}/deployments",
     "StatefulSet": "/apis/apps/v1/{}/statefulsets",
     "Service": "/api/v1/{}/services",
     "Pod": "/api/v1/{}/pods",
 }
-_HELPFUL: Final = {
+_OPTIONAL_KINDS: Final = {
     "DaemonSet": "/apis/apps/v1/{}/daemonsets",
     "ConfigMap": "/api/v1/{}/configmaps",
     "PodDisruptionBudget": "/apis/policy/v1/{}/poddisruptionbudgets",
@@ -49,7 +63,7 @@ class Inventory:
     """The namespace's labels."""
     workloads: tuple[Workload, ...]
     """The workloads that faults can hit."""
-    entrances: tuple[Entrance, ...]
+    service_ports: tuple[ServicePort, ...]
     services: Mapping[str, Sequence[Workload]]
     """The workloads behind each Service."""
     calls: Mapping[Workload, Sequence[Workload]]
@@ -98,17 +112,17 @@ def read_inventory(kube: Kube, namespace: str, *, has_one_user: bool = False) ->
     if namespace_object is None:
         raise CliError(f"there is no namespace {namespace} in {kube.origin}")
     objects, forbidden = [], []
-    for kind, path in (_NEEDED | _HELPFUL).items():
+    for kind, path in (_REQUIRED_KINDS | _OPTIONAL_KINDS).items():
         try:
             items = kube.items(path.format(f"namespaces/{namespace}"))
         except ApiError as error:
-            if kind in _NEEDED or error.http_status not in (403, 404):
+            if kind in _REQUIRED_KINDS or error.http_status not in (403, 404):
                 raise
             if error.http_status == 403:
                 forbidden.append(path.rpartition("/")[2])
             continue
         objects += [{**manifest, "kind": kind} for manifest in items]
-    inventory = inventory_of(namespace_object, objects, forbidden)
+    inventory = build_inventory(namespace_object, objects, forbidden)
     return replace(inventory, checks_authors=has_one_user or _checks_authors(kube))
 
 
@@ -122,7 +136,7 @@ def _checks_authors(kube: Kube) -> bool | None:
         return None
 
 
-def inventory_of(namespace: Object, objects: Sequence[Object], forbidden: Sequence[str] = ()) -> Inventory:
+def build_inventory(namespace: Object, objects: Sequence[Object], forbidden: Sequence[str] = ()) -> Inventory:
     """Builds the inventory from the namespace's objects and the cluster's nodes.
 
     `forbidden` names the resources that the user may not list.
@@ -132,7 +146,7 @@ def inventory_of(namespace: Object, objects: Sequence[Object], forbidden: Sequen
     def of_kind(*kinds: str) -> list[Object]:
         return [manifest for manifest in objects if manifest["kind"] in kinds]
 
-    context = Surroundings(
+    context = RelatedObjects(
         services=of_kind("Service"),
         config_maps={
             config_map["metadata"]["name"]: config_map.get("data") or {}
@@ -140,36 +154,36 @@ def inventory_of(namespace: Object, objects: Sequence[Object], forbidden: Sequen
         },
         budgets=of_kind("PodDisruptionBudget"),
         clusters={cluster["metadata"]["name"]: cluster for cluster in of_kind("Cluster")},
-        zones={node["metadata"]["name"]: labels_of(node).get(ZONE_LABEL) for node in of_kind("Node")},
+        zones={node["metadata"]["name"]: get_labels(node).get(ZONE_LABEL) for node in of_kind("Node")},
     )
     workloads: list[Workload] = []
     off_limits: list[Mapping[str, str]] = []
     left_out: list[str] = []
-    for source in sources_of(of_kind(*BUILT_IN), of_kind("Pod")):
-        if reason := _why_left_out(source, name):
+    for source in find_controllers(of_kind(*BUILT_IN_CONTROLLERS), of_kind("Pod")):
+        if reason := _explain_left_out(source, name):
             left_out.append(f"{source.kind} {source.name} {reason}")
             off_limits += [source.labels] if source.replicas else []
         else:
-            workloads.append(workload_from(source, context))
+            workloads.append(build_workload(source, context))
     if forbidden:
         left_out.append(f"you may not list {', '.join(forbidden)}, so they were not considered")
     routes: list[Route] = []
-    for route_object in of_kind(*ROUTES):
-        routes += routes_of(route_object)
+    for route_object in of_kind(*ROUTE_KINDS):
+        routes += parse_routes(route_object)
     services: dict[str, list[Workload]] = {}
-    entrances: list[Entrance] = []
+    entrances: list[ServicePort] = []
     for service in context.services:
-        if targets := behind(service, workloads):
+        if targets := find_workloads_behind(service, workloads):
             services[service["metadata"]["name"]] = targets
-            entrances += entrances_of(service, targets[0], routes)
+            entrances += list_service_ports(service, targets[0], routes)
     return Inventory(
         namespace=name,
-        labels=labels_of(namespace),
+        labels=get_labels(namespace),
         workloads=tuple(workloads),
-        entrances=tuple(entrances),
+        service_ports=tuple(entrances),
         services=services,
         calls={
-            workload: _called_by(workload, name, services)
+            workload: _find_callees(workload, name, services)
             for workload in workloads
             if workload.purpose in ("service", "pooler")
         },
@@ -179,7 +193,7 @@ def inventory_of(namespace: Object, objects: Sequence[Object], forbidden: Sequen
     )
 
 
-def _why_left_out(source: Source, namespace: str) -> str:
+def _explain_left_out(source: Controller, namespace: str) -> str:
     """Returns why faults cannot hit the controller's pods, as the end of a sentence; empty if they can."""
     if source.labels.keys() & {SYSTEM_KIND, SCENARIO}:
         return "was made by the lab"
@@ -196,7 +210,7 @@ def _why_left_out(source: Source, namespace: str) -> str:
     )
 
 
-def _called_by(
+def _find_callees(
     caller: Workload, namespace: str, services: Mapping[str, Sequence[Workload]]
 ) -> list[Workload]:
     """Returns the workloads that the caller is known to call, by its settings or by the names of stores."""

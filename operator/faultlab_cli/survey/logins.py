@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from faultlab_cli.survey.settings import command_line, variables
+from faultlab_cli.survey.settings import command_line, get_variables
 
 Object = Mapping[str, Any]
 
@@ -34,7 +34,7 @@ class Login(NamedTuple):
     needs_tls: bool = False
 
 
-def login_of(speaks: str | None, container: Object, files: str) -> Login:
+def detect_login(speaks: str | None, container: Object, files: str) -> Login:
     """Returns the login that a store asks for. `files` is the text of the pod's mounted ConfigMaps."""
     if speaks not in _PASSWORD:
         return Login()
@@ -47,7 +47,7 @@ def login_of(speaks: str | None, container: Object, files: str) -> Login:
     secret = _login_secret(passwords, container)
     if speaks == "postgres":
         return _postgres_login(container, secret, has_password=bool(passwords))
-    assignments = [f"{name}={value}" for name, value in variables(container).items()]
+    assignments = [f"{name}={value}" for name, value in get_variables(container).items()]
     settings = "\n".join([command_line(container), *assignments])
     required = bool(passwords or re.search(r"(--|^ *)requirepass\b", f"{settings}\n{files}", re.MULTILINE))
     user = "root" if speaks == "etcd" else "default"
@@ -55,7 +55,7 @@ def login_of(speaks: str | None, container: Object, files: str) -> Login:
 
 
 def _postgres_login(container: Object, secret: str | None, *, has_password: bool) -> Login:
-    env = variables(container)
+    env = get_variables(container)
     user = env.get("POSTGRES_USER") or env.get("POSTGRESQL_USERNAME") or "postgres"
     database = env.get("POSTGRES_DB") or env.get("POSTGRES_DATABASE") or env.get("POSTGRESQL_DATABASE")
     trusts_everyone = env.get("POSTGRES_HOST_AUTH_METHOD") == "trust"
@@ -66,7 +66,7 @@ def _postgres_login(container: Object, secret: str | None, *, has_password: bool
     return Login(required, user, secret, database)
 
 
-def cloudnativepg_login(name: str, cluster: Object) -> Login:
+def detect_cloudnativepg_login(name: str, cluster: Object) -> Login:
     """Returns the login of the owner of the application's database.
 
     `cluster` is empty if it was not readable.

@@ -9,7 +9,7 @@ import yaml
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.survey.documents import Document
-from faultlab_cli.survey.entrances import Entrance
+from faultlab_cli.survey.entrances import ServicePort
 from faultlab_cli.survey.inventory import Inventory
 from faultlab_cli.survey.proposals import Plan
 from faultlab_operator.common.formatting import format_count
@@ -41,7 +41,7 @@ def write_plan(plan: Plan, file: Path, *, overwrite: bool) -> None:
         raise CliError(f"{file} cannot be written: {error.strerror}") from error
 
 
-def describe(inventory: Inventory, plan: Plan, file: Path, cluster_options: str) -> Iterator[str]:
+def describe_plan(inventory: Inventory, plan: Plan, file: Path, cluster_options: str) -> Iterator[str]:
     """Yields the lines that `faultlab try` prints.
 
     `cluster_options` select the same cluster in other commands.
@@ -67,22 +67,22 @@ def describe(inventory: Inventory, plan: Plan, file: Path, cluster_options: str)
                 f"  The lab cannot tell which container of {member.name} serves ({choices}): "
                 "write `container: NAME` in the faults that kill or starve it."
             )
-    if port := plan.entrance:
-        yield f"The load goes to {_entrance(port)} (--service chooses another)."
+    if port := plan.service_port:
+        yield f"The load goes to {_describe_port(port)} (--service chooses another)."
     yield "\nWhat to test:"
     width = max(len(scenario["metadata"]["name"]) for scenario in plan.scenarios)
     for scenario in plan.scenarios:
         spec = scenario["spec"]
         yield f"  {scenario['metadata']['name']:{width}}  {spec['title']}. {spec['description']}"
-        yield f"  {'':{width}}  Expects: {', '.join(map(_expectation, spec['expect']))}."
+        yield f"  {'':{width}}  Expects: {', '.join(map(_describe_expectation, spec['expect']))}."
     if plan.remarks:
         yield ""
     yield from (f"  Left out: {remark}." for remark in plan.remarks)
     yield f"\nWrote {file}. Nothing in the cluster was changed.\n\nNext:"
-    steps = list(plan.needs)
+    steps = list(plan.prerequisites)
     run = f"faultlab run {shlex.quote(str(file))}{cluster_options}"
-    if plan.entrance is not None:
-        default = "gets /" if plan.entrance.takes_http else "connects"
+    if plan.service_port is not None:
+        default = "gets /" if plan.service_port.takes_http else "connects"
         steps.append(
             f"Bring a Locust file with your users' requests. Without one, the load only {default}, and a "
             "fault in what that does not use shows nothing."
@@ -92,14 +92,14 @@ def describe(inventory: Inventory, plan: Plan, file: Path, cluster_options: str)
     yield from (f"  {number}. {step}" for number, step in enumerate(steps, 1))
 
 
-def _entrance(entrance: Entrance) -> str:
-    address = f"{'http://' if entrance.takes_http else ''}{entrance.service}:{entrance.port}"
-    if entrance.route:
-        return f"{address}, behind your {entrance.route.kind}"
-    return f"{address}, a {entrance.type}" if entrance.type in ("LoadBalancer", "NodePort") else address
+def _describe_port(port: ServicePort) -> str:
+    address = f"{'http://' if port.takes_http else ''}{port.service}:{port.port}"
+    if port.route:
+        return f"{address}, behind your {port.route.kind}"
+    return f"{address}, a {port.type}" if port.type in ("LoadBalancer", "NodePort") else address
 
 
-def _expectation(expect: Document) -> str:
+def _describe_expectation(expect: Document) -> str:
     if (expect["check"], expect.get("atMost")) == ("errorRate", "0"):
         return "no failed request"
     if (expect["check"], expect.get("atMost")) == ("restarts", "0"):

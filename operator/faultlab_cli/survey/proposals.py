@@ -10,15 +10,15 @@ from faultlab.contract.labels import CHAOS
 from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
 from faultlab_cli.errors import CliError
 from faultlab_cli.survey import vocabulary
-from faultlab_cli.survey.documents import Document, number_duplicates, scenario
-from faultlab_cli.survey.entrances import Entrance
+from faultlab_cli.survey.documents import Document, build_scenario, number_duplicates
+from faultlab_cli.survey.entrances import ServicePort
 from faultlab_cli.survey.inventory import Inventory
-from faultlab_cli.survey.replicas import name_of, stores_in
-from faultlab_cli.survey.selectors import service_selector
-from faultlab_cli.survey.service_experiments import Experiments
-from faultlab_cli.survey.settings import labels_of
-from faultlab_cli.survey.store_experiments import store_scenario, why_untestable
-from faultlab_cli.survey.workloads import Workload, covers
+from faultlab_cli.survey.replicas import derive_store_name, group_stores
+from faultlab_cli.survey.selectors import build_service_selector
+from faultlab_cli.survey.service_experiments import ServiceExperiments
+from faultlab_cli.survey.settings import get_labels
+from faultlab_cli.survey.store_experiments import build_store_scenario, explain_untestable
+from faultlab_cli.survey.workloads import Workload, selector_matches
 from faultlab_operator.common.formatting import join_names
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.systems.existing.resource import MAX_MEMBERS
@@ -26,7 +26,7 @@ from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 _LOGIN: Final = re.compile(r"([^=]+)=([a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?)")
 _RECONNECT_EVERY: Final = "2s"
 """How often the load's users reconnect: several times within a fault."""
-_TOO_MANY: Final = f"does not fit: a system has at most {MAX_MEMBERS} pods"
+_TOO_MANY_PODS: Final = f"does not fit: a system has at most {MAX_MEMBERS} pods"
 _NOT_UNDER_TEST: Final = {
     "load generator": "makes load itself, and serves no users",
     "tool": "monitors or administers the others, and serves no users",
@@ -37,26 +37,26 @@ _NOT_UNDER_TEST: Final = {
 class Plan:
     """The scenarios proposed for a namespace, with notes for the user."""
 
-    entrance: Entrance | None = None
+    service_port: ServicePort | None = None
     """The port that gets the load; None if the scenarios load stores directly."""
     scenarios: list[Document] = field(default_factory=list)
     members: list[Workload] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)
     """What is not tested, and why."""
-    needs: list[str] = field(default_factory=list)
+    prerequisites: list[str] = field(default_factory=list)
     """What the user has to do before the scenarios can run."""
 
 
-def plan_for(inventory: Inventory, service: str | None = None, logins: Sequence[str] = ()) -> Plan:
+def build_plan(inventory: Inventory, service: str | None = None, logins: Sequence[str] = ()) -> Plan:
     """Proposes scenarios for the inventory. Raises CliError if there is nothing to test.
 
     `service` is NAME or NAME:PORT, and each of `logins` is STORE=SECRET.
     """
-    secrets = _secrets(inventory, logins)
+    secrets = _parse_logins(inventory, logins)
     plan = Plan(remarks=list(inventory.left_out))
-    port = _named_entrance(inventory, service) if service else _best_entrance(inventory)
+    port = _find_named_port(inventory, service) if service else _choose_best_port(inventory)
     if port is None:
-        _add_stores(plan, inventory, stores_in(inventory), secrets)
+        _add_stores(plan, inventory, group_stores(inventory), secrets)
     elif stores := _stores_behind(port, inventory):
         _add_stores(plan, inventory, stores, secrets)
     else:
@@ -67,15 +67,15 @@ def plan_for(inventory: Inventory, service: str | None = None, logins: Sequence[
             "HTTP, or a Redis, etcd or PostgreSQL" + "".join(f"\n  {remark}" for remark in plan.remarks)
         )
     number_duplicates(plan.scenarios)
-    plan.needs[:0] = _consents(plan, inventory)
+    plan.prerequisites[:0] = _describe_consents(plan, inventory)
     if policies := _policies_on(plan.members, inventory):
-        plan.needs.append(
+        plan.prerequisites.append(
             f"NetworkPolicies select these pods ({join_names(abbreviate_names(policies))}). Make sure that they admit the "
             "load's pod, and UDP ports 32768-60999 in both directions among these pods and the load. "
             "Otherwise partitions and network faults are refused, because their probes cannot pass."
         )
     if unready := [member.name for member in plan.members if member.ready < member.replicas]:
-        plan.needs.append(
+        plan.prerequisites.append(
             f"A scenario begins when all pods are ready; those of {join_names(unready)} are not yet."
         )
     return plan
@@ -87,14 +87,14 @@ def _policies_on(workloads: Sequence[Workload], inventory: Inventory) -> list[st
     policies = []
     for policy in inventory.network_policies:
         selector = (policy.get("spec") or {}).get("podSelector") or {}
-        if any(covers(selector, labels_of(pod)) for pod in pods):
+        if any(selector_matches(selector, get_labels(pod)) for pod in pods):
             policies.append(policy["metadata"]["name"])
     return sorted(policies)
 
 
-def _secrets(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:
+def _parse_logins(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:
     """Parses `STORE=SECRET` options into the Secret's name by the store's name. Raises CliError."""
-    stores, secrets = [name_of(group, inventory) for group in stores_in(inventory)], {}
+    stores, secrets = [derive_store_name(group, inventory) for group in group_stores(inventory)], {}
     for login in logins:
         match = _LOGIN.fullmatch(login)
         if match is None or match[1] not in stores:
@@ -106,7 +106,7 @@ def _secrets(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:
     return secrets
 
 
-def _consents(plan: Plan, inventory: Inventory) -> Iterator[str]:
+def _describe_consents(plan: Plan, inventory: Inventory) -> Iterator[str]:
     """Yields the instructions for the labels that the namespace still needs for these scenarios."""
     label = f"kubectl label namespace {inventory.namespace}"
     if not inventory.allows_faults:
@@ -120,52 +120,52 @@ def _consents(plan: Plan, inventory: Inventory) -> Iterator[str]:
         yield f"{prefix} the lab to replace pods there: {label} {CONSENT_LABEL}=enabled"
 
 
-def _best_entrance(inventory: Inventory) -> Entrance | None:
+def _choose_best_port(inventory: Inventory) -> ServicePort | None:
     """Returns the HTTP port at which users most likely arrive, or None if the default load can use none."""
     usable = [
         port
-        for port in inventory.entrances
+        for port in inventory.service_ports
         if port.protocol == "HTTP"
         and port.workload.purpose == "service"
         and port.workload.replicas <= MAX_MEMBERS
     ]
     fronts = {port.workload for port in usable}
 
-    def evidence(entrance: Entrance) -> tuple[int, ...]:
-        workload = entrance.workload
+    def evidence(port: ServicePort) -> tuple[int, ...]:
+        workload = port.workload
         return (
-            entrance.route is not None,
-            entrance.route is not None and entrance.route.is_root,
-            entrance.type == "LoadBalancer",
+            port.route is not None,
+            port.route is not None and port.route.is_root,
+            port.type == "LoadBalancer",
             # A backend is often given a NodePort for debugging, so its callers count for more.
             not fronts.intersection(inventory.callers(workload)),
-            entrance.type == "NodePort",
-            any(vocabulary.FRONT.search(name) for name in (entrance.service, workload.name)),
+            port.type == "NodePort",
+            any(vocabulary.FRONT.search(name) for name in (port.service, workload.name)),
             len(inventory.distances(workload)),
-            entrance.type != "Headless",
+            port.type != "Headless",
         )
 
     return max(usable, key=evidence, default=None)
 
 
-def _named_entrance(inventory: Inventory, wanted: str) -> Entrance:
+def _find_named_port(inventory: Inventory, name: str) -> ServicePort:
     ranked = sorted(
-        inventory.entrances, key=lambda port: (port.protocol != "HTTP", port.protocol == "metrics")
+        inventory.service_ports, key=lambda port: (port.protocol != "HTTP", port.protocol == "metrics")
     )
     for port in ranked:
-        if wanted in (port.service, f"{port.service}:{port.port}"):
+        if name in (port.service, f"{port.service}:{port.port}"):
             return port
     known = ", ".join(f"{port.service}:{port.port}" for port in ranked) or "there is none"
-    raise CliError(f"--service {wanted}: expected a Service in front of a workload ({known})")
+    raise CliError(f"--service {name}: expected a Service in front of a workload ({known})")
 
 
-def _stores_behind(entrance: Entrance, inventory: Inventory) -> list[list[Workload]]:
+def _stores_behind(port: ServicePort, inventory: Inventory) -> list[list[Workload]]:
     """Returns the stores that the lab can load directly, if the port leads to a store or to its pooler."""
-    if entrance.workload.purpose not in ("store", "pooler"):
+    if port.workload.purpose not in ("store", "pooler"):
         return []
-    stores = [group for group in stores_in(inventory) if group[0].store and group[0].store.speaks]
-    reached = inventory.distances(entrance.workload).keys()
-    is_unknown = entrance.workload.purpose == "pooler" and len(reached) == 1
+    stores = [group for group in group_stores(inventory) if group[0].store and group[0].store.speaks]
+    reached = inventory.distances(port.workload).keys()
+    is_unknown = port.workload.purpose == "pooler" and len(reached) == 1
     return [group for group in stores if is_unknown or reached & set(group)]
 
 
@@ -174,31 +174,33 @@ def _add_stores(
 ) -> None:
     """Adds a scenario for each testable store to the plan, and a remark for every other workload."""
     for group in stores:
-        if reason := why_untestable(group, inventory, secrets):
+        if reason := explain_untestable(group, inventory, secrets):
             plan.remarks.append(f"the store of {', '.join(workload.name for workload in group)} {reason}")
             continue
-        name = name_of(group, inventory)
+        name = derive_store_name(group, inventory)
         plan.members += group
-        plan.scenarios.append(store_scenario(group, inventory, secrets))
+        plan.scenarios.append(build_store_scenario(group, inventory, secrets))
         if not (group[0].login.secret or name in secrets):
-            plan.needs.append(
+            plan.prerequisites.append(
                 f"No login for {name} shows in its settings; if it has one, add --login {name}=SECRET."
             )
     if plan.scenarios:
-        plan.needs.append("The load writes its own keys into the store, and leaves them there.")
+        plan.prerequisites.append("The load writes its own keys into the store, and leaves them there.")
     for workload in inventory.workloads:
         if not any(workload in group for group in stores):
-            plan.remarks.append(f"{workload.title} {_why_unloaded(workload, inventory)}")
+            plan.remarks.append(f"{workload.title} {_explain_not_loaded(workload, inventory)}")
 
 
-def _why_unloaded(workload: Workload, inventory: Inventory) -> str:
+def _explain_not_loaded(workload: Workload, inventory: Inventory) -> str:
     if workload.purpose in _NOT_UNDER_TEST:
         return _NOT_UNDER_TEST[workload.purpose]
     if workload.purpose == "pooler":
         return "is a pooler: the load connects to the store's own pods"
     if workload.replicas > MAX_MEMBERS:
-        return _TOO_MANY
-    ports = [port for port in inventory.entrances if port.workload is workload and port.protocol != "metrics"]
+        return _TOO_MANY_PODS
+    ports = [
+        port for port in inventory.service_ports if port.workload is workload and port.protocol != "metrics"
+    ]
     if not ports:
         return "has no Service for its clients, so no load can reach it"
     if workload.store or any(port.protocol == "HTTP" for port in ports):
@@ -211,25 +213,25 @@ def _why_unloaded(workload: Workload, inventory: Inventory) -> str:
     )
 
 
-def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
+def _add_service(plan: Plan, inventory: Inventory, port: ServicePort) -> None:
     """Adds the experiments for the service behind the port to the plan."""
-    front = entrance.workload
+    front = port.workload
     if front.replicas > MAX_MEMBERS:
-        plan.remarks.append(f"{front.title} {_TOO_MANY}")
+        plan.remarks.append(f"{front.title} {_TOO_MANY_PODS}")
         return
-    members = _selectable(plan, inventory, _choose_members(plan, inventory, front))
+    members = _keep_selectable(plan, inventory, _choose_members(plan, inventory, front))
     if not members:
         return
     system = {
-        "selector": service_selector(members, inventory),
-        "speaks": "http" if entrance.takes_http else "tcp",
-        "service": {"name": entrance.service, "port": entrance.port},
+        "selector": build_service_selector(members, inventory),
+        "speaks": "http" if port.takes_http else "tcp",
+        "service": {"name": port.service, "port": port.port},
     }
-    experiments = Experiments(inventory, entrance, members)
-    plan.entrance, plan.members = entrance, members
-    for proposal in experiments.proposals():
+    experiments = ServiceExperiments(inventory, port, members)
+    plan.service_port, plan.members = port, members
+    for proposal in experiments.propose_all():
         load = {"reconnectEvery": _RECONNECT_EVERY} if proposal.reconnects else {}
-        plan.scenarios.append(scenario(inventory.namespace, proposal, entrance.service, system, load))
+        plan.scenarios.append(build_scenario(inventory.namespace, proposal, port.service, system, load))
     plan.remarks += experiments.remarks
     spared = [member for member in members if member not in experiments.hit]
     if served := [member.name for member in spared if member.store or inventory.is_served(member)]:
@@ -240,11 +242,11 @@ def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
         plan.remarks.append(
             f"{join_names(workers)}: behind no Service, so a fault there would not show in requests"
         )
-    if entrance.protocol == "unknown":
-        plan.needs.append(f"If port {entrance.port} is not HTTP, write `speaks: tcp`.")
-    elif not entrance.takes_http:
-        plan.needs.append(
-            f"Port {entrance.port} speaks {entrance.protocol}, so the Locust file needs a client for it."
+    if port.protocol == "unknown":
+        plan.prerequisites.append(f"If port {port.port} is not HTTP, write `speaks: tcp`.")
+    elif not port.takes_http:
+        plan.prerequisites.append(
+            f"Port {port.port} speaks {port.protocol}, so the Locust file needs a client for it."
         )
 
 
@@ -256,16 +258,16 @@ def _choose_members(plan: Plan, inventory: Inventory, front: Workload) -> list[W
     ):
         if workload is front:
             continue
-        if reason := _why_no_member(workload, front, inventory):
+        if reason := _explain_not_member(workload, front, inventory):
             plan.remarks.append(f"{workload.title} {reason}")
         elif sum(member.replicas for member in (*members, workload)) > MAX_MEMBERS:
-            plan.remarks.append(f"{workload.title} {_TOO_MANY}")
+            plan.remarks.append(f"{workload.title} {_TOO_MANY_PODS}")
         else:
             members.append(workload)
     return members
 
 
-def _why_no_member(workload: Workload, front: Workload, inventory: Inventory) -> str:
+def _explain_not_member(workload: Workload, front: Workload, inventory: Inventory) -> str:
     """Returns why the workload is left out of the system, as the end of a sentence; empty if it belongs."""
     if workload.purpose in _NOT_UNDER_TEST:
         return _NOT_UNDER_TEST[workload.purpose]
@@ -278,19 +280,19 @@ def _why_no_member(workload: Workload, front: Workload, inventory: Inventory) ->
     return "" if called else "has no Service, so a fault there would not show in requests"
 
 
-def _selectable(plan: Plan, inventory: Inventory, wanted: Sequence[Workload]) -> list[Workload]:
+def _keep_selectable(plan: Plan, inventory: Inventory, candidates: Sequence[Workload]) -> list[Workload]:
     """Returns as many of the workloads as one selector can tell from all other pods, the first included.
 
     Adds a remark to the plan for each workload that is dropped.
     """
-    front = wanted[0]
+    front = candidates[0]
     sharing: list[list[Workload]] = []  # For each label of the front, the workloads that have it too.
     for key in sorted(front.labels):
-        with_label = [workload for workload in wanted if key in workload.labels]
+        with_label = [workload for workload in candidates if key in workload.labels]
         sharing.append(with_label)
-    choices = [list(wanted), *sorted(sharing, key=len, reverse=True), [front]]
-    members = next((choice for choice in choices if service_selector(choice, inventory)), [])
-    for workload in wanted:
+    choices = [list(candidates), *sorted(sharing, key=len, reverse=True), [front]]
+    members = next((choice for choice in choices if build_service_selector(choice, inventory)), [])
+    for workload in candidates:
         if workload not in members:
             plan.remarks.append(
                 f"{workload.title} has no label that tells its pods from those that are left out"

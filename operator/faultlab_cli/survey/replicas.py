@@ -21,7 +21,7 @@ _CLUSTER: Final = re.compile(r".+/cluster|cluster-name")
 """The label by which an operator says to which of its clusters a pod belongs."""
 
 
-def stores_in(inventory: Inventory) -> list[list[Workload]]:
+def group_stores(inventory: Inventory) -> list[list[Workload]]:
     """Groups the workloads by the store that they make up. In each group the primary comes first."""
     groups: list[list[Workload]] = []
     for workload in inventory.workloads:
@@ -33,17 +33,17 @@ def stores_in(inventory: Inventory) -> list[list[Workload]]:
     return [sorted(group, key=lambda member: (_is_replica(member), member.name)) for group in groups]
 
 
-def name_of(group: Sequence[Workload], inventory: Inventory) -> str:
+def derive_store_name(group: Sequence[Workload], inventory: Inventory) -> str:
     """Returns the common prefix of the workloads' names, or the first name if the prefix is ambiguous."""
     words = group[0].name.split("-")
-    while words and not all(_begins(member.name, "-".join(words)) for member in group):
+    while words and not all(_has_prefix(member.name, "-".join(words)) for member in group):
         words.pop()
     name = "-".join(words)
-    taken = any(_begins(workload.name, name) for workload in inventory.workloads if workload not in group)
+    taken = any(_has_prefix(workload.name, name) for workload in inventory.workloads if workload not in group)
     return name if name and not taken else group[0].name
 
 
-def primary_elsewhere(group: Sequence[Workload], inventory: Inventory) -> str | None:
+def find_external_primary(group: Sequence[Workload], inventory: Inventory) -> str | None:
     """Returns the host outside the namespace from which these workloads replicate, if none of them leads."""
     peers: set[str] = set()
     for member in group:
@@ -51,20 +51,22 @@ def primary_elsewhere(group: Sequence[Workload], inventory: Inventory) -> str | 
             return None
         peers |= member.server.peers
     hosts = sorted(peers)
-    foreign = [host for host in hosts if re.match(r"[a-z].*\.[a-z]", host) and not _resolve(host, inventory)]
+    foreign = [
+        host for host in hosts if re.match(r"[a-z].*\.[a-z]", host) and not _resolve_host(host, inventory)
+    ]
     return hosts[0] if foreign == hosts else None
 
 
-def _begins(name: str, prefix: str) -> bool:
+def _has_prefix(name: str, prefix: str) -> bool:
     return f"{name}-".startswith(f"{prefix}-")
 
 
 def _joins(workload: Workload, group: Sequence[Workload], inventory: Inventory) -> bool:
     """Returns whether the workload belongs to the same store as any member of the group."""
-    return any(_belong(workload, member, inventory) for member in group)
+    return any(_are_same_store(workload, member, inventory) for member in group)
 
 
-def _belong(first: Workload, second: Workload, inventory: Inventory) -> bool:
+def _are_same_store(first: Workload, second: Workload, inventory: Inventory) -> bool:
     assert first.server is not None
     assert second.server is not None
     first_store, second_store = first.server.store, second.server.store
@@ -72,7 +74,7 @@ def _belong(first: Workload, second: Workload, inventory: Inventory) -> bool:
         return False
     if clusters := [key for key in first.labels if _CLUSTER.fullmatch(key) and key in second.labels]:
         return all(first.labels[key] == second.labels[key] for key in clusters)
-    peers = _named_by(first, inventory), _named_by(second, inventory)
+    peers = _find_peers(first, inventory), _find_peers(second, inventory)
     if second in peers[0] or first in peers[1]:
         return True
     if any(peers):
@@ -82,16 +84,16 @@ def _belong(first: Workload, second: Workload, inventory: Inventory) -> bool:
     return _is_replica(first) != _is_replica(second) and _identity(first) == _identity(second)
 
 
-def _named_by(workload: Workload, inventory: Inventory) -> list[Workload]:
+def _find_peers(workload: Workload, inventory: Inventory) -> list[Workload]:
     """Returns the other workloads that the workload's settings name, by one of their pods or by a Service."""
     assert workload.server is not None
     peers: list[Workload] = []
     for host in workload.server.peers:
-        peers += _resolve(host, inventory)
+        peers += _resolve_host(host, inventory)
     return [peer for peer in peers if peer is not workload]
 
 
-def _resolve(host: str, inventory: Inventory) -> list[Workload]:
+def _resolve_host(host: str, inventory: Inventory) -> list[Workload]:
     name, *domain = host.split(".")
     workloads = [
         workload for workload in inventory.workloads if re.fullmatch(rf"{workload.name}-\d+", name) and domain

@@ -16,16 +16,16 @@ _ADDRESS: Final = re.compile(
     rf"(?:://(?:[^\s/@]{{1,256}}@)?|@tcp\(|(?i:host|hostname|server|addr|address)[=:] ?[\"']?){_HOST}"
     rf"|(?<![-\w./]){_HOST}:\d{{2,5}}\b"
 )
-_NAMES_A_HOST: Final = re.compile(r"(HOST|HOSTNAME|ADDR|ADDRESS|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER)S?$")
-_NOT_CALLED: Final = re.compile("CORS|ORIGIN|REDIRECT|PUBLIC|ALLOWED|NO_PROXY")
+_HOST_VARIABLE: Final = re.compile(r"(HOST|HOSTNAME|ADDR|ADDRESS|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER)S?$")
+_CALLER_VARIABLE: Final = re.compile("CORS|ORIGIN|REDIRECT|PUBLIC|ALLOWED|NO_PROXY")
 """Variables in which a backend names its own callers."""
 
 
-def labels_of(obj: Object) -> Mapping[str, str]:
+def get_labels(obj: Object) -> Mapping[str, str]:
     return (obj.get("metadata") or {}).get("labels") or {}
 
 
-def program_of(container: Object) -> str:
+def image_base_name(container: Object) -> str:
     """Returns the name of the container's image, without registry, path, tag and digest."""
     return re.split("[:@]", container.get("image", "").rpartition("/")[2])[0]
 
@@ -34,7 +34,7 @@ def declared_ports(container: Object) -> list[int]:
     return [port["containerPort"] for port in container.get("ports") or ()]
 
 
-def probes_of(container: Object) -> list[Object]:
+def get_probes(container: Object) -> list[Object]:
     kinds = ("readinessProbe", "livenessProbe", "startupProbe")
     return [container[kind] for kind in kinds if container.get(kind)]
 
@@ -44,23 +44,23 @@ def command_line(container: Object) -> str:
     return " ".join(map(str, words)).replace("\\\n", " ")
 
 
-def variables(container: Object) -> dict[str, str]:
+def get_variables(container: Object) -> dict[str, str]:
     """Returns the container's environment. A variable from a Secret is included, with an empty value."""
     return {variable["name"]: variable.get("value") or "" for variable in container.get("env") or ()}
 
 
-def with_config(pod: Object, config_maps: ConfigMaps) -> Object:
+def resolve_config_maps(pod: Object, config_maps: ConfigMaps) -> Object:
     """Returns a copy of the pod in which the variables from ConfigMaps have their values."""
     spec = dict(pod["spec"])
     for field in ("containers", "initContainers"):
         spec[field] = [
-            {**container, "env": list(_resolved(container, config_maps))}
+            {**container, "env": list(_resolve_variables(container, config_maps))}
             for container in spec.get(field) or ()
         ]
     return {**pod, "spec": spec}
 
 
-def _resolved(container: Object, config_maps: ConfigMaps) -> Iterator[Object]:
+def _resolve_variables(container: Object, config_maps: ConfigMaps) -> Iterator[Object]:
     for source in container.get("envFrom") or ():
         data = config_maps.get((source.get("configMapRef") or {}).get("name", ""), {})
         yield from ({"name": source.get("prefix", "") + key, "value": value} for key, value in data.items())
@@ -72,7 +72,7 @@ def _resolved(container: Object, config_maps: ConfigMaps) -> Iterator[Object]:
             yield variable
 
 
-def mounted_text(pod: Object, config_maps: ConfigMaps) -> str:
+def read_mounted_text(pod: Object, config_maps: ConfigMaps) -> str:
     """Returns the text of the ConfigMaps among the pod's volumes, without comment lines."""
     lines: list[str] = []
     for volume in pod["spec"].get("volumes") or ():
@@ -82,16 +82,16 @@ def mounted_text(pod: Object, config_maps: ConfigMaps) -> str:
     return "\n".join(line for line in lines if not line.lstrip().startswith("#"))
 
 
-def hosts_named(pod: Object, files: str) -> frozenset[str]:
+def find_named_hosts(pod: Object, files: str) -> frozenset[str]:
     """Returns what looks like a host name in the pod's command lines, its variables and the text `files`."""
     texts, hosts = [files], set[str]()
     for container in list_containers(pod):
         texts.append(command_line(container))
-        for name, value in variables(container).items():
-            if _NOT_CALLED.search(name.upper()):
+        for name, value in get_variables(container).items():
+            if _CALLER_VARIABLE.search(name.upper()):
                 continue
             texts.append(value)
-            if _NAMES_A_HOST.search(name.upper()):
+            if _HOST_VARIABLE.search(name.upper()):
                 hosts.update(word for word in value.split(",") if re.fullmatch(_HOST, word))
     for in_url, with_port in _ADDRESS.findall("\n".join(texts)):
         hosts.add(in_url or with_port)

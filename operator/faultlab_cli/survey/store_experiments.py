@@ -4,9 +4,15 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
-from faultlab_cli.survey.documents import Document, Proposal, container_field, fault, scenario
+from faultlab_cli.survey.documents import (
+    Document,
+    Proposal,
+    build_container_field,
+    build_fault,
+    build_scenario,
+)
 from faultlab_cli.survey.inventory import Inventory
-from faultlab_cli.survey.replicas import name_of, primary_elsewhere
+from faultlab_cli.survey.replicas import derive_store_name, find_external_primary
 from faultlab_cli.survey.selectors import build_store_selector
 from faultlab_cli.survey.workloads import Workload
 from faultlab_operator.common.formatting import join_names
@@ -20,12 +26,12 @@ _NEW_KEYS: Final = {
 """Loads that overwrite nothing, so that no later write covers a loss. etcd has no lists to append to."""
 
 
-def why_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapping[str, str]) -> str:
+def explain_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapping[str, str]) -> str:
     """Returns why the store's scenario cannot run, as the rest of a sentence that begins with "the store".
 
     The result is empty if it can run. `logins` has the name of a Secret for some stores, by their names.
     """
-    first, name = group[0], name_of(group, inventory)
+    first, name = group[0], derive_store_name(group, inventory)
     assert first.server is not None
     store = first.server.store
     if store.speaks is None:
@@ -38,7 +44,7 @@ def why_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapp
         return f"does not fit: a system has at most {MAX_MEMBERS} pods"
     if not all(member.restarts_containers for member in group):
         return "would not start again after a kill, because of its restartPolicy"
-    if host := primary_elsewhere(group, inventory):
+    if host := find_external_primary(group, inventory):
         return f"is a replica of {host}, which is not in this namespace"
     if _are_unrelated_copies(group):
         return f"has {first.replicas} pods, and nothing shows that they replicate each other"
@@ -62,9 +68,11 @@ def _are_unrelated_copies(group: Sequence[Workload]) -> bool:
     return are_copies and not (first.server.peers or first.server.sharded or first.primary)
 
 
-def store_scenario(group: Sequence[Workload], inventory: Inventory, logins: Mapping[str, str]) -> Document:
+def build_store_scenario(
+    group: Sequence[Workload], inventory: Inventory, logins: Mapping[str, str]
+) -> Document:
     """Builds the Scenario that kills the leader of the store that these workloads make up."""
-    name, server, login = name_of(group, inventory), group[0].server, group[0].login
+    name, server, login = derive_store_name(group, inventory), group[0].server, group[0].login
     assert server is not None
     store = server.store
     member_names = [member.name for member in group]
@@ -74,7 +82,7 @@ def store_scenario(group: Sequence[Workload], inventory: Inventory, logins: Mapp
         f"kill-{name}",
         f"Kill the leader of {name}",
         f"No write that {store.title} has acknowledged should be lost in a crash.{pods_note}{volume_note}",
-        fault("ProcessFault", target={"role": "leader"}, **container_field(group), action="kill"),
+        build_fault("ProcessFault", target={"role": "leader"}, **build_container_field(group), action="kill"),
         ({"check": "acknowledgedWritesKept"},),
         extra_s=group[0].ready_after_s or 0,
         users=12,
@@ -90,4 +98,4 @@ def store_scenario(group: Sequence[Workload], inventory: Inventory, logins: Mapp
         "arrival": {"mode": "constantRate", "operationsPerSecond": 200},
         **(_NEW_KEYS if store.speaks == "etcd" else _APPENDS),
     }
-    return scenario(inventory.namespace, proposal, name, system, load)
+    return build_scenario(inventory.namespace, proposal, name, system, load)

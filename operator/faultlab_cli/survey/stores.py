@@ -12,9 +12,9 @@ from faultlab_cli.survey.settings import (
     WEB_PORTS,
     command_line,
     declared_ports,
-    probes_of,
-    program_of,
-    variables,
+    get_probes,
+    get_variables,
+    image_base_name,
 )
 from faultlab_operator.common.commands import is_sentinel, parse_commands, starts_a_server
 from faultlab_operator.common.containers import (
@@ -51,7 +51,7 @@ class Server(NamedTuple):
     """Whether nothing shows that this container, and no other, is the one that serves."""
 
 
-class _Signs(NamedTuple):
+class _Patterns(NamedTuple):
     """The regular expressions by which a store is recognised."""
 
     image: str
@@ -64,34 +64,34 @@ class _Signs(NamedTuple):
 
 _KAFKA: Final = Store("Kafka", "broker", 9092)
 _STORES: Final = {
-    Store("Redis", "cache", 6379, "redis"): _Signs(
+    Store("Redis", "cache", 6379, "redis"): _Patterns(
         r"redis(-cluster|-stack(-server)?)?|(gb-)?redis-?(slave|follower)",
         "redis(-stack)?-server",
         "REDIS_(REPLICATION_MODE|AOF_ENABLED)",
     ),
-    Store("Valkey", "cache", 6379, "redis"): _Signs(
+    Store("Valkey", "cache", 6379, "redis"): _Patterns(
         "valkey(-cluster)?", "valkey-server", "VALKEY_(REPLICATION_MODE|AOF_ENABLED)"
     ),
-    Store("Memcached", "cache", 11211): _Signs("memcached", "memcached"),
-    Store("PostgreSQL", "database", 5432, "postgres"): _Signs(
+    Store("Memcached", "cache", 11211): _Patterns("memcached", "memcached"),
+    Store("PostgreSQL", "database", 5432, "postgres"): _Patterns(
         r"postgres|postgresql(-repmgr)?|postgis|pgvector|timescaledb(-ha)?|crunchy-postgres|spilo(-\d+)?",
         "postgres|patroni",
         "PGDATA|POSTGRES_(INITDB_ARGS|HOST_AUTH_METHOD)|PATRONI_(SCOPE|NAME)|SPILO_CONFIGURATION",
     ),
-    Store("etcd", "database", 2379, "etcd"): _Signs("etcd", "etcd", "ETCD_(DATA_DIR|LISTEN_CLIENT_URLS)"),
-    Store("MySQL", "database", 3306): _Signs(
+    Store("etcd", "database", 2379, "etcd"): _Patterns("etcd", "etcd", "ETCD_(DATA_DIR|LISTEN_CLIENT_URLS)"),
+    Store("MySQL", "database", 3306): _Patterns(
         "mysql(-server)?|mariadb(-galera)?", "mysqld|mariadbd", "(MYSQL|MARIADB)_ROOT_PASSWORD"
     ),
-    Store("MongoDB", "database", 27017): _Signs("mongo|mongodb", "mongod", r"MONGO_INITDB_\w+"),
-    Store("Cassandra", "database", 9042): _Signs("cassandra", "cassandra", "CASSANDRA_SEEDS"),
-    Store("CockroachDB", "database", 26257): _Signs("cockroach"),
-    Store("Elasticsearch", "database", 9200): _Signs("elasticsearch|opensearch"),
-    Store("ClickHouse", "database", 8123): _Signs("clickhouse(-server)?"),
-    Store("SQL Server", "database", 1433): _Signs("mssql(-server)?", "sqlservr"),
-    Store("ZooKeeper", "database", 2181): _Signs("(cp-)?zookeeper"),
-    Store("RabbitMQ", "broker", 5672): _Signs("rabbitmq", "rabbitmq-server", "RABBITMQ_ERLANG_COOKIE"),
-    _KAFKA: _Signs("kafka|cp-kafka", "kafka-server-start.sh", "KAFKA_(CFG_)?ADVERTISED_LISTENERS"),
-    Store("NATS", "broker", 4222): _Signs("nats", "nats-server"),
+    Store("MongoDB", "database", 27017): _Patterns("mongo|mongodb", "mongod", r"MONGO_INITDB_\w+"),
+    Store("Cassandra", "database", 9042): _Patterns("cassandra", "cassandra", "CASSANDRA_SEEDS"),
+    Store("CockroachDB", "database", 26257): _Patterns("cockroach"),
+    Store("Elasticsearch", "database", 9200): _Patterns("elasticsearch|opensearch"),
+    Store("ClickHouse", "database", 8123): _Patterns("clickhouse(-server)?"),
+    Store("SQL Server", "database", 1433): _Patterns("mssql(-server)?", "sqlservr"),
+    Store("ZooKeeper", "database", 2181): _Patterns("(cp-)?zookeeper"),
+    Store("RabbitMQ", "broker", 5672): _Patterns("rabbitmq", "rabbitmq-server", "RABBITMQ_ERLANG_COOKIE"),
+    _KAFKA: _Patterns("kafka|cp-kafka", "kafka-server-start.sh", "KAFKA_(CFG_)?ADVERTISED_LISTENERS"),
+    Store("NATS", "broker", 4222): _Patterns("nats", "nats-server"),
 }
 
 _NO_SERVERS: Final = re.compile(
@@ -113,7 +113,7 @@ _PRIMARY: Final = (
 )
 
 
-def server_in(template: Object, services: Sequence[Object], files: str = "") -> Server | None:
+def find_server(template: Object, services: Sequence[Object], files: str = "") -> Server | None:
     """Returns the pod's store; None if it has none, or only as a sidecar of what its Services lead to.
 
     `files` is the text of the pod's mounted ConfigMaps.
@@ -124,8 +124,8 @@ def server_in(template: Object, services: Sequence[Object], files: str = "") -> 
         container_ports = declared_ports(container_in_pod) or (
             ports if container_in_pod["name"] == serving else ()
         )
-        if store := _store(container_in_pod, container_ports):
-            servers.append(_server(container_in_pod, store, template, container_ports, files))
+        if store := _identify_store(container_in_pod, container_ports):
+            servers.append(_build_server(container_in_pod, store, template, container_ports, files))
     served = [
         server for server in servers if not ports or server.port in ports or server.container == serving
     ]
@@ -145,52 +145,52 @@ def server_in(template: Object, services: Sequence[Object], files: str = "") -> 
     return best._replace(is_guess=has_rival or not is_evident)
 
 
-def attends_a_store(container: Object) -> bool:
+def is_store_helper(container: Object) -> bool:
     """Returns whether the container has a store's image but is not the store, like a Sentinel or a client."""
-    return _known_by("image", [program_of(container)]) is not None and _is_helper(container)
+    return _match_store("image", [image_base_name(container)]) is not None and _is_helper(container)
 
 
-def _store(container: Object, ports: Sequence[int]) -> Store | None:
+def _identify_store(container: Object, ports: Sequence[int]) -> Store | None:
     """Returns the store that a container runs, if any.
 
     The evidence is, in this order: the server that it starts, its image, and its settings and ports.
     """
-    if _is_helper(container) or vocabulary.is_called(vocabulary.TOOL, container):
+    if _is_helper(container) or vocabulary.matches_name(vocabulary.TOOL, container):
         return None
-    started = _known_by("program", [command.program for command in parse_commands(container)])
+    started = _match_store("program", [command.program for command in parse_commands(container)])
     if started and WEB_PORTS.isdisjoint(ports):
         return started
     if vocabulary.is_pooler(container):
         return None
-    by_image = _known_by("image", [program_of(container)])
+    by_image = _match_store("image", [image_base_name(container)])
     if by_image is _KAFKA and ports and not any(9090 <= port % 10000 < 9100 for port in ports):
         # Strimzi runs ZooKeeper, Connect and its operators in Kafka's image too.
-        return _known_by_port(ports)
+        return _match_store_by_port(ports)
     if by_image or vocabulary.is_proxy(container):
         return by_image
-    return _known_by_settings_and_ports(container, ports)
+    return _match_store_by_settings_and_ports(container, ports)
 
 
-def _known_by_settings_and_ports(container: Object, ports: Sequence[int]) -> Store | None:
+def _match_store_by_settings_and_ports(container: Object, ports: Sequence[int]) -> Store | None:
     if not ports:
         return None
     # An application may be given its database's settings, or declare its port by mistake. It then has a port
     # or a probe for HTTP as well.
-    by_settings = _known_by("settings", list(variables(container)))
+    by_settings = _match_store("settings", list(get_variables(container)))
     if by_settings and by_settings.port in ports:
         return by_settings
-    if WEB_PORTS.intersection(ports) or any("httpGet" in probe for probe in probes_of(container)):
+    if WEB_PORTS.intersection(ports) or any("httpGet" in probe for probe in get_probes(container)):
         return None
-    return by_settings or _known_by_port(ports)
+    return by_settings or _match_store_by_port(ports)
 
 
-def _known_by_port(ports: Sequence[int]) -> Store | None:
+def _match_store_by_port(ports: Sequence[int]) -> Store | None:
     return next((store for store in _STORES if store.port in ports), None)
 
 
-def _known_by(sign: Literal["image", "program", "settings"], names: Sequence[str]) -> Store | None:
+def _match_store(attribute: Literal["image", "program", "settings"], names: Sequence[str]) -> Store | None:
     for store, patterns in _STORES.items():
-        if any(name and re.fullmatch(getattr(patterns, sign), name) for name in names):
+        if any(name and re.fullmatch(getattr(patterns, attribute), name) for name in names):
             return store
     return None
 
@@ -207,12 +207,14 @@ def _is_helper(container: Object) -> bool:
     )
 
 
-def _server(container: Object, store: Store, template: Object, ports: Sequence[int], files: str) -> Server:
-    own_settings = "\n".join(_settings(container))
+def _build_server(
+    container: Object, store: Store, template: Object, ports: Sequence[int], files: str
+) -> Server:
+    own_settings = "\n".join(_list_settings(container))
     # A replica's first copy is often made by an init container.
     init_settings: list[str] = []
     for init_container in template["spec"].get("initContainers") or ():
-        init_settings += _settings(init_container)
+        init_settings += _list_settings(init_container)
     settings = "\n".join([own_settings, *init_settings])
     peers: set[str] = set()
     for pattern in _PRIMARY:
@@ -222,21 +224,25 @@ def _server(container: Object, store: Store, template: Object, ports: Sequence[i
         peers.update(re.findall(f"://{_HOST}", members))
     sharded = re.search(r"cluster-enabled[ =]yes", f"{own_settings}\n{files}") is not None
     return Server(
-        store, container["name"], _port(container, store, own_settings, ports), frozenset(peers), sharded
+        store,
+        container["name"],
+        _find_client_port(container, store, own_settings, ports),
+        frozenset(peers),
+        sharded,
     )
 
 
-def _settings(container: Object) -> Iterator[str]:
+def _list_settings(container: Object) -> Iterator[str]:
     """Yields the container's command line, and each variable of its environment as NAME=value."""
     yield command_line(container)
-    yield from (f"{name}={value}" for name, value in variables(container).items())
+    yield from (f"{name}={value}" for name, value in get_variables(container).items())
 
 
-def _port(container: Object, store: Store, settings: str, ports: Sequence[int]) -> int:
+def _find_client_port(container: Object, store: Store, settings: str, ports: Sequence[int]) -> int:
     declared = declared_ports(container)
     if store.port in declared:
         return store.port
     configured = (int(number) for number in _PORT.findall(settings))
     # A Service may lead to a proxy beside the store, unless nothing else shows what the container is.
-    served = () if store.port in ports or _known_by("image", [program_of(container)]) else ports
+    served = () if store.port in ports or _match_store("image", [image_base_name(container)]) else ports
     return next((port for port in (*configured, *declared, *served) if 0 < port < 65536), store.port)

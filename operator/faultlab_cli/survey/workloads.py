@@ -7,9 +7,15 @@ from itertools import chain
 from typing import Any, Final, Literal, NamedTuple
 
 from faultlab_cli.survey import vocabulary
-from faultlab_cli.survey.logins import CNPG_CLUSTER, Login, cloudnativepg_login, login_of
-from faultlab_cli.survey.settings import ConfigMaps, hosts_named, labels_of, mounted_text, with_config
-from faultlab_cli.survey.stores import Server, Store, attends_a_store, server_in
+from faultlab_cli.survey.logins import CNPG_CLUSTER, Login, detect_cloudnativepg_login, detect_login
+from faultlab_cli.survey.settings import (
+    ConfigMaps,
+    find_named_hosts,
+    get_labels,
+    read_mounted_text,
+    resolve_config_maps,
+)
+from faultlab_cli.survey.stores import Server, Store, find_server, is_store_helper
 from faultlab_embedded.schema import quantity
 from faultlab_operator.common.containers import (
     find_serving_container,
@@ -23,13 +29,13 @@ from faultlab_operator.systems.existing.selection import find_workload, is_servi
 Object = Mapping[str, Any]
 Purpose = Literal["service", "store", "pooler", "tool", "load generator"]
 
-BUILT_IN: Final = ("Deployment", "StatefulSet", "DaemonSet")
+BUILT_IN_CONTROLLERS: Final = ("Deployment", "StatefulSet", "DaemonSet")
 """The controllers whose templates are read. All others are known by their pods."""
 _ROLE: Final = re.compile(r"(^|[-/.])role$|instanceRole$")
-_LEADS: Final = ("primary", "master", "leader")
-_FOLLOWS: Final = ("replica", "slave", "standby")
-_OF_ONE_POD: Final = re.compile(r"hash$|revision|generation$|pod-?(name|index)$|instanceName$")
-_OF_ONE_RELEASE: Final = re.compile(r"(version|chart)$")
+_PRIMARY_ROLES: Final = ("primary", "master", "leader")
+_REPLICA_ROLES: Final = ("replica", "slave", "standby")
+_PER_POD_LABEL: Final = re.compile(r"hash$|revision|generation$|pod-?(name|index)$|instanceName$")
+_PER_RELEASE_LABEL: Final = re.compile(r"(version|chart)$")
 
 
 @dataclass(frozen=True, eq=False)
@@ -84,7 +90,7 @@ class Workload:
         return bool(self.pods[0]["spec"].get("restartPolicy", "Always") == "Always")
 
 
-class Source(NamedTuple):
+class Controller(NamedTuple):
     """A controller and its pods, as the API server has them."""
 
     kind: str
@@ -100,7 +106,7 @@ class Source(NamedTuple):
     """The controller's spec if it is built in, otherwise empty."""
 
 
-class Surroundings(NamedTuple):
+class RelatedObjects(NamedTuple):
     """The other objects that say something about a workload."""
 
     services: Sequence[Object]
@@ -112,7 +118,7 @@ class Surroundings(NamedTuple):
     """The zone of each node, by the node's name."""
 
 
-def sources_of(makers: Sequence[Object], pods: Sequence[Object]) -> Iterator[Source]:
+def find_controllers(built_in: Sequence[Object], pods: Sequence[Object]) -> Iterator[Controller]:
     """Yields each of the built-in controllers, and then each other controller that owns one of the pods."""
     owned: dict[tuple[str, str], list[Object]] = {}
     for pod in pods:
@@ -120,7 +126,7 @@ def sources_of(makers: Sequence[Object], pods: Sequence[Object]) -> Iterator[Sou
         if not has_ended and not pod["metadata"].get("deletionTimestamp"):
             owner = find_workload(pod)
             owned.setdefault((owner.kind, owner.name), []).append(pod)
-    for manifest in makers:
+    for manifest in built_in:
         kind, name, spec = manifest["kind"], manifest["metadata"]["name"], manifest["spec"]
         status, own_pods = manifest.get("status") or {}, owned.pop((kind, name), [])
         replicas, ready = spec.get("replicas", 1), status.get("readyReplicas", 0)
@@ -131,11 +137,13 @@ def sources_of(makers: Sequence[Object], pods: Sequence[Object]) -> Iterator[Sou
             )
         selector = spec["selector"].get("matchLabels") or {}
         template = spec["template"]
-        yield Source(kind, name, template, labels_of(template), selector, replicas, ready, own_pods, spec)
+        yield Controller(
+            kind, name, template, get_labels(template), selector, replicas, ready, own_pods, spec
+        )
     for (kind, name), own_pods in owned.items():
         labels = _lasting_labels(own_pods)
-        selector = {key: value for key, value in labels.items() if not _OF_ONE_RELEASE.search(key)}
-        yield Source(
+        selector = {key: value for key, value in labels.items() if not _PER_RELEASE_LABEL.search(key)}
+        yield Controller(
             kind,
             name,
             own_pods[0],
@@ -148,49 +156,51 @@ def sources_of(makers: Sequence[Object], pods: Sequence[Object]) -> Iterator[Sou
         )
 
 
-def workload_from(source: Source, around: Surroundings) -> Workload:
-    pod, services = with_config(source.template, around.config_maps), around.services
-    files = mounted_text(pod, around.config_maps)
-    server = server_in(pod, services, files)
+def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
+    pod, services = resolve_config_maps(controller.template, related.config_maps), related.services
+    files = read_mounted_text(pod, related.config_maps)
+    server = find_server(pod, services, files)
     container = get_container_spec(pod, server.container if server else find_serving_container(pod, services))
     evident = (
         server.container if server and not server.is_guess else find_unambiguous_container(pod, services)
     )
-    pods = (pod, *source.pods)
+    pods = (pod, *controller.pods)
     return Workload(
-        kind=source.kind,
-        name=source.name,
-        replicas=source.replicas,
-        ready=source.ready,
-        labels=source.labels,
-        selector=source.selector,
-        primary=_primary_label(source),
+        kind=controller.kind,
+        name=controller.name,
+        replicas=controller.replicas,
+        ready=controller.ready,
+        labels=controller.labels,
+        selector=controller.selector,
+        primary=_primary_label(controller),
         pods=pods,
         containers=tuple(dict.fromkeys(chain.from_iterable(map(list_container_names, pods)))),
         container=evident if evident == container["name"] else None,
         image=container.get("image", ""),
-        purpose="store" if server else _purpose(source.name, container),
+        purpose="store" if server else _guess_purpose(controller.name, container),
         server=server,
-        login=_login(source, around, server, container, files),
-        hosts=hosts_named(pod, files),
-        cores=source.replicas * _requested_cores(container),
-        zones=_zones(source.pods, around),
+        login=_detect_login(controller, related, server, container, files),
+        hosts=find_named_hosts(pod, files),
+        cores=controller.replicas * _requested_cores(container),
+        zones=_zones(controller.pods, related),
         ready_after_s=_ready_after_s(container),
         grace_s=pod["spec"].get("terminationGracePeriodSeconds", 30),
-        rolls=_rolls(source.spec),
-        has_volume=_has_volume(source.spec, pods),
-        has_budget=any(covers(budget["spec"].get("selector"), labels_of(pod)) for budget in around.budgets),
+        rolls=_supports_rolling_restart(controller.spec),
+        has_volume=_has_volume(controller.spec, pods),
+        has_budget=any(
+            selector_matches(budget["spec"].get("selector"), get_labels(pod)) for budget in related.budgets
+        ),
     )
 
 
-def _login(
-    source: Source, around: Surroundings, server: Server | None, container: Object, files: str
+def _detect_login(
+    controller: Controller, related: RelatedObjects, server: Server | None, container: Object, files: str
 ) -> Login:
     if server is None:
         return Login()
-    if cluster := source.labels.get(CNPG_CLUSTER):
-        return cloudnativepg_login(cluster, around.clusters.get(cluster, {}))
-    return login_of(server.store.speaks, container, files)
+    if cluster := controller.labels.get(CNPG_CLUSTER):
+        return detect_cloudnativepg_login(cluster, related.clusters.get(cluster, {}))
+    return detect_login(server.store.speaks, container, files)
 
 
 def _requested_cores(container: Object) -> float:
@@ -200,8 +210,8 @@ def _requested_cores(container: Object) -> float:
     return float(quantity.parse(requests.get("cpu", 0)))
 
 
-def _zones(pods: Sequence[Object], around: Surroundings) -> frozenset[str]:
-    zones = (around.zones.get(pod["spec"].get("nodeName")) for pod in pods)
+def _zones(pods: Sequence[Object], related: RelatedObjects) -> frozenset[str]:
+    zones = (related.zones.get(pod["spec"].get("nodeName")) for pod in pods)
     return frozenset(filter(None, zones))
 
 
@@ -215,10 +225,12 @@ def _has_volume(controller_spec: Object, pods: Sequence[Object]) -> bool:
     return False
 
 
-def _purpose(name: str, container: Object) -> Purpose:
-    if vocabulary.LOAD_GENERATOR.search(name) or vocabulary.is_called(vocabulary.LOAD_GENERATOR, container):
+def _guess_purpose(name: str, container: Object) -> Purpose:
+    if vocabulary.LOAD_GENERATOR.search(name) or vocabulary.matches_name(
+        vocabulary.LOAD_GENERATOR, container
+    ):
         return "load generator"
-    if attends_a_store(container) or vocabulary.is_called(vocabulary.TOOL, container):
+    if is_store_helper(container) or vocabulary.matches_name(vocabulary.TOOL, container):
         return "tool"
     return "pooler" if vocabulary.is_pooler(container) else "service"
 
@@ -226,22 +238,22 @@ def _purpose(name: str, container: Object) -> Purpose:
 def _lasting_labels(pods: Sequence[Object]) -> dict[str, str]:
     """Returns the labels that all pods have, except those that change at a failover or with a new pod."""
     labels = {}
-    for key, value in labels_of(pods[0]).items():
-        changes_at_failover = _ROLE.search(key) and value in (*_LEADS, *_FOLLOWS)
+    for key, value in get_labels(pods[0]).items():
+        changes_at_failover = _ROLE.search(key) and value in (*_PRIMARY_ROLES, *_REPLICA_ROLES)
         if (
             not changes_at_failover
-            and not _OF_ONE_POD.search(key)
-            and all(labels_of(pod).get(key) == value for pod in pods)
+            and not _PER_POD_LABEL.search(key)
+            and all(get_labels(pod).get(key) == value for pod in pods)
         ):
             labels[key] = value
     return labels
 
 
-def _primary_label(source: Source) -> dict[str, str]:
+def _primary_label(controller: Controller) -> dict[str, str]:
     """Returns the label that marks the primary among the pods, or an empty dict."""
-    for pod in source.pods:
-        for key, value in labels_of(pod).items():
-            if _ROLE.search(key) and value in _LEADS and key not in source.labels:
+    for pod in controller.pods:
+        for key, value in get_labels(pod).items():
+            if _ROLE.search(key) and value in _PRIMARY_ROLES and key not in controller.labels:
                 return {key: value}
     return {}
 
@@ -256,7 +268,7 @@ def _ready_after_s(container: Object) -> int | None:
     return delay + periods
 
 
-def _rolls(spec: Object) -> bool:
+def _supports_rolling_restart(spec: Object) -> bool:
     strategy = spec.get("updateStrategy") or {}
     is_held_back = strategy.get("type") == "OnDelete" or (strategy.get("rollingUpdate") or {}).get(
         "partition"
@@ -264,7 +276,7 @@ def _rolls(spec: Object) -> bool:
     return bool(spec) and not spec.get("paused") and not is_held_back
 
 
-def covers(selector: Object | None, labels: Mapping[str, str]) -> bool:
+def selector_matches(selector: Object | None, labels: Mapping[str, str]) -> bool:
     """Returns whether a selector matches the labels. An empty selector matches all, a missing one none."""
     if selector is None:
         return False

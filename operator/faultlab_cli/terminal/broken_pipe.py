@@ -9,7 +9,7 @@ EXIT_CLOSED = 141
 """128 plus SIGPIPE, the exit code that a shell reports for a program ended by that signal."""
 
 
-class ReaderGone(Exception):
+class OutputClosed(Exception):
     """The reader of standard output has closed it."""
 
 
@@ -26,4 +26,4 @@ def detect_broken_pipe() -> Iterator[None]:
             sys.stdout.flush()
     except BrokenPipeError as error:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        raise ReaderGone from error
+        raise OutputClosed from error

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Mapping
 
 
-def browser_at_hand(environ: Mapping[str, str] = os.environ) -> bool:
+def can_open_browser(environ: Mapping[str, str] = os.environ) -> bool:
     """Returns whether a person is at this terminal, and a browser window can be opened for them."""
     if environ.get("CI") or not sys.stdout.isatty():
         return False
@@ -15,7 +15,7 @@ def browser_at_hand(environ: Mapping[str, str] = os.environ) -> bool:
     return bool(environ.get("DISPLAY") or environ.get("WAYLAND_DISPLAY"))
 
 
-def open_beside(page: str) -> None:
+def open_lab_page(page: str) -> None:
     """Opens the lab's page in the background, so that the browser's messages do not spoil the command's
     screen.
 

@@ -27,7 +27,7 @@ class PipedConsole(Console):
 
     def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
         if isinstance(renderable, Text) and CONTROL.search(renderable.plain):
-            renderable = _escaped(renderable)
+            renderable = _escape_text(renderable)
         return super().render(renderable, options)
 
     def on_broken_pipe(self) -> None:
@@ -35,7 +35,7 @@ class PipedConsole(Console):
         raise BrokenPipeError(errno.EPIPE, os.strerror(errno.EPIPE))
 
 
-def _escaped(text: Text) -> Text:
+def _escape_text(text: Text) -> Text:
     """Returns the text with its control characters spelled out, and its styles kept in place.
 
     The text is divided after each control character, so spelling that out shifts none of a piece's styles.

@@ -16,7 +16,7 @@ class Output(StrEnum):
     yaml = "yaml"
 
 
-def show(document: Any, output: Output) -> None:
+def print_document(document: Any, output: Output) -> None:
     """Prints plain data or msgspec Structs on standard output, as YAML or else as JSON."""
     import msgspec
     import typer

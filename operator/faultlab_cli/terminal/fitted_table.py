@@ -14,38 +14,38 @@ from rich.cells import cell_len
 from rich.table import Table
 from rich.text import Text
 
-LONGEST_WHOLE: Final = 32
+MAX_UNBROKEN_LENGTH: Final = 32
 """A word or path longer than this is broken at a dot rather than given most of the table."""
 _GAP: Final = 3
 """The padding on both sides of a cell, and the rule between two."""
-_PART: Final = re.compile(r"[^\s.=]+[.=]*|[.=]+")
+_WORD_PIECE: Final = re.compile(r"[^\s.=]+[.=]*|[.=]+")
 
 Cells = Sequence[Text]
 
 
-def fitted_table(heads: Cells, sections: Sequence[Sequence[Cells]], width: int) -> Table:
+def build_fitted_table(heads: Cells, sections: Sequence[Sequence[Cells]], width: int) -> Table:
     """Builds a table at most `width` characters wide. A word that cannot fit is broken after `.` or `=`."""
     rows = [heads, *chain.from_iterable(sections)]
     columns: list[list[str]] = []
     for column in zip_longest(*rows, fillvalue=Text()):
         texts = [cell.plain for cell in column]
         columns.append(texts)
-    widths = _widths(columns, width - _GAP * len(columns) - 1)
+    widths = _allocate_widths(columns, width - _GAP * len(columns) - 1)
     table = Table(box=SIMPLE_HEAD, padding=(0, 1))
     for index, room in enumerate(widths):
         head = heads[index] if index < len(heads) else Text()
-        table.add_column(_broken(head, room), width=room, overflow="fold")
+        table.add_column(_break_words(head, room), width=room, overflow="fold")
     for section in sections:
         for row in section:
-            table.add_row(*map(_broken, row, widths))
+            table.add_row(*map(_break_words, row, widths))
         table.add_section()
     return table
 
 
-def _widths(columns: Sequence[Sequence[str]], room: int) -> list[int]:
+def _allocate_widths(columns: Sequence[Sequence[str]], room: int) -> list[int]:
     """Distributes `room` among the columns: first for pieces of words, then words, then whole lines."""
     widths = [1] * len(columns)
-    divisions: tuple[Callable[[str], list[str]], ...] = (_PART.findall, _words, str.splitlines)
+    divisions: tuple[Callable[[str], list[str]], ...] = (_WORD_PIECE.findall, _unbroken_words, str.splitlines)
     for divide in divisions:
         desired: list[int] = []
         for column in columns:
@@ -59,13 +59,13 @@ def _widths(columns: Sequence[Sequence[str]], room: int) -> list[int]:
     return widths
 
 
-def _words(text: str) -> list[str]:
-    return [word for word in text.split() if cell_len(word) <= LONGEST_WHOLE]
+def _unbroken_words(text: str) -> list[str]:
+    return [word for word in text.split() if cell_len(word) <= MAX_UNBROKEN_LENGTH]
 
 
-def _broken(cell: Text, width: int) -> Text:
+def _break_words(cell: Text, width: int) -> Text:
     def break_word(word: re.Match[str]) -> str:
-        first, *rest = _PART.findall(word[0])
+        first, *rest = _WORD_PIECE.findall(word[0])
         lines = [first]
         for piece in rest:
             if cell_len(lines[-1] + piece) <= width:

@@ -22,7 +22,7 @@ class Printer(Protocol):
     def print_json(self, *, data: Any = None) -> None: ...
 
 
-class Plain:
+class PlainPrinter:
     """Prints text without formatting. `stderr` selects standard error, if standard output is for programs."""
 
     def __init__(self, *, stderr: bool = False) -> None:

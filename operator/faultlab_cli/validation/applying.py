@@ -3,16 +3,16 @@
 from collections.abc import Callable, Sequence
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document, Manifest, files_in, read_file
+from faultlab_cli.manifest_files import Document, Manifest, list_files, read_file
 from faultlab_cli.validation.destination import Destination
-from faultlab_cli.validation.locations import child_node, line_of, locate
+from faultlab_cli.validation.locations import child_node, find_line, locate
 from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, Diagnostic, Mistake, raise_for_mistakes
 
 _CONSEQUENCE = "nothing was applied"
 _IDENTITY = (("apiVersion",), ("kind",), ("metadata",), ("metadata", "name"))
 
 
-def read_checked(
+def read_and_check(
     paths: Sequence[str], destination: Destination, warn: Callable[[str], object]
 ) -> list[Document]:
     """Returns the manifests in these files, folders or standard input (`-`), in the order to apply them.
@@ -25,7 +25,7 @@ def read_checked(
     for path in paths:
         path_manifests: list[Manifest] = []
         errors = []
-        for file in files_in(path):
+        for file in list_files(path):
             try:
                 for manifest in read_file(file):
                     path_manifests += _unpack_list(manifest)
@@ -56,11 +56,11 @@ def _diagnose(manifests: Sequence[Manifest], destination: Destination) -> list[D
         document = manifest.document
         if not isinstance(document, dict):
             message = f"expected a manifest, found {type(document).__name__}"
-            diagnostics.append(Diagnostic(manifest.source, line_of(manifest, ()), message))
+            diagnostics.append(Diagnostic(manifest.source, find_line(manifest, ()), message))
             continue
         mistakes = destination.find_mistakes(document, planned)
         is_identified = not any(mistake.path in _IDENTITY for mistake in mistakes)
-        if is_identified and not adds_kinds and (problem := destination.unknown_kind(document)):
+        if is_identified and not adds_kinds and (problem := destination.explain_unknown_kind(document)):
             mistakes.append(Mistake(("kind",), problem))
         elif (
             is_identified

@@ -12,7 +12,7 @@ from faultlab_cli.manifest_files import Document
 from faultlab_cli.options import World
 from faultlab_cli.validation.manifest import find_mistakes
 from faultlab_cli.validation.mistakes import Mistake
-from faultlab_cli.validation.schemas import API_VERSION, Schemas, bundled_schemas, served_schemas
+from faultlab_cli.validation.schemas import API_VERSION, Schemas, bundled_schemas, fetch_schemas
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class Destination:
         """
 
         def list_existing(kind: str) -> list[str] | None:
-            names = self._names_of(kind, document)
+            names = self._list_names(kind, document)
             return None if names is None else [*names, *(name for other, name in planned if other == kind)]
 
         mistakes = find_mistakes(
@@ -44,7 +44,7 @@ class Destination:
         # The cluster's CRDs may be newer than this command.
         return [] if self._schemas is None else find_mistakes(document, self._schemas, list_existing)
 
-    def unknown_kind(self, document: Document) -> str:
+    def explain_unknown_kind(self, document: Document) -> str:
         """Returns a message if the cluster lacks the manifest's kind; empty if it has the kind or is
         unreachable.
         """
@@ -64,7 +64,9 @@ class Destination:
             return False
         try:
             resource = self.kube.resource_of(document)
-            path = resource.path(self._namespace_of(document, self.kube), str(document["metadata"]["name"]))
+            path = resource.path(
+                self._choose_namespace(document, self.kube), str(document["metadata"]["name"])
+            )
             return self.kube.find(path) is not None
         except CliError:
             return False
@@ -82,13 +84,13 @@ class Destination:
         """The cluster's schemas. None if it does not show them, so that only its API server can judge."""
         assert self.kube is not None
         try:
-            return served_schemas(self.kube, knows_builtin_kinds=self.is_embedded)
+            return fetch_schemas(self.kube, knows_builtin_kinds=self.is_embedded)
         except CliError as error:
             if isinstance(error, ApiError) and error.http_status == 403:
                 return None
             return bundled_schemas(knows_builtin_kinds=self.is_embedded)
 
-    def _names_of(self, kind: str, document: Document) -> list[str] | None:
+    def _list_names(self, kind: str, document: Document) -> list[str] | None:
         """Returns the names of the kind's objects in the manifest's namespace; None if they are unknown."""
         if self.kube is None:
             return [] if self.starts_empty else None
@@ -96,23 +98,23 @@ class Destination:
             resource = self.kube.resource_of(
                 {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": "-"}}
             )
-            systems = self.kube.items(resource.path(self._namespace_of(document, self.kube)))
+            systems = self.kube.items(resource.path(self._choose_namespace(document, self.kube)))
         except CliError:
             return None
         return [system["metadata"]["name"] for system in systems]
 
-    def _namespace_of(self, document: Document, kube: Kube) -> str:
+    def _choose_namespace(self, document: Document, kube: Kube) -> str:
         metadata = document.get("metadata")
         manifest_namespace = metadata.get("namespace") if isinstance(metadata, dict) else None
         return str(manifest_namespace or self.namespace or kube.namespace)
 
 
-def destination_for(
+def choose_destination(
     world: World | None, kubeconfig: Path | None, context: str | None, namespace: str | None
 ) -> Destination:
     """Returns the destination that a command's options select. Raises CliError if they contradict."""
-    connect = partial(contexts.existing, world, kubeconfig, context)
-    if contexts.chosen(world, kubeconfig, context) is World.kubernetes:
+    connect = partial(contexts.connect_existing, world, kubeconfig, context)
+    if contexts.choose_world(world, kubeconfig, context) is World.kubernetes:
         return Destination(connect, is_embedded=False, starts_empty=False, namespace=namespace)
     from faultlab_cli import lab  # Deferred: other destinations do not need the embedded world's code.
 

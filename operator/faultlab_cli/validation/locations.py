@@ -19,21 +19,21 @@ def locate(
 
     `options` names the option that set each field which does not come from the file.
     """
-    diagnostics = list(_duplicate_keys(manifest))
+    diagnostics = list(_find_duplicate_keys(manifest))
     for mistake in mistakes:
-        if causes := _options_behind(mistake, options or {}):
+        if causes := _find_responsible_options(mistake, options or {}):
             diagnostics.append(Diagnostic(", ".join(causes), None, str(mistake)))
         else:
             diagnostics.append(Diagnostic(manifest.source, _line_of_mistake(manifest, mistake), str(mistake)))
     return sorted(diagnostics, key=lambda diagnostic: (diagnostic.line is None, diagnostic.line or 0))
 
 
-def line_of(manifest: Manifest, path: FieldPath) -> int | None:
+def find_line(manifest: Manifest, path: FieldPath) -> int | None:
     """Returns the line of a field or, if it is not written, of the nearest field around it.
 
     A field that comes from an anchor has the anchor's line, since it has to be corrected there.
     """
-    return _find(manifest, path)[0]
+    return _find_field(manifest, path)[0]
 
 
 def changed_paths(before: Any, after: Any, path: FieldPath = ()) -> Iterator[FieldPath]:
@@ -51,7 +51,7 @@ def changed_paths(before: Any, after: Any, path: FieldPath = ()) -> Iterator[Fie
         yield path
 
 
-def _options_behind(mistake: Mistake, options: Mapping[FieldPath, str]) -> list[str]:
+def _find_responsible_options(mistake: Mistake, options: Mapping[FieldPath, str]) -> list[str]:
     fields = (mistake.path, *mistake.inputs)
     causes = []
     for path, option in options.items():
@@ -62,14 +62,14 @@ def _options_behind(mistake: Mistake, options: Mapping[FieldPath, str]) -> list[
 
 def _line_of_mistake(manifest: Manifest, mistake: Mistake) -> int | None:
     """Returns the mistake's line. A broken rule gets the innermost field around the fields that it reads."""
-    written = [path for path in mistake.inputs if _find(manifest, path)[1]]
+    written = [path for path in mistake.inputs if _find_field(manifest, path)[1]]
     common = written[0] if written else mistake.path
     while not all(starts_with(path, common) for path in written):
         common = common[:-1]
-    return line_of(manifest, common)
+    return find_line(manifest, common)
 
 
-def _find(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
+def _find_field(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
     """Returns the line of a field or of its nearest ancestor, and whether the field itself is written."""
     node = manifest.node
     if node is None:
@@ -102,7 +102,7 @@ def child_node(node: yaml.Node, step: str | int) -> tuple[yaml.Node, yaml.Node] 
     return None
 
 
-def _duplicate_keys(manifest: Manifest) -> Iterator[Diagnostic]:
+def _find_duplicate_keys(manifest: Manifest) -> Iterator[Diagnostic]:
     """Yields a warning for each duplicate key. Such a manifest is valid, and the last value counts."""
     pending: list[tuple[yaml.Node, FieldPath]] = [] if manifest.node is None else [(manifest.node, ())]
     visited = set()

@@ -8,10 +8,10 @@ from typing import Any, Final
 from faultlab_cli.manifest_files import Document
 from faultlab_cli.reference.fields import SCENARIO, Schema
 from faultlab_cli.validation.mistakes import Cause, FieldPath, Mistake, starts_with
-from faultlab_cli.validation.rules import broken_rules
+from faultlab_cli.validation.rules import find_broken_rules
 from faultlab_cli.validation.schemas import API_VERSION, GROUP, Schemas
 from faultlab_cli.validation.structure import Node, StructureCheck, indentation_advice, quote
-from faultlab_cli.validation.suggestions import MAX_LISTED, closest, suggest_choice
+from faultlab_cli.validation.suggestions import MAX_LISTED, find_closest, suggest_choice
 from faultlab_embedded.schema.builtin import get_object_meta_schema
 from faultlab_embedded.schema.structural import set_defaults
 from faultlab_embedded.store import names
@@ -28,7 +28,7 @@ def find_mistakes(document: Document, schemas: Schemas, existing: ExistingSystem
     return _ManifestCheck(schemas, existing).run(copy.deepcopy(document))
 
 
-def systems_in(scenario: Document) -> list[tuple[str, str]]:
+def list_systems(scenario: Document) -> list[tuple[str, str]]:
     """Returns the kind and name of each system that a Scenario creates, however malformed it is."""
     return [
         (str(system.get("kind")), str(_get(system, "metadata", "name")))
@@ -53,7 +53,7 @@ class _ManifestCheck:
         elif schema := self._builtin_schema(document):
             self._structure.visit(Node(document, schema, (), document["kind"]))
         mistakes = self._structure.mistakes
-        intended_paths = [mistake.meant for mistake in mistakes if mistake.meant]
+        intended_paths = [mistake.intended_path for mistake in mistakes if mistake.intended_path]
         unreliable = [*(mistake.path for mistake in mistakes), *intended_paths, *self._unknown_values]
         # A misspelt field is one mistake, although the field that was meant is missing as well.
         explained = [*intended_paths, *self._unknown_values]
@@ -63,7 +63,7 @@ class _ManifestCheck:
             if is_missing and any(starts_with(path, mistake.path) for path in explained):
                 continue
             reported.append(mistake)
-        return [*reported, *broken_rules(self._structure.valid_nodes, unreliable)]
+        return [*reported, *find_broken_rules(self._structure.valid_nodes, unreliable)]
 
     def _report(self, path: FieldPath, message: str, cause: Cause = Cause.WRONG_VALUE) -> None:
         self._structure.add(Mistake(path, message, cause))
@@ -90,7 +90,7 @@ class _ManifestCheck:
         if kind in self._schemas.kinds:
             return kind
         advice = suggest_choice(kind, self._schemas.kinds, "faultlab explain")
-        intended_kind = closest(kind, self._schemas.kinds)
+        intended_kind = find_closest(kind, self._schemas.kinds)
         quoted = quote(kind, is_recognized=bool(intended_kind))
         self._report(("kind",), f"{quoted} is not a kind of {GROUP}; {advice}")
         return intended_kind
@@ -112,11 +112,11 @@ class _ManifestCheck:
     def _builtin_schema(self, document: Document) -> Schema | None:
         api_version, kind = document.get("apiVersion"), document.get("kind")
         if isinstance(api_version, str) and isinstance(kind, str):
-            return self._schemas.of_builtin_kind(api_version, kind)
+            return self._schemas.get_builtin_schema(api_version, kind)
         return None
 
     def _visit_lab_kind(self, kind: str, document: Document, path: FieldPath) -> None:
-        schema = self._schemas.of_kind(kind)
+        schema = self._schemas.get_schema(kind)
         own_fields = {"apiVersion": _ANYTHING, "kind": _ANYTHING, "metadata": get_object_meta_schema()}
         required = [field for field in schema.get("required", ()) if field not in own_fields]
         # An API server ignores the status of a manifest.
@@ -139,7 +139,7 @@ class _ManifestCheck:
         for index, change in _list_entries(scenario, "changes"):
             kind = str(_get(change.get("system") or loaded, "kind"))
             if kind in self._schemas.kinds and isinstance(change.get("spec"), dict):
-                schema = self._schemas.of_kind(kind)["properties"]["spec"]
+                schema = self._schemas.get_schema(kind)["properties"]["spec"]
                 path = ("spec", "changes", index, "spec")
                 self._structure.visit(Node(change["spec"], schema, path, f"{kind}.spec", is_patch=True))
 
@@ -170,20 +170,22 @@ class _ManifestCheck:
 
     def _check_nested(self, manifest: Document, spec: Document, path: FieldPath, name: Any) -> None:
         """Checks a system or fault against its own kind's schema, which a Scenario's schema leaves open."""
-        kind = closest(str(manifest.get("kind")), self._schemas.kinds)
+        kind = find_closest(str(manifest.get("kind")), self._schemas.kinds)
         if kind is None:
             return
         if not isinstance(name, str):
             self._unknown_values.append((*path, "metadata", "name"))
         self._visit_lab_kind(kind, {"metadata": {"name": str(name)}, "spec": copy.deepcopy(spec)}, path)
         # Only now is it known which fields the spec has, and so which of them were written beside it.
-        fields = self._schemas.of_kind(kind)["properties"]["spec"]["properties"]
+        fields = self._schemas.get_schema(kind)["properties"]["spec"]["properties"]
         for index, mistake in enumerate(self._structure.mistakes):
             is_beside = mistake.cause is Cause.UNKNOWN_FIELD and mistake.path[:-1] == path
-            if is_beside and mistake.meant is None and (field := mistake.path[-1]) in fields:
+            if is_beside and mistake.intended_path is None and (field := mistake.path[-1]) in fields:
                 intended_path = (*path, "spec", field)
                 message = f"unknown field; {indentation_advice(intended_path)}"
-                self._structure.mistakes[index] = replace(mistake, message=message, meant=intended_path)
+                self._structure.mistakes[index] = replace(
+                    mistake, message=message, intended_path=intended_path
+                )
 
     def _check_reference(self, scenario: Document, reference: Any, path: FieldPath) -> bool:
         """Reports a reference to a system that does not exist. Returns whether the reference is valid."""
@@ -193,7 +195,7 @@ class _ManifestCheck:
         ):
             return False
         kind, name = str(reference.get("kind")), str(reference.get("name"))
-        own_systems = systems_in(scenario)
+        own_systems = list_systems(scenario)
         if (kind, name) in own_systems:
             return True
         if _hides_a_system(self._structure.mistakes):
@@ -214,7 +216,7 @@ class _ManifestCheck:
 def _hides_a_system(mistakes: list[Mistake]) -> bool:
     """Returns whether a mistake makes the kind or name of one of the scenario's systems unknown."""
     for mistake in mistakes:
-        for path in (mistake.path, mistake.meant or ()):
+        for path in (mistake.path, mistake.intended_path or ()):
             if path[:2] == ("spec", "systems") and path[3:] in (
                 (),
                 ("kind",),
@@ -231,7 +233,7 @@ def _reference_advice(kind: str, name: str, systems: list[tuple[str, str]]) -> t
         if other_name == name:
             return "kind", f"did you mean {other_kind}?"
     of_kind = [other_name for other_kind, other_name in systems if other_kind == kind]
-    if suggestion := closest(name, of_kind) or (len(of_kind) == 1 and of_kind[0]):
+    if suggestion := find_closest(name, of_kind) or (len(of_kind) == 1 and of_kind[0]):
         return "name", f"did you mean {suggestion}?"
     if not systems:
         return "name", "add its manifest to spec.systems, or create it first"

@@ -29,7 +29,7 @@ class Mistake:
     path: FieldPath
     message: str
     cause: Cause = Cause.WRONG_VALUE
-    meant: FieldPath | None = None
+    intended_path: FieldPath | None = None
     """The field that was probably meant, if the mistake is an unknown field."""
     inputs: tuple[FieldPath, ...] = ()
     """The fields that the rule reads, if the mistake is a broken rule."""

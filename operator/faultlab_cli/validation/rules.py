@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator, Sequence
 
-from faultlab_cli.reference.fields import RULES, Schema, pattern_of
+from faultlab_cli.reference.fields import VALIDATIONS, Schema, find_pattern
 from faultlab_cli.validation.mistakes import Cause, FieldPath, Mistake, starts_with
 from faultlab_cli.validation.structure import Node
 from faultlab_embedded.schema.celexpressions import evaluate, to_cel
@@ -11,7 +11,7 @@ from faultlab_embedded.schema.celreads import select_fields_read_by
 from faultlab_embedded.schema.validation import validate
 
 
-def broken_rules(nodes: Sequence[Node], unreliable: Sequence[FieldPath]) -> list[Mistake]:
+def find_broken_rules(nodes: Sequence[Node], unreliable: Sequence[FieldPath]) -> list[Mistake]:
     """Returns a mistake for each rule that a node breaks.
 
     A rule that reads one of the `unreliable` fields is skipped, as it would only repeat that field's mistake.
@@ -22,7 +22,7 @@ def broken_rules(nodes: Sequence[Node], unreliable: Sequence[FieldPath]) -> list
     # Inner fields first: the rules around a field rely on the field's own rules.
     for node in sorted(nodes, key=lambda node: -len(node.path)):
         unreliable_below = [path[len(node.path) :] for path in unreliable if starts_with(path, node.path)]
-        for rule in node.schema.get(RULES, ()):
+        for rule in node.schema.get(VALIDATIONS, ()):
             expression = rule["rule"]
             names = set(re.findall(r"\.(\w+)", expression))
             if "oldSelf" in expression or any(_is_read(path, names) for path in unreliable_below):
@@ -37,7 +37,7 @@ def broken_rules(nodes: Sequence[Node], unreliable: Sequence[FieldPath]) -> list
 
 
 def _is_broken(rule: Schema, node: Node) -> bool:
-    if pattern := pattern_of({RULES: [rule]}):  # Many rules are of this form, and CEL is slow.
+    if pattern := find_pattern({VALIDATIONS: [rule]}):  # Many rules are of this form, and CEL is slow.
         return bool(validate(node.value, {"pattern": pattern[0]}))
     try:
         value = to_cel(select_fields_read_by(rule["rule"], node.value), node.schema)

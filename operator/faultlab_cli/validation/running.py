@@ -4,15 +4,15 @@ import copy
 from collections.abc import Sequence
 from dataclasses import replace
 
-from faultlab_cli.alternatives.variants import Request, Variant, as_requested
+from faultlab_cli.alternatives.variants import RunRequest, Variant, apply_request
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.manifest_files import Document, Manifest
 from faultlab_cli.reference.fields import SCENARIO
 from faultlab_cli.runs.scenario_file import select_scenarios
 from faultlab_cli.validation.destination import Destination
-from faultlab_cli.validation.locations import changed_paths, line_of, locate
-from faultlab_cli.validation.manifest import systems_in
+from faultlab_cli.validation.locations import changed_paths, find_line, locate
+from faultlab_cli.validation.manifest import list_systems
 from faultlab_cli.validation.mistakes import (
     MAX_MISTAKES,
     Cause,
@@ -27,13 +27,13 @@ from faultlab_operator import overrides
 _CONSEQUENCE = "nothing was started"
 
 
-def check_scenarios(request: Request, destination: Destination) -> list[tuple[Manifest, Variant]]:
+def check_scenarios(request: RunRequest, destination: Destination) -> list[tuple[Manifest, Variant]]:
     """Returns each requested scenario as it is written, and as it will run.
 
     Raises a CliError that lists the mistakes of all of them. Warnings go to `request.notify`.
     """
     manifests = request.read()
-    file = SCENARIOS.file(request.given)
+    file = SCENARIOS.resolve_file(request.file_or_name)
     try:
         select_scenarios(manifests, file, only=None)
     except CliError:
@@ -47,16 +47,16 @@ def check_scenarios(request: Request, destination: Destination) -> list[tuple[Ma
     for manifest in selected:
         scenario = manifest.document
         own_request = replace(request, only=scenario["metadata"]["name"]) if len(selected) > 1 else request
-        variant = as_requested(scenario, own_request)
+        variant = apply_request(scenario, own_request)
         checked.append((manifest, variant))
         if not _is_unchanged_from_library(request):
             mistakes = _find_mistakes(variant.document, destination, planned)
             options = _fields_set_by(request.settings, scenario) if mistakes else {}
             diagnostics += locate(manifest, mistakes, options)
-        planned += systems_in(scenario)
+        planned += list_systems(scenario)
     raise_for_mistakes(diagnostics, _CONSEQUENCE)
     for warning in diagnostics[:MAX_MISTAKES]:
-        request.tell(str(warning))
+        request.notify(str(warning))
     return checked
 
 
@@ -64,7 +64,7 @@ def check_alternatives(manifest: Manifest, alternatives: Sequence[Variant], dest
     """Raises a CliError that lists the mistakes of a valid scenario's alternatives, each at its entry."""
     diagnostics = []
     for index, variant in enumerate(alternatives):
-        line = line_of(manifest, ("spec", "alternatives", index))
+        line = find_line(manifest, ("spec", "alternatives", index))
         for mistake in _find_mistakes(variant.document, destination):
             message = f"with the alternative {variant.title!r}, {mistake}"
             diagnostics.append(Diagnostic(manifest.source, line, message))
@@ -82,7 +82,7 @@ def _find_mistakes(
 
 
 def _diagnose_as_written(
-    manifests: Sequence[Manifest], request: Request, destination: Destination
+    manifests: Sequence[Manifest], request: RunRequest, destination: Destination
 ) -> list[Diagnostic]:
     """Returns the mistakes of a file's manifests without applying the request's options."""
     diagnostics = []
@@ -100,14 +100,14 @@ def _diagnose_as_written(
     return diagnostics
 
 
-def _is_unchanged_from_library(request: Request) -> bool:
+def _is_unchanged_from_library(request: RunRequest) -> bool:
     """Returns whether an unchanged scenario of the library is requested.
 
     The tests check the library's scenarios, so `make demo` need not spend a second on that.
     """
     is_changed = request.settings or request.locustfile or request.client or request.secrets
-    file = SCENARIOS.file(request.given)
-    return not is_changed and file != request.given and file.parent == SCENARIOS.folder
+    file = SCENARIOS.resolve_file(request.file_or_name)
+    return not is_changed and file != request.file_or_name and file.parent == SCENARIOS.folder
 
 
 def _fields_set_by(settings: Sequence[str], scenario: Document) -> dict[FieldPath, str]:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from faultlab_cli.cluster.kube import Kube
-from faultlab_cli.reference.fields import Schema, kinds
+from faultlab_cli.reference.fields import Schema, load_kinds
 from faultlab_embedded.schema import builtin
 
 GROUP: Final = "faultlab.dev"
@@ -19,11 +19,11 @@ class Schemas:
 
     kinds: Collection[str]
     """The lab's kinds."""
-    of_kind: Callable[[str], Schema]
+    get_schema: Callable[[str], Schema]
     knows_builtin_kinds: bool = True
     """False for a real cluster, whose version of Kubernetes may have fields that we do not know."""
 
-    def of_builtin_kind(self, api_version: str, kind: str) -> Schema | None:
+    def get_builtin_schema(self, api_version: str, kind: str) -> Schema | None:
         if not self.knows_builtin_kinds or kind == "CustomResourceDefinition":
             return None
         group, _, version = api_version.rpartition("/")
@@ -34,10 +34,10 @@ class Schemas:
 
 def bundled_schemas(*, knows_builtin_kinds: bool = True) -> Schemas:
     """Returns the schemas of the CRDs that come with this command. Each is parsed at its first use."""
-    return Schemas(kinds(), lambda kind: kinds()[kind].root.schema, knows_builtin_kinds)
+    return Schemas(load_kinds(), lambda kind: load_kinds()[kind].root.schema, knows_builtin_kinds)
 
 
-def served_schemas(kube: Kube, *, knows_builtin_kinds: bool) -> Schemas:
+def fetch_schemas(kube: Kube, *, knows_builtin_kinds: bool) -> Schemas:
     """Fetches the schemas of a cluster's CRDs from its OpenAPI document. Raises CliError.
 
     Every authenticated user may read that document, which is not so for the CRDs themselves.

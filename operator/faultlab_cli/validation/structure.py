@@ -9,15 +9,15 @@ from typing import Any, Final
 
 from faultlab_cli.reference.fields import (
     INT_OR_STRING,
-    OPEN,
+    PRESERVE_UNKNOWN_FIELDS,
     Schema,
-    bounds,
-    flow,
-    pattern_of,
+    describe_bounds,
+    find_pattern,
+    to_flow_yaml,
     type_name,
 )
 from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, FieldPath, Mistake, format_path
-from faultlab_cli.validation.suggestions import MAX_LISTED, closest, guess_duration, suggest_choice
+from faultlab_cli.validation.suggestions import MAX_LISTED, find_closest, guess_duration, suggest_choice
 from faultlab_embedded.schema.decoding import GO_TYPE, find_type_error
 from faultlab_embedded.schema.validation import validate
 
@@ -36,7 +36,7 @@ _EXPECTED: Final = {
     "boolean": "true or false",
     "quantity": "a whole number, or a quantity such as 500m or 64Mi",
 }
-_LIKE_A_TOKEN: Final = re.compile(r"(?=\S*\d)\S{16,}")
+_LOOKS_LIKE_TOKEN: Final = re.compile(r"(?=\S*\d)\S{16,}")
 
 
 @dataclass(frozen=True)
@@ -98,7 +98,7 @@ class StructureCheck:
     def _visit_fields(self, node: Node) -> None:
         properties = node.schema.get("properties", {})
         additional = node.schema.get("additionalProperties")
-        is_closed = bool(properties) and not additional and not node.schema.get(OPEN)
+        is_closed = bool(properties) and not additional and not node.schema.get(PRESERVE_UNKNOWN_FIELDS)
         for name, value in node.value.items():
             schema = properties.get(name, additional)
             if isinstance(schema, dict):
@@ -106,7 +106,7 @@ class StructureCheck:
                     self.visit(node.child(name, schema))
             # The operator drops null fields from the manifests inside a Scenario.
             elif is_closed and (value is not None or ":" in name) and len(self.mistakes) <= MAX_MISTAKES:
-                self.add(_unknown_field(node, name))
+                self.add(_unknown_field_mistake(node, name))
         if node.is_patch or node.is_builtin:
             return
         for name in node.schema.get("required", ()):
@@ -122,11 +122,11 @@ def quote(value: Any, *, is_recognized: bool) -> str:
     """
     if not is_recognized or isinstance(value, dict | list) or len(str(value)) > MAX_QUOTED_LENGTH:
         return "the value"
-    return "the value" if _LIKE_A_TOKEN.search(str(value)) else json.dumps(value, ensure_ascii=False)
+    return "the value" if _LOOKS_LIKE_TOKEN.search(str(value)) else json.dumps(value, ensure_ascii=False)
 
 
-def indentation_advice(meant: FieldPath) -> str:
-    return f"did you mean {format_path(meant)}? Check the indentation"
+def indentation_advice(intended_path: FieldPath) -> str:
+    return f"did you mean {format_path(intended_path)}? Check the indentation"
 
 
 def _type_of(schema: Schema) -> str:
@@ -153,15 +153,15 @@ def _value_problem(node: Node) -> str:
     limits = {key: setting for key, setting in own_schema.items() if key.startswith(("min", "max"))}
     if validate(value, limits):
         verb = "be" if isinstance(value, int | float) else "have"
-        actual = flow(value) if isinstance(value, int | float) else len(value)
-        return f"must {verb} {', '.join(bounds(limits))}, not {actual}"
+        actual = to_flow_yaml(value) if isinstance(value, int | float) else len(value)
+        return f"must {verb} {', '.join(describe_bounds(limits))}, not {actual}"
     if "pattern" in own_schema:
         return f"must match {own_schema['pattern']}"
     return f"is not a valid {own_schema.get('format', 'value')}"
 
 
 def _duration_problem(value: Any, schema: Schema) -> str:
-    pattern = pattern_of(schema)
+    pattern = find_pattern(schema)
     assert pattern is not None, "a duration is recognised by its pattern"
     if isinstance(value, str) and not validate(value, {**schema, "pattern": pattern[0]}):
         return ""
@@ -176,9 +176,9 @@ def _choice_problem(node: Node) -> str:
         # YAML reads a bare off or on as a boolean.
         for word in ("on", "yes") if node.value else ("off", "no"):
             if word in choices:
-                return f'YAML reads this as {flow(node.value)}; did you mean "{word}", in quotes?'
+                return f'YAML reads this as {to_flow_yaml(node.value)}; did you mean "{word}", in quotes?'
     advice = suggest_choice(str(node.value), choices, f"faultlab explain {node.topic}")
-    is_recognized = closest(str(node.value), choices) is not None
+    is_recognized = find_closest(str(node.value), choices) is not None
     if node.parent is not None and isinstance(node.parent.value, dict):
         # Such as `check: staleRead`, which is an anomaly.
         for name, sibling in node.parent.schema.get("properties", {}).items():
@@ -227,7 +227,7 @@ def _fields_advice(fields: Sequence[str], node: Node) -> str:
     return f"`{'kubectl' if node.is_builtin else 'faultlab'} explain {node.topic}` lists the fields"
 
 
-def _unknown_field(node: Node, key: str) -> Mistake:
+def _unknown_field_mistake(node: Node, key: str) -> Mistake:
     fields = list(node.schema["properties"])
     # In `{name:value}` or `NAME=value` the value is part of the key, and must not be repeated.
     name, *rest = re.split(r"[:=]", key, maxsplit=1)
@@ -236,7 +236,7 @@ def _unknown_field(node: Node, key: str) -> Mistake:
         intended_path, advice = (*node.path, name), f"write `{name}: VALUE`, with a colon and a space"
     else:
         misplaced = _find_misplaced(node, name)
-        similar = closest(name, [field for field in fields if field != name])
+        similar = find_closest(name, [field for field in fields if field != name])
         if misplaced and not (similar and similar.lower().rstrip("s") == name.lower().rstrip("s")):
             intended_path, advice = misplaced, indentation_advice(misplaced)
         elif similar:

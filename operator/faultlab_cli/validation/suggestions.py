@@ -9,7 +9,7 @@ MAX_LISTED: Final = 16
 """More choices than this are not listed."""
 MAX_COMPARED_LENGTH: Final = 100
 MIN_SIMILARITY: Final = 0.72
-MIN_PART_LENGTH: Final = 4
+MIN_SUBSTRING_LENGTH: Final = 4
 
 _SYNONYMS: Final = {"master": "leader", "primary": "leader", "slave": "follower", "freeze": "pause"}
 _UNITS: Final = {
@@ -20,14 +20,14 @@ _UNITS: Final = {
 }
 
 
-def closest(word: str, choices: Collection[str]) -> str | None:
+def find_closest(word: str, choices: Collection[str]) -> str | None:
     """Returns the choice that `word` is probably a misspelling, a short form or a synonym of."""
     normalized = _normalize(word)
     by_spelling = {_normalize(choice): choice for choice in choices}
     if normalized not in by_spelling and _SYNONYMS.get(normalized) in by_spelling:
         return by_spelling[_SYNONYMS[normalized]]
     matches = difflib.get_close_matches(normalized, by_spelling, n=1, cutoff=MIN_SIMILARITY)
-    if not matches and len(normalized) >= MIN_PART_LENGTH:
+    if not matches and len(normalized) >= MIN_SUBSTRING_LENGTH:
         matches = [
             spelling for spelling in by_spelling if normalized in spelling
         ]  # Partition, NetworkPartition
@@ -36,7 +36,7 @@ def closest(word: str, choices: Collection[str]) -> str | None:
 
 def suggest_choice(word: str, choices: Collection[str], listed_by: str) -> str:
     """Names the closest choice, or else a few choices, or else the command `listed_by` that lists them."""
-    if suggestion := closest(word, choices):
+    if suggestion := find_closest(word, choices):
         return f"did you mean {suggestion}?"
     if len(choices) > MAX_LISTED:
         return f"`{listed_by}` lists the choices"

@@ -18,31 +18,31 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.documents import Output, to_yaml
 from faultlab_cli.terminal.escaping import escape_json, single_line
-from faultlab_cli.terminal.in_order import InOrder
-from faultlab_cli.watching.stream import KEPT_S, Connection, Feed, follow, until_now
+from faultlab_cli.terminal.in_order import ReorderBuffer
+from faultlab_cli.watching.stream import OPERATOR_HISTORY_S, ConnectionChange, Feed, follow, read_until_now
 from faultlab_cli.watching.words import MarkExtractor, namespace_of
 
-HOLD_S: Final = 0.4
+REORDER_DELAY_S: Final = 0.4
 """The delay of each line when following, because simultaneous events from several pods arrive out of order.
 """
 
-Show = Callable[[Mark], None]
+MarkPrinter = Callable[[Mark], None]
 
 
-def past(operator: OperatorPod, back_s: int, namespace: str | None, show: Show) -> None:
+def print_past(operator: OperatorPod, back_s: int, namespace: str | None, show: MarkPrinter) -> None:
     """Passes the events of the last `back_s` seconds to `show`, in the order of time."""
     extractor: MarkExtractor | None = None
     marks: list[Mark] = []
-    for change in until_now(Feed(follow(operator, back_s)), back_s):
+    for change in read_until_now(Feed(follow(operator, back_s)), back_s):
         extractor = extractor or MarkExtractor(change.at_ms, namespace)
         marks += extractor.new_marks(change)
     for mark in sorted(marks, key=lambda mark: mark.at_ms):
         show(mark)
 
 
-def with_clocks(operator: OperatorPod, back_s: int, namespace: str | None) -> list[Mark]:
+def fetch_marks_with_clocks(operator: OperatorPod, back_s: int, namespace: str | None) -> list[Mark]:
     """Returns the events of the last `back_s` seconds that carry logical clocks, with a member's repeats."""
-    changes = list(until_now(Feed(follow(operator, back_s)), back_s))
+    changes = list(read_until_now(Feed(follow(operator, back_s)), back_s))
     return [
         change
         for change in changes
@@ -53,7 +53,7 @@ def with_clocks(operator: OperatorPod, back_s: int, namespace: str | None) -> li
     ]
 
 
-def of_run(folder: Path, namespace: str | None) -> list[Mark]:
+def read_run_marks(folder: Path, namespace: str | None) -> list[Mark]:
     """Returns a finished run's events in the order of time; raises CliError if the folder is not a run's."""
     # Imported late, because these modules import pydantic.
     from faultlab_operator.replay.playback import RecordedRun, iter_marks
@@ -70,33 +70,33 @@ def of_run(folder: Path, namespace: str | None) -> list[Mark]:
     return sorted(marks, key=lambda mark: mark.at_ms) if namespace in (None, run_namespace) else []
 
 
-def following(
+def follow_events(
     operator: OperatorPod,
     back_s: int,
     namespace: str | None,
-    show: Show,
-    trouble: Callable[[str], None],
+    show: MarkPrinter,
+    on_error: Callable[[str], None],
 ) -> None:
     """Passes the events of the last `back_s` seconds to `show`, and then new ones, until it is interrupted.
 
     `on_error` receives the reason when the stream breaks off, and an empty string when it resumes.
     """
     feed, extractor = Feed(follow(operator, back_s)), None
-    buffer: InOrder[Mark] = InOrder(HOLD_S, lambda mark: mark.at_ms)
+    buffer: ReorderBuffer[Mark] = ReorderBuffer(REORDER_DELAY_S, lambda mark: mark.at_ms)
     while True:
-        for update in feed.take(HOLD_S / 4):
-            if isinstance(update, Connection):
-                trouble(update.trouble)
+        for update in feed.take(REORDER_DELAY_S / 4):
+            if isinstance(update, ConnectionChange):
+                on_error(update.error)
                 continue
             if extractor is None and isinstance(update, Lab):
                 extractor = MarkExtractor(update.at_ms, namespace)
             if extractor is not None:
                 buffer.add(extractor.new_marks(update), time.monotonic())
-        for mark in buffer.ripe(time.monotonic()):
+        for mark in buffer.pop_due(time.monotonic()):
             show(mark)
 
 
-def seconds_back(since: str) -> int:
+def parse_since(since: str) -> int:
     """Parses `--since` into seconds.
 
     Raises CliError if it is invalid, or longer than the operator's history.
@@ -107,19 +107,19 @@ def seconds_back(since: str) -> int:
         seconds = Duration(since).seconds
     except ValueError as error:
         raise CliError(f"--since {error}") from error
-    if seconds > KEPT_S:
+    if seconds > OPERATOR_HISTORY_S:
         raise CliError(
             f"--since {since}: the lab keeps an hour of events; `faultlab report` lists earlier runs"
         )
     return ceil(seconds)
 
 
-def print_trouble(trouble: str) -> None:
+def print_connection_status(error: str) -> None:
     """Prints on standard error that the stream has broken off or, for an empty `error`, has resumed."""
-    typer.echo(f"No news: {single_line(trouble)}" if trouble else "Reconnected to the lab.", err=True)
+    typer.echo(f"No news: {single_line(error)}" if error else "Reconnected to the lab.", err=True)
 
 
-def printer(console: Console, *, namespaces: bool = False) -> Show:
+def create_line_printer(console: Console, *, namespaces: bool = False) -> MarkPrinter:
     """Returns a function that prints an event as one line.
 
     With `namespaces`, the line names the namespace, since members' names repeat across namespaces.
@@ -128,14 +128,17 @@ def printer(console: Console, *, namespaces: bool = False) -> Show:
     def show(mark: Mark) -> None:
         prefix = f"{mark.namespace}  " if namespaces and mark.namespace else ""
         line = Text.assemble(
-            (_clock(mark.at_ms), "dim"), "  ", (prefix, "dim"), (single_line(mark.message), _style(mark))
+            (_format_time(mark.at_ms), "dim"),
+            "  ",
+            (prefix, "dim"),
+            (single_line(mark.message), _choose_style(mark)),
         )
         console.print(line, soft_wrap=True)
 
     return show
 
 
-def documents(output: Output) -> Show:
+def create_document_printer(output: Output) -> MarkPrinter:
     """Returns a function that prints an event as in the operator's stream: a JSON line or a YAML document."""
 
     def show(mark: Mark) -> None:
@@ -145,11 +148,11 @@ def documents(output: Output) -> Show:
     return show
 
 
-def _style(mark: Mark) -> str:
+def _choose_style(mark: Mark) -> str:
     if mark.weight == "alarm":
         return ALARM_STYLE
     return "dim" if mark.weight == "detail" else EVENT_STYLES.get(mark.event, "yellow")
 
 
-def _clock(at_ms: int) -> str:
+def _format_time(at_ms: int) -> str:
     return datetime.fromtimestamp(at_ms / 1000).astimezone().strftime("%H:%M:%S.%f")[:-3]

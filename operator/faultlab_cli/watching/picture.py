@@ -13,12 +13,12 @@ from faultlab_operator.common.formatting import format_count, format_progress
 
 SLOT_MS: Final = 1000
 """The time covered by one column of a lane."""
-LONGEST_LANE: Final = 120
-NARROWEST_LANE: Final = 10
+MAX_LANE_WIDTH: Final = 120
+MIN_LANE_WIDTH: Final = 10
 """The minimum readable width of a lane; narrower lanes are omitted."""
-LONGEST_NAME: Final = 24
+MAX_NAME_WIDTH: Final = 24
 INDENT: Final = 2
-SHARDED: Final = "ShardedStore"
+SHARDED_KIND: Final = "ShardedStore"
 
 MARKS: Final[dict[Condition, tuple[str, str]]] = {
     "leads": ("█", "bold green"),
@@ -31,13 +31,13 @@ MARKS: Final[dict[Condition, tuple[str, str]]] = {
 ACTIVE: Final = ("━", "magenta")
 SOME_FAILED: Final = ("·", "dim")
 """Some operations fail even in good runs: a compare-and-set finds another value, a full node refuses."""
-MOST_FAILED: Final = ("!", "yellow")
+MAJORITY_FAILED: Final = ("!", "yellow")
 UNKNOWN: Final = ("?", "red")
 """Operations with an unknown outcome."""
 BLOCKS: Final = "▁▂▃▄▅▆▇█"
 LEGEND: Final = "█ leads  ─ serves  ░ not ready  ▒ claims to lead  × away  ━ fault  ! ? failures"
-VERDICTS: Final = {"Pass": "bold green", "Fail": "bold red", "Inconclusive": "bold yellow"}
-EMPTY: Final = "Nothing is running. Try `faultlab run raft-leader-partition`."
+VERDICT_STYLES: Final = {"Pass": "bold green", "Fail": "bold red", "Inconclusive": "bold yellow"}
+EMPTY_MESSAGE: Final = "Nothing is running. Try `faultlab run raft-leader-partition`."
 
 
 class _Row(NamedTuple):
@@ -65,28 +65,30 @@ class _Window(NamedTuple):
 
 def draw(state: LabState, now_ms: int, width: int) -> list[Text]:
     """Renders the lab as lines of at most `width` columns. `now_ms` is by the operator's clock."""
-    lines = [_headline(state, now_ms)]
-    lines += [_run(run, now_ms) for run in sorted(state.runs.values(), key=lambda run: run.began_ms or 0)]
+    lines = [_render_headline(state, now_ms)]
+    lines += [
+        _render_run(run, now_ms) for run in sorted(state.runs.values(), key=lambda run: run.began_ms or 0)
+    ]
     if not state.systems:
-        lines += [Text(), Text(EMPTY, "dim")]
+        lines += [Text(), Text(EMPTY_MESSAGE, "dim")]
     members: list[Member] = []
     for system in state.systems.values():
         members.extend(system.members)
     names = [member.name for member in members]
     names += [fault.kind for fault in state.faults.values()]
-    name_width = min(max(map(len, names), default=0), LONGEST_NAME)
+    name_width = min(max(map(len, names), default=0), MAX_NAME_WIDTH)
     name_width = max(name_width, len("1000 clients"))
-    columns = _Columns(members)
-    slots = min(width - INDENT - name_width - columns.width - 4, LONGEST_LANE)
-    window = _Window(now_ms - now_ms % SLOT_MS + SLOT_MS, slots if slots >= NARROWEST_LANE else 0)
+    columns = _MemberColumns(members)
+    slots = min(width - INDENT - name_width - columns.width - 4, MAX_LANE_WIDTH)
+    window = _Window(now_ms - now_ms % SLOT_MS + SLOT_MS, slots if slots >= MIN_LANE_WIDTH else 0)
     if state.systems:
-        heads = Text(f"{'':{INDENT}}{'MEMBER':{name_width}}  {columns.heads()}", "dim")
+        heads = Text(f"{'':{INDENT}}{'MEMBER':{name_width}}  {columns.header()}", "dim")
         lines += [Text(), heads.append(f"  LAST {window.slots} S" if window.slots else "")]
     for _, system in sorted(state.systems.items()):
-        lines += [_title(system)]
-        for row in _rows(state, system, columns, window):
-            lines.append(_line(row, name_width, columns.width))
-    lines += _elsewhere(state, window, name_width, columns.width)
+        lines += [_render_system_title(system)]
+        for row in _system_rows(state, system, columns, window):
+            lines.append(_render_row(row, name_width, columns.width))
+    lines += _render_other_faults(state, window, name_width, columns.width)
     if state.systems and window.slots:
         lines += [Text(), Text(LEGEND, "dim")]
     for line in lines:
@@ -94,7 +96,7 @@ def draw(state: LabState, now_ms: int, width: int) -> list[Text]:
     return lines
 
 
-def _headline(state: LabState, now_ms: int) -> Text:
+def _render_headline(state: LabState, now_ms: int) -> Text:
     active = sum(fault.phase == "standing" for fault in state.faults.values())
     clock = datetime.fromtimestamp(now_ms / 1000).astimezone().strftime("%H:%M:%S")
     line = Text.assemble(("Faultlab", "bold"), f"  {clock}  {state.world}")
@@ -102,11 +104,11 @@ def _headline(state: LabState, now_ms: int) -> Text:
     return line.append(f"  {format_count(active, 'fault')} active", "bold magenta") if active else line
 
 
-def _run(run: Run, now_ms: int) -> Text:
+def _render_run(run: Run, now_ms: int) -> Text:
     line = Text.assemble(("run ", "dim"), (run.name, "bold"), f" ({run.namespace})  ")
     if run.verdict is not None:
         ago = max(now_ms - (run.ended_ms or now_ms), 0) // 1000
-        line.append(run.verdict, VERDICTS[run.verdict]).append(f"  {ago} s ago", "dim")
+        line.append(run.verdict, VERDICT_STYLES[run.verdict]).append(f"  {ago} s ago", "dim")
         return line.append(f"  {single_line('; '.join(run.reasons))}" if run.reasons else "")
     line.append(run.phase, "bold")
     if run.began_ms is not None:
@@ -114,15 +116,17 @@ def _run(run: Run, now_ms: int) -> Text:
     return line
 
 
-def _title(system: System) -> Text:
+def _render_system_title(system: System) -> Text:
     line = Text.assemble((f"{system.kind} ", "dim"), (system.name, "bold"), f" ({system.namespace})  ")
-    if system.kind == SHARDED and system.leader is not None:
+    if system.kind == SHARDED_KIND and system.leader is not None:
         return line.append(f"{system.leader} leads the directory; each shard has its own leader", "green")
     if system.leader is not None:
         term = f" in term {system.term}" if system.term else ""
         return line.append(f"{system.leader} leads{term}", "green")
     if any(member.leader or member.term for member in system.members):
-        return line.append(f"nobody leads{' the directory' if system.kind == SHARDED else ''}", "bold red")
+        return line.append(
+            f"nobody leads{' the directory' if system.kind == SHARDED_KIND else ''}", "bold red"
+        )
     if system.ready:
         return line.append("serves", "green")
     # Some systems begin their message with these words themselves.
@@ -130,22 +134,22 @@ def _title(system: System) -> Text:
     return line.append(f"not ready{': ' if caption else ''}{caption}", "yellow")
 
 
-class _Columns:
+class _MemberColumns:
     """The columns for role, term and leader, as wide as the members need. Unused columns are left out."""
 
     def __init__(self, members: Sequence[Member]) -> None:
-        self._role = max(map(len, ["ROLE", *map(_role, members)]))
+        self._role = max(map(len, ["ROLE", *map(_describe_role, members)]))
         self._term = max((len(str(member.term)) for member in members if member.term is not None), default=0)
         self._leader = max((len(member.leader) for member in members if member.leader is not None), default=0)
         # A width of 0 hides the column.
         self._term = self._term and max(self._term, len("TERM"))
-        self._leader = self._leader and min(max(self._leader, len("LEADER")), LONGEST_NAME)
-        self.width = max(len(self.heads()), len("9999/s  p50 100 p99 1000 ms"))
+        self._leader = self._leader and min(max(self._leader, len("LEADER")), MAX_NAME_WIDTH)
+        self.width = max(len(self.header()), len("9999/s  p50 100 p99 1000 ms"))
 
-    def heads(self) -> str:
+    def header(self) -> str:
         return self._join("ROLE", "TERM", "LEADER").plain
 
-    def facts(self, member: Member) -> Text:
+    def render_member(self, member: Member) -> Text:
         leader = member.leader or ("none" if member.term is not None else "")
         if not member.reachable:
             style = "red"
@@ -154,7 +158,7 @@ class _Columns:
         else:
             style = ""
         term = "" if member.term is None else str(member.term)
-        return self._join(_role(member), term, leader, style)
+        return self._join(_describe_role(member), term, leader, style)
 
     def _join(self, role: str, term: str, leader: str, style: str = "") -> Text:
         line = Text(role.ljust(self._role), style)
@@ -165,14 +169,14 @@ class _Columns:
         return line
 
 
-def _role(member: Member) -> str:
+def _describe_role(member: Member) -> str:
     return (member.role or member.place or "member") if member.reachable else "unreachable"
 
 
-def _rows(state: LabState, system: System, columns: _Columns, window: _Window) -> Iterator[_Row]:
+def _system_rows(state: LabState, system: System, columns: _MemberColumns, window: _Window) -> Iterator[_Row]:
     for member in system.members:
-        lane = _lane(state.lanes.get((system.id, member.name), ()), window)
-        yield _Row(member.name, columns.facts(member), lane)
+        lane = _render_member_lane(state.lanes.get((system.id, member.name), ()), window)
+        yield _Row(member.name, columns.render_member(member), lane)
     for load in state.loads.values():
         if load.system == system.id:
             yield from _load_rows(load, state.ticks.get(load.id, ()), window)
@@ -181,24 +185,24 @@ def _rows(state: LabState, system: System, columns: _Columns, window: _Window) -
             yield from _fault_rows(fault, window)
 
 
-def _elsewhere(state: LabState, window: _Window, name_width: int, facts_width: int) -> list[Text]:
+def _render_other_faults(state: LabState, window: _Window, name_width: int, facts_width: int) -> list[Text]:
     """Renders the faults that are aimed at pods and not at a known system."""
     rows: list[_Row] = []
     for fault in state.faults.values():
         if fault.system not in state.systems and _is_shown(fault, window):
             rows += _fault_rows(fault, window)
-    lines = [_line(row, name_width, facts_width) for row in rows]
+    lines = [_render_row(row, name_width, facts_width) for row in rows]
     return [Text("other faults", "bold"), *lines] if lines else []
 
 
-def _line(row: _Row, name_width: int, facts_width: int) -> Text:
+def _render_row(row: _Row, name_width: int, facts_width: int) -> Text:
     name = row.name if len(row.name) <= name_width else f"{row.name[: name_width - 1]}…"
     facts = row.facts.copy()
     facts.pad_right(max(facts_width - facts.cell_len, 0))
     return Text.assemble(f"{'':{INDENT}}{name:{name_width}}  ", facts, "  ", row.lane)
 
 
-def _lane(changes: Iterable[tuple[int, Condition]], window: _Window) -> Text:
+def _render_member_lane(changes: Iterable[tuple[int, Condition]], window: _Window) -> Text:
     """Renders a member's history. Each slot shows the most notable condition during its time."""
     order = list(MARKS)
     slots: list[Condition | None] = [None] * window.slots
@@ -215,15 +219,17 @@ def _lane(changes: Iterable[tuple[int, Condition]], window: _Window) -> Text:
 def _load_rows(load: Load, ticks: Iterable[tuple[int, Slice]], window: _Window) -> Iterator[_Row]:
     """Yields a row for the load's throughput, and one for its failures if the window has any."""
     recent = [(end_ms, counts) for end_ms, counts in ticks if end_ms > window.begin_ms]
-    ok = _by_slot(((end_ms, counts.ok) for end_ms, counts in recent), window)
-    failed = _by_slot(((end_ms, counts.fail) for end_ms, counts in recent), window)
-    unknown = _by_slot(((end_ms, counts.info) for end_ms, counts in recent), window)
+    ok = _sum_by_slot(((end_ms, counts.ok) for end_ms, counts in recent), window)
+    failed = _sum_by_slot(((end_ms, counts.fail) for end_ms, counts in recent), window)
+    unknown = _sum_by_slot(((end_ms, counts.info) for end_ms, counts in recent), window)
     latest = _last_second(recent) if load.phase == "running" else []
     name = format_count(load.users, "client") if load.users else "load"
     facts = _throughput_facts(latest) if latest else Text(load.phase, "dim")
     yield _Row(name, facts, _throughput_lane(ok))
     if any(failed) or any(unknown):
-        yield _Row("failures", _failure_facts(latest), Text.assemble(*map(_mark, ok, failed, unknown)))
+        yield _Row(
+            "failures", _failure_facts(latest), Text.assemble(*map(_failure_symbol, ok, failed, unknown))
+        )
 
 
 def _last_second(ticks: Sequence[tuple[int, Slice]]) -> list[Slice]:
@@ -239,7 +245,9 @@ def _throughput_facts(second: Sequence[Slice]) -> Text:
     facts = Text(f"{sum(counts.ok for counts in second)}/s", "green")
     answered = [counts for counts in second if counts.p50_ms is not None]
     if answered:
-        facts.append(f"  p50 {_ms(answered[-1].p50_ms)} p99 {_ms(answered[-1].p99_ms)} ms", "cyan")
+        facts.append(
+            f"  p50 {_format_ms(answered[-1].p50_ms)} p99 {_format_ms(answered[-1].p99_ms)} ms", "cyan"
+        )
     return facts
 
 
@@ -256,15 +264,15 @@ def _failure_facts(second: Sequence[Slice]) -> Text:
     return Text(f"{failed} failed/s  {unknown} unknown/s", "red" if unknown else "")
 
 
-def _mark(ok: int, failed: int, unknown: int) -> tuple[str, str] | str:
+def _failure_symbol(ok: int, failed: int, unknown: int) -> tuple[str, str] | str:
     if unknown:
         return UNKNOWN
     if not failed:
         return " "
-    return MOST_FAILED if failed > ok else SOME_FAILED
+    return MAJORITY_FAILED if failed > ok else SOME_FAILED
 
 
-def _by_slot(counts: Iterable[tuple[int, int]], window: _Window) -> list[int]:
+def _sum_by_slot(counts: Iterable[tuple[int, int]], window: _Window) -> list[int]:
     sums = [0] * window.slots
     for end_ms, count in counts:
         slot = window.slot(end_ms - 1)
@@ -295,7 +303,7 @@ def _fault_rows(fault: Fault, window: _Window) -> Iterator[_Row]:
         yield _Row("", Text(single_line(fault.does), "magenta"), Text())
 
 
-def _ms(value: float | None) -> str:
+def _format_ms(value: float | None) -> str:
     if value is None:
         return "-"
     return f"{value:.1f}" if value < 10 else f"{value:.0f}"

@@ -13,25 +13,25 @@ from rich.live import Live
 from rich.text import Text
 
 from faultlab_cli.cluster.operator_pod import OperatorPod
-from faultlab_cli.watching.picture import LONGEST_LANE, SLOT_MS, draw
+from faultlab_cli.watching.picture import MAX_LANE_WIDTH, SLOT_MS, draw
 from faultlab_cli.watching.state import LabState
-from faultlab_cli.watching.stream import Connection, Feed, follow, until_now
+from faultlab_cli.watching.stream import ConnectionChange, Feed, follow, read_until_now
 
-BACK_S: Final = LONGEST_LANE * SLOT_MS // 1000
+HISTORY_S: Final = MAX_LANE_WIDTH * SLOT_MS // 1000
 """The history requested at startup to fill the lanes."""
 FRAME_S: Final = 0.2
 PIPE_COLUMNS: Final = 120
 """The output width without a terminal."""
-UP: Final = ("k", "\x1b[A", "\x1bOA")
-DOWN: Final = ("j", "\x1b[B", "\x1bOB")
+UP_KEYS: Final = ("k", "\x1b[A", "\x1bOA")
+DOWN_KEYS: Final = ("j", "\x1b[B", "\x1bOB")
 
 
-def once(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
+def print_once(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
     """Prints the lab as it is now."""
     state, now_ms = LabState(namespace), 0
-    for change in until_now(Feed(follow(operator, BACK_S)), BACK_S):
+    for change in read_until_now(Feed(follow(operator, HISTORY_S)), HISTORY_S):
         state.apply(change)
-        now_ms = max(now_ms or change.at_ms + BACK_S * 1000, change.at_ms)
+        now_ms = max(now_ms or change.at_ms + HISTORY_S * 1000, change.at_ms)
     width = console.width if console.is_terminal or os.environ.get("COLUMNS") else PIPE_COLUMNS
     for line in draw(state, now_ms, width):
         line.rstrip()
@@ -40,45 +40,52 @@ def once(operator: OperatorPod, console: Console, namespace: str | None = None) 
 
 def watch(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
     """Shows the lab on a full screen until q is pressed, and then restores the terminal."""
-    feed, state, clock = Feed(follow(operator, BACK_S)), LabState(namespace), Clock(BACK_S * 1000)
+    feed, state, clock = (
+        Feed(follow(operator, HISTORY_S)),
+        LabState(namespace),
+        OperatorClock(HISTORY_S * 1000),
+    )
     stream_error, first_line = "", 0
-    with keyboard() as read_keys, Live(console=console, screen=True, auto_refresh=False) as live:
+    with capture_keyboard() as read_keys, Live(console=console, screen=True, auto_refresh=False) as live:
         while True:
             for key in read_keys():
                 if key in ("q", "Q"):
                     return
-                first_line = max(first_line + (key in DOWN) - (key in UP), 0)
+                first_line = max(first_line + (key in DOWN_KEYS) - (key in UP_KEYS), 0)
             frame_end = time.monotonic() + FRAME_S
             while (remaining_s := frame_end - time.monotonic()) > 0:
                 for update in feed.take(remaining_s):
-                    if isinstance(update, Connection):
-                        stream_error = update.trouble
+                    if isinstance(update, ConnectionChange):
+                        stream_error = update.error
                     else:
                         state.apply(update)
                         clock.synchronize(update.at_ms)
             lines = draw(state, clock.now_ms(), console.width) if state.at_ms else [Text("Connecting ...")]
             first_line = max(min(first_line, len(lines) - console.height + 1), 0)
             live.update(
-                Group(*_page(lines, first_line, console.width, console.height, stream_error)), refresh=True
+                Group(*_render_page(lines, first_line, console.width, console.height, stream_error)),
+                refresh=True,
             )
 
 
-def _page(lines: list[Text], first: int, width: int, height: int, trouble: str) -> list[Text]:
+def _render_page(
+    lines: list[Text], first_line: int, width: int, height: int, stream_error: str
+) -> list[Text]:
     """Renders as much as fits above the line of key hints."""
     room = max(height - 1, 1)
-    visible = lines[first : first + room]
+    visible = lines[first_line : first_line + room]
     visible += [Text()] * (room - len(visible))
     hidden = len(lines) - room
     footer = Text("q quits", "dim")
     if hidden > 0:
         footer.append(f"   ↑ ↓ show {hidden} more lines")
-    if trouble:
-        footer = Text(f"No news: {' '.join(trouble.split())}", "bold yellow")
+    if stream_error:
+        footer = Text(f"No news: {' '.join(stream_error.split())}", "bold yellow")
     footer.truncate(width, overflow="ellipsis")
     return [*visible, footer]
 
 
-class Clock:
+class OperatorClock:
     """The operator's time, extrapolated from its events so that lanes advance while nothing happens.
 
     The first event is the lab's state `back_ms` ago.
@@ -97,7 +104,7 @@ class Clock:
 
 
 @contextlib.contextmanager
-def keyboard() -> Iterator[Callable[[], list[str]]]:
+def capture_keyboard() -> Iterator[Callable[[], list[str]]]:
     """Yields a function that returns the keys pressed since its last call, without Enter and without echo.
 
     If there is no terminal to read from, that function always returns an empty list.

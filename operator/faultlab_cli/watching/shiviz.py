@@ -24,7 +24,7 @@ _NOT_A_CLOCK: Final = str.maketrans("{}\u2028\u2029", "()  ")
 """Replaces characters with which the pattern could take a message for a clock, or end a line within it."""
 
 
-def shiviz_log(marks: Iterable[Mark]) -> str:
+def format_shiviz_log(marks: Iterable[Mark]) -> str:
     """Returns the file, without the events that have no clocks. Raises CliError if none has any."""
     events = {(mark.clocks.host, mark.clocks.step): (mark, mark.clocks) for mark in marks if mark.clocks}
     if not events:
@@ -35,7 +35,7 @@ def shiviz_log(marks: Iterable[Mark]) -> str:
     steps: dict[str, list[int]] = defaultdict(list)
     for host, step in sorted(events):
         steps[host].append(step)
-    labels = _labels({host: namespace_of(mark.of or "") for (host, _), (mark, _) in events.items()})
+    labels = _label_hosts({host: namespace_of(mark.of or "") for (host, _), (mark, _) in events.items()})
     lines = []
     for mark, stamp in sorted(events.values(), key=lambda pair: (pair[1].lamport, pair[1].host)):
         counts = {
@@ -47,7 +47,7 @@ def shiviz_log(marks: Iterable[Mark]) -> str:
     return HEADER + "".join(lines)
 
 
-def _labels(namespaces: dict[str, str]) -> dict[str, str]:
+def _label_hosts(namespaces: dict[str, str]) -> dict[str, str]:
     """Returns each host's label.
 
     It has the namespace if there are several, since names repeat across them.

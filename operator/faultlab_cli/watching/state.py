@@ -20,7 +20,7 @@ from faultlab.contract.observatory import (
 )
 from faultlab_cli.watching.words import namespace_of
 
-KEPT: Final = 2400
+MAX_HISTORY_LENGTH: Final = 2400
 """How many changes of one member, and ticks of one load, are kept. That is ten minutes of ticks."""
 
 Condition: TypeAlias = Literal["leads", "claims", "away", "unsure", "serves"]
@@ -63,14 +63,16 @@ class LabState:
                 )
                 for state in states:
                     self._put(state, change.at_ms)
-                self._forget()
+                self._drop_deleted()
             case Gone():
                 for objects in (self.systems, self.loads, self.faults, self.runs):
                     objects.pop(change.id, None)
-                self._forget()
+                self._drop_deleted()
             case Tick():
                 for load, counts in change.loads.items():
-                    self.ticks.setdefault(load, deque(maxlen=KEPT)).append((change.at_ms, counts))
+                    self.ticks.setdefault(load, deque(maxlen=MAX_HISTORY_LENGTH)).append(
+                        (change.at_ms, counts)
+                    )
             case System() | Load() | Fault() | Run():
                 self._put(change, change.at_ms)
             case Mark() | _:
@@ -84,8 +86,8 @@ class LabState:
             case System():
                 self.systems[state.id] = state
                 for member in state.members:
-                    lane = self.lanes.setdefault((state.id, member.name), deque(maxlen=KEPT))
-                    condition = condition_of(member, state.leader)
+                    lane = self.lanes.setdefault((state.id, member.name), deque(maxlen=MAX_HISTORY_LENGTH))
+                    condition = classify_member(member, state.leader)
                     if not lane or lane[-1][1] != condition:
                         lane.append((at_ms, condition))
             case Load():
@@ -95,13 +97,13 @@ class LabState:
             case Run():
                 self.runs[state.id] = state
 
-    def _forget(self) -> None:
+    def _drop_deleted(self) -> None:
         """Drops the state of deleted objects."""
         self.lanes = {key: lane for key, lane in self.lanes.items() if key[0] in self.systems}
         self.ticks = {load: ticks for load, ticks in self.ticks.items() if load in self.loads}
 
 
-def in_namespace(document: Any, namespace: str) -> Any:
+def filter_by_namespace(document: Any, namespace: str) -> Any:
     """Returns a `Lab`, as plain JSON data, with only the objects that belong to the namespace."""
     lab = msgspec.convert(document, Lab)
     kept: dict[str, tuple[Any, ...]] = {}
@@ -118,7 +120,7 @@ def _belongs(state: System | Load | Fault | Run, namespace: str) -> bool:
     return namespace in (namespace_of(state.id), namespace_of(target or state.id))
 
 
-def condition_of(member: Member, leader: str | None) -> Condition:
+def classify_member(member: Member, leader: str | None) -> Condition:
     """Returns the member's condition. `leader` is the leader on which the system's members agree."""
     if not member.reachable:
         return "away"

@@ -11,38 +11,38 @@ import msgspec
 
 from faultlab.contract.observatory import Change
 from faultlab_cli.cluster.kube import ApiError, Unreachable
-from faultlab_cli.cluster.operator_pod import OperatorAway, OperatorPod
+from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
 from faultlab_cli.errors import CliError
 
-PATH: Final = "/v1/lab/stream"
-KEPT_S: Final = 3600
+STREAM_PATH: Final = "/v1/lab/stream"
+OPERATOR_HISTORY_S: Final = 3600
 """The length of the operator's history."""
 MARGIN_S: Final = 5
 """How much more than the missed time is requested on a reconnect. A new operator's clock may differ."""
-PAUSE_S: Final = 1.0
+RECONNECT_DELAY_S: Final = 1.0
 TIMEOUT: Final = httpx.Timeout(10.0, read=25.0)
 """The read timeout is safe, because an idle stream sends a comment every 10 s."""
-MOST_WAITING: Final = 10_000
+MAX_QUEUED: Final = 10_000
 """The limit on received changes that are not yet taken.
 
 Beyond it the operator waits, and later drops some.
 """
 MAX_WAIT_S: Final = 10.0
-SETTLED_S: Final = 1.0
+BACKLOG_SILENCE_S: Final = 1.0
 """The past changes arrive at once, so after this much silence all of them have arrived."""
 
 
-class Connection(NamedTuple):
+class ConnectionChange(NamedTuple):
     """The stream was interrupted, or has resumed."""
 
-    trouble: str
+    error: str
     """Describes the interruption; empty once it resumes."""
 
 
-News: TypeAlias = Change | Connection
+StreamEvent: TypeAlias = Change | ConnectionChange
 
 
-def follow(operator: OperatorPod, back_s: int) -> Iterator[News]:
+def follow(operator: OperatorPod, back_s: int) -> Iterator[StreamEvent]:
     """Yields the lab's state `back_s` ago, and then its changes forever. Reconnects after a disconnect.
 
     Raises CliError if retrying cannot help: the operator has no such stream, or its world has ended.
@@ -50,17 +50,17 @@ def follow(operator: OperatorPod, back_s: int) -> Iterator[News]:
     last_event_id, is_broken, last_contact = "", False, time.monotonic()
     while True:
         missed_s = int(time.monotonic() - last_contact) + MARGIN_S if last_event_id else back_s
-        path = f"{PATH}?back={min(missed_s, KEPT_S)}"
+        path = f"{STREAM_PATH}?back={min(missed_s, OPERATOR_HISTORY_S)}"
         reason = "the operator has ended the stream"
         try:
             with operator.stream(path, headers={"Last-Event-ID": last_event_id}, timeout=TIMEOUT) as response:
-                for event_id, change in events(response.iter_lines()):
+                for event_id, change in parse_events(response.iter_lines()):
                     last_event_id = event_id
                     if is_broken:
-                        yield Connection("")
+                        yield ConnectionChange("")
                     is_broken, last_contact = False, time.monotonic()
                     yield change
-        except (OperatorAway, Unreachable) as error:
+        except (OperatorUnavailable, Unreachable) as error:
             reason = str(error)
         except ApiError as error:
             if error.http_status == httpx.codes.NOT_FOUND:
@@ -71,12 +71,12 @@ def follow(operator: OperatorPod, back_s: int) -> Iterator[News]:
             raise
         operator.check_not_ended()
         if not is_broken:
-            yield Connection(reason)
+            yield ConnectionChange(reason)
         is_broken = True
-        time.sleep(PAUSE_S)
+        time.sleep(RECONNECT_DELAY_S)
 
 
-def events(lines: Iterable[str]) -> Iterator[tuple[str, Change]]:
+def parse_events(lines: Iterable[str]) -> Iterator[tuple[str, Change]]:
     """Parses server-sent events into changes, each with its id. Event types of later versions are skipped."""
     decode = msgspec.json.Decoder(Change).decode
     event_id = ""
@@ -95,29 +95,29 @@ def events(lines: Iterable[str]) -> Iterator[tuple[str, Change]]:
 class Feed:
     """Follows the stream in a thread, for callers that must not block. The thread ends with the process."""
 
-    def __init__(self, events: Iterator[News]) -> None:
-        self._queue: queue.Queue[News | BaseException] = queue.Queue(MOST_WAITING)
+    def __init__(self, events: Iterator[StreamEvent]) -> None:
+        self._queue: queue.Queue[StreamEvent | BaseException] = queue.Queue(MAX_QUEUED)
         threading.Thread(target=self._run, args=(events,), name="lab's stream", daemon=True).start()
 
-    def take(self, wait_s: float) -> list[News]:
+    def take(self, wait_s: float) -> list[StreamEvent]:
         """Returns the received events, waiting up to `wait_s` for the first.
 
         Raises the error that ended the stream.
         """
-        received: list[News] = []
+        received: list[StreamEvent] = []
         try:
             event = self._queue.get(timeout=wait_s)
             while True:
                 if isinstance(event, BaseException):
                     raise event
                 received.append(event)
-                if len(received) >= MOST_WAITING:
+                if len(received) >= MAX_QUEUED:
                     return received
                 event = self._queue.get_nowait()
         except queue.Empty:
             return received
 
-    def _run(self, events: Iterator[News]) -> None:
+    def _run(self, events: Iterator[StreamEvent]) -> None:
         try:
             for event in events:
                 self._queue.put(event)
@@ -125,7 +125,7 @@ class Feed:
             self._queue.put(error)
 
 
-def until_now(feed: Feed, back_s: int) -> Iterator[Change]:
+def read_until_now(feed: Feed, back_s: int) -> Iterator[Change]:
     """Yields the changes of a feed that began `back_s` ago, up to the present.
 
     Raises CliError if the stream breaks off.
@@ -133,10 +133,10 @@ def until_now(feed: Feed, back_s: int) -> Iterator[Change]:
     now_ms: int | None = None
     deadline = time.monotonic() + MAX_WAIT_S
     while time.monotonic() < deadline:
-        received = feed.take(SETTLED_S if now_ms is not None else MAX_WAIT_S)
+        received = feed.take(BACKLOG_SILENCE_S if now_ms is not None else MAX_WAIT_S)
         for event in received:
-            if isinstance(event, Connection):
-                raise CliError(event.trouble)
+            if isinstance(event, ConnectionChange):
+                raise CliError(event.error)
             if now_ms is None:
                 now_ms = event.at_ms + back_s * 1000
             yield event

@@ -9,7 +9,7 @@ import msgspec
 from faultlab.contract.member import Weight
 from faultlab.contract.observatory import Change, Fault, Lab, Mark, Run
 
-MOST_REMEMBERED: Final = 20_000
+MAX_REMEMBERED: Final = 20_000
 """The limit on remembered events; the oldest is forgotten."""
 QUIET_MS: Final = 10_000
 """A member's repeated event is suppressed within this period.
@@ -55,7 +55,7 @@ class MarkExtractor:
         key = (mark.of, mark.message)
         last_ms = self._reported.pop(key, None)
         self._reported[key] = max(mark.at_ms, last_ms or 0)
-        if len(self._reported) > MOST_REMEMBERED:
+        if len(self._reported) > MAX_REMEMBERED:
             self._reported.popitem(last=False)
         return last_ms is None or mark.at_ms > last_ms + (QUIET_MS if mark.member else 0)
 

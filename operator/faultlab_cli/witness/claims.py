@@ -8,19 +8,19 @@ from faultlab_operator.faults.network.figures import format_bit_rate
 
 _NUMBER: Final = r"([0-9]{1,18}(?:\.[0-9]*)?|\.[0-9]+)"
 _SECONDS: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
-_PART: Final = f"{_NUMBER}({'|'.join(_SECONDS)})"
+_DURATION_TERM: Final = f"{_NUMBER}({'|'.join(_SECONDS)})"
 _PREFIXES: Final = ("", "k", "m", "g", "t")
 
 
-def seconds(text: str, *, signed: bool = False) -> float:
+def parse_seconds(text: str, *, signed: bool = False) -> float:
     """Parses a duration as Go writes it, and returns seconds. Raises CliError."""
-    if not re.fullmatch(f"0|{'[-+]?' if signed else ''}({_PART})+", text):
+    if not re.fullmatch(f"0|{'[-+]?' if signed else ''}({_DURATION_TERM})+", text):
         raise CliError(f"{text!r} is not a duration: write for example 50ms or 1m30s")
-    total = sum(float(number) * _SECONDS[unit] for number, unit in re.findall(_PART, text))
+    total = sum(float(number) * _SECONDS[unit] for number, unit in re.findall(_DURATION_TERM, text))
     return -total if text.startswith("-") else total
 
 
-def share(text: str) -> float:
+def parse_share(text: str) -> float:
     """Parses a percentage, and returns it as a fraction from 0 to 1. Raises CliError."""
     match = re.fullmatch(f"{_NUMBER} ?%?", text)
     if match is None or float(match[1]) > 100:
@@ -28,7 +28,7 @@ def share(text: str) -> float:
     return float(match[1]) / 100
 
 
-def bits_per_s(text: str) -> float:
+def parse_bit_rate(text: str) -> float:
     """Parses a rate as tc does, where `bps` means bytes, and returns bits per second. Raises CliError."""
     match = re.fullmatch(f"{_NUMBER} ?([kmgt]?)(bit|bps)", text.lower())
     if match is None or not float(match[1]):
@@ -36,7 +36,7 @@ def bits_per_s(text: str) -> float:
     return float(match[1]) * 1000.0 ** _PREFIXES.index(match[2]) * (8 if match[3] == "bps" else 1)
 
 
-def size_bytes(text: str) -> float:
+def parse_size_bytes(text: str) -> float:
     match = re.fullmatch(f"{_NUMBER} ?([kmgt]?)(i?)b?", text.lower())
     if match is None:
         raise CliError(f"{text!r} is not a size: write for example 256MB or 1GiB")
@@ -71,11 +71,11 @@ class LinkClaim(NamedTuple):
         if partition and any((delay, loss, duplicate, corrupt, rate)):
             raise CliError("--partition means that nothing arrives: leave the other expectations out")
         return cls(
-            delay_ms=seconds(delay or "0") * 1000,
-            loss=1 if partition else share(loss or "0"),
-            duplicate=share(duplicate or "0"),
-            corrupt=share(corrupt or "0"),
-            bits_per_s=bits_per_s(rate) if rate else 0,
+            delay_ms=parse_seconds(delay or "0") * 1000,
+            loss=1 if partition else parse_share(loss or "0"),
+            duplicate=parse_share(duplicate or "0"),
+            corrupt=parse_share(corrupt or "0"),
+            bits_per_s=parse_bit_rate(rate) if rate else 0,
         )
 
     def __str__(self) -> str:

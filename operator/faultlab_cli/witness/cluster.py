@@ -16,8 +16,8 @@ from faultlab.contract.labels import CHAOS
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_chaos.contract.wire import AGENT_PORT, Problem
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
-from faultlab_cli.cluster.refusals import INSTALL
-from faultlab_cli.cluster.remote import Forwarder, api_server
+from faultlab_cli.cluster.refusals import INSTALL_ADVICE
+from faultlab_cli.cluster.remote import Forwarder, build_api_server
 from faultlab_cli.errors import CliError
 from faultlab_cli.witness.manifests import API_VERSION, Selector
 from faultlab_kube.remote.client import PodName
@@ -48,13 +48,13 @@ def _meets_other_criteria(pod: Document, selector: Selector) -> bool:
     annotations = pod["metadata"].get("annotations") or {}
     phases = selector.pod_phase_selectors or ("Pending", "Running")
     return (
-        all(expression.holds(labels) for expression in selector.expression_selectors)
+        all(expression.matches(labels) for expression in selector.expression_selectors)
         and selector.annotation_selectors.items() <= annotations.items()
         and pod.get("status", {}).get("phase") in phases
     )
 
 
-class Cluster(ExitStack):
+class WitnessCluster(ExitStack):
     """Reads a cluster's pods, and calls their nodes' agents. Use it as a context manager.
 
     Methods raise CliError; `post` raises AgentError for a failure on one node.
@@ -67,11 +67,11 @@ class Cluster(ExitStack):
         self._ports: dict[str, int] = {}
         self._failures: list[str] = []
 
-    def experiment(self, kind: str, namespace: str, name: str) -> Document | None:
+    def find_experiment(self, kind: str, namespace: str, name: str) -> Document | None:
         namespace, name = (quote(segment, safe="") for segment in (namespace, name))
         return self._kube.find(f"/apis/{API_VERSION}/namespaces/{namespace}/{kind.lower()}/{name}")
 
-    def pod(self, namespace: str, name: str) -> Document | None:
+    def find_pod(self, namespace: str, name: str) -> Document | None:
         self._check_namespace(namespace)
         return self._kube.find(self._kube.resource("pods").path(namespace, name))
 
@@ -80,7 +80,7 @@ class Cluster(ExitStack):
         if selector.pods:
             named: list[Document] = []
             for namespace, names in selector.pods.items():
-                candidates = (self.pod(namespace, name) for name in names)
+                candidates = (self.find_pod(namespace, name) for name in names)
                 named += [pod for pod in candidates if pod is not None]
             return named
         nodes = set(selector.nodes)
@@ -95,7 +95,7 @@ class Cluster(ExitStack):
             return [pod for pod in pods if pod["spec"].get("nodeName") in nodes]
         return pods
 
-    def addresses_in(self, namespace: str) -> AddressSet:
+    def list_addresses(self, namespace: str) -> AddressSet:
         """Returns the addresses of the namespace's pods and, if they can be read, of its Services."""
         addresses: list[str] = []
         for pod in self._list("pods", namespace, {}):
@@ -105,7 +105,7 @@ class Cluster(ExitStack):
                 addresses += [ip for ip in service["spec"].get("clusterIPs") or () if ip != "None"]
         return AddressSet.of(addresses)
 
-    def controller(self, pod: Document) -> Document | None:
+    def find_controller(self, pod: Document) -> Document | None:
         """Returns the object that created the pod; None if there is none, or if it cannot be read."""
         for owner in pod["metadata"].get("ownerReferences") or ():
             if owner.get("controller"):
@@ -124,7 +124,7 @@ class Cluster(ExitStack):
         except (ApiError, KeyError, ValueError):
             return None
 
-    def operator_pod(self) -> PodLocation:
+    def find_operator_pod(self) -> PodLocation:
         """Returns the operator's pod, which is under no fault and so serves as a control.
 
         Raises AgentError.
@@ -139,7 +139,7 @@ class Cluster(ExitStack):
 
         `wait_ms` is how long the agent may work on it. Raises AgentError.
         """
-        client, url = self._client, f"http://127.0.0.1:{self._port(node)}{path}"
+        client, url = self._client, f"http://127.0.0.1:{self._forward_to_agent(node)}{path}"
         try:
             response = await asyncio.to_thread(
                 client.post, url, content=msgspec.json.encode(body), timeout=_TIMEOUT_S + wait_ms / 1000
@@ -157,15 +157,17 @@ class Cluster(ExitStack):
     def _client(self) -> httpx.Client:
         secret = self._kube.find(self._kube.resource("secrets").path(self._lab_namespace, SECRET))
         if secret is None:
-            raise CliError(f"the lab's agents do not run in namespace {self._lab_namespace}. {INSTALL}")
+            raise CliError(
+                f"the lab's agents do not run in namespace {self._lab_namespace}. {INSTALL_ADVICE}"
+            )
         headers = {"Authorization": f"Bearer {extract_key_text(secret)}"}
         return self.enter_context(httpx.Client(headers=headers, trust_env=False))
 
     @cached_property
     def _forwarder(self) -> Forwarder:
-        return self.enter_context(Forwarder(api_server(self._kube)))
+        return self.enter_context(Forwarder(build_api_server(self._kube)))
 
-    def _port(self, node: str) -> int:
+    def _forward_to_agent(self, node: str) -> int:
         """Returns a local port that leads to the node's agent, and opens it on first use."""
         if node not in self._ports:
             agents = map(locate_container, self._list("pods", self._lab_namespace, {APP_NAME: AGENT_APP}))

@@ -9,10 +9,10 @@ from typing import Final, NamedTuple
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.observation import Aspect, Observation, Observe
 from faultlab_cli.cluster.kube import Document
-from faultlab_cli.witness.claims import seconds, share, size_bytes
-from faultlab_cli.witness.cluster import Cluster, locate
-from faultlab_cli.witness.findings import Result, Z, all_of, confirmed_if, judge_share
-from faultlab_cli.witness.kills import Start, container_killed
+from faultlab_cli.witness.claims import parse_seconds, parse_share, parse_size_bytes
+from faultlab_cli.witness.cluster import WitnessCluster, locate
+from faultlab_cli.witness.findings import Z_SCORE, Result, combine_verdicts, confirmed_if, judge_share
+from faultlab_cli.witness.kills import ExperimentStart, judge_container_kill
 from faultlab_cli.witness.manifests import Experiment, Spec, Stressor
 from faultlab_operator.common.containers import get_container_spec, get_container_status
 from faultlab_operator.faults.errors import AgentError
@@ -25,7 +25,7 @@ _CLOCKS: Final = {"CLOCK_REALTIME": "wall", "CLOCK_MONOTONIC": "monotonic"}
 _FILE_CALLS: Final = ("read", "write", "fsync")
 _DISK_MS: Final = 10.0
 """The time that a call may take on a healthy disk."""
-_IDLE: Final = 0.03
+_IDLE_SHARE: Final = 0.03
 """A share of a core, or of the time, that counts as none."""
 _MIB: Final = 2**20
 _STRESSOR_BYTES: Final = 16 * _MIB
@@ -36,10 +36,10 @@ _STRESSOR_BYTES: Final = 16 * _MIB
 class Target:
     """The container to measure. `lookups` are the names to resolve for a DNSChaos."""
 
-    cluster: Cluster
+    cluster: WitnessCluster
     pod: Document
     container: str
-    start: Start
+    start: ExperimentStart
     lookups: Sequence[str] = ()
 
     async def observe(self, aspect: Aspect, path: str = "/") -> Observation:
@@ -47,7 +47,7 @@ class Target:
         request = Observe(location.ref, aspect, _WINDOW_MS, path)
         return await self.cluster.post(location.node, "/v1/observe", request, Observation, _WINDOW_MS)
 
-    async def figures(self, aspect: Aspect, path: str = "/") -> dict[str, float]:
+    async def measure(self, aspect: Aspect, path: str = "/") -> dict[str, float]:
         """Observes the container, and returns the measured figures.
 
         Raises AgentError if it is not running.
@@ -57,7 +57,7 @@ class Target:
             raise AgentError("its container is not running")
         return observation.figures
 
-    def limit(self, resource: str) -> float:
+    def get_limit(self, resource: str) -> float:
         """Returns the container's limit for `cpu` or `memory`, or infinity if it has none."""
         limit = (
             get_container_spec(self.pod, self.container).get("resources", {}).get("limits", {}).get(resource)
@@ -68,17 +68,17 @@ class Target:
             raise AgentError(f"its {resource} limit of {limit} has an unknown unit") from error
 
 
-def _combined(results: Sequence[Result], figures: dict[str, float] | None = None) -> Result:
-    verdict = all_of(result.verdict for result in results)
+def _combine(results: Sequence[Result], figures: dict[str, float] | None = None) -> Result:
+    verdict = combine_verdicts(result.verdict for result in results)
     return Result(verdict, "; ".join(result.measured for result in results), figures)
 
 
-async def _pod(experiment: Experiment, target: Target) -> Result:
+async def _measure_pod_chaos(experiment: Experiment, target: Target) -> Result:
     status = get_container_status(target.pod, target.container)
     if not status:
         return Result("inconclusive", f"the pod has no started container {target.container}")
     if experiment.kills:
-        return container_killed(status, target.start)
+        return judge_container_kill(status, target.start)
     if "running" not in status.get("state", {}):
         return Result("confirmed", "its container is not running")
     if status.get("image", "").rpartition("/")[2].startswith("pause:"):
@@ -88,13 +88,13 @@ async def _pod(experiment: Experiment, target: Target) -> Result:
         return Result("confirmed", "its process is gone")
     stopped = observation.figures["stoppedShare"]
     text = f"its process was stopped {stopped * 100:.0f} % of the time"
-    return Result(confirmed_if(stopped > 1 - _IDLE), text, observation.figures)
+    return Result(confirmed_if(stopped > 1 - _IDLE_SHARE), text, observation.figures)
 
 
-async def _time(experiment: Experiment, target: Target) -> Result:
-    claimed = seconds(experiment.spec.time_offset, signed=True)
+async def _measure_time_chaos(experiment: Experiment, target: Target) -> Result:
+    claimed = parse_seconds(experiment.spec.time_offset, signed=True)
     tolerance = max(abs(claimed) * 0.01, TOLERANCE_MS / 1000)
-    figures, results = await target.figures("clocks"), []
+    figures, results = await target.measure("clocks"), []
     for clock in experiment.spec.clock_ids or ("CLOCK_REALTIME",):
         if clock in _CLOCKS:
             offset = figures[_CLOCKS[clock]]
@@ -103,31 +103,31 @@ async def _time(experiment: Experiment, target: Target) -> Result:
             )
         else:
             results.append(Result("inconclusive", f"{clock} cannot be read"))
-    return _combined(results, figures)
+    return _combine(results, figures)
 
 
-async def _io(experiment: Experiment, target: Target) -> Result:
+async def _measure_io_chaos(experiment: Experiment, target: Target) -> Result:
     spec = experiment.spec
     methods = [name for name in _FILE_CALLS if not spec.methods or name in map(str.lower, spec.methods)]
     if spec.action not in ("latency", "fault") or not methods:
         return Result("inconclusive", "only the latency and errors of read, write and fsync are measured")
     path = spec.path.replace("**/", "") or spec.volume_path
-    figures = await target.figures("fileCalls", path)
-    results = [_calls(spec, name, figures) for name in methods if figures.get(f"{name}.calls")]
+    figures = await target.measure("fileCalls", path)
+    results = [_judge_file_calls(spec, name, figures) for name in methods if figures.get(f"{name}.calls")]
     if not results:
         return Result("inconclusive", f"no {' or '.join(methods)} on {path} within {_WINDOW_MS / 1000:g} s")
-    return _combined(results, figures)
+    return _combine(results, figures)
 
 
-def _calls(spec: Spec, method: str, figures: dict[str, float]) -> Result:
+def _judge_file_calls(spec: Spec, method: str, figures: dict[str, float]) -> Result:
     calls, chance = int(figures[f"{method}.calls"]), spec.percent / 100
     if spec.action == "fault":
         error = errno.errorcode.get(spec.errno, str(spec.errno))
         failed = int(figures.get(f"{method}.{error}", 0))
         verdict = confirmed_if(failed == calls) if chance == 1 else judge_share(failed, calls, chance)
         return Result(verdict, f"{failed:,} of {calls:,} {method} calls failed with {error}")
-    delay_ms, mean_ms = seconds(_io_delay(spec)) * 1000, figures[f"{method}.seconds"] * 1000 / calls
-    margin = delay_ms * (chance * TOLERANCE + Z * math.sqrt(chance * (1 - chance) / calls))
+    delay_ms, mean_ms = parse_seconds(_io_delay(spec)) * 1000, figures[f"{method}.seconds"] * 1000 / calls
+    margin = delay_ms * (chance * TOLERANCE + Z_SCORE * math.sqrt(chance * (1 - chance) / calls))
     min_ms, max_ms = delay_ms * chance - margin, delay_ms * chance + margin + _DISK_MS
     text = f"{calls:,} {method} calls took {mean_ms:.1f} ms on average"
     if min_ms <= mean_ms <= max_ms and min_ms < _DISK_MS / 2:
@@ -139,31 +139,31 @@ def _io_delay(spec: Spec) -> str:
     return spec.delay if isinstance(spec.delay, str) else ""
 
 
-async def _stress(experiment: Experiment, target: Target) -> Result:
+async def _measure_stress_chaos(experiment: Experiment, target: Target) -> Result:
     cpu, memory = experiment.spec.stressors.cpu, experiment.spec.stressors.memory
     if cpu is None and memory is None:
         return Result("inconclusive", "stressngStressors are not interpreted")
-    figures = await target.figures("activity")
-    results = [_cpu(cpu, figures, target.limit("cpu"))] if cpu else []
-    return _combined(results + ([_memory(memory, figures, target)] if memory else []), figures)
+    figures = await target.measure("activity")
+    results = [_judge_cpu(cpu, figures, target.get_limit("cpu"))] if cpu else []
+    return _combine(results + ([_judge_memory(memory, figures, target)] if memory else []), figures)
 
 
-def _cpu(stressor: Stressor, figures: dict[str, float], limit: float) -> Result:
+def _judge_cpu(stressor: Stressor, figures: dict[str, float], limit: float) -> Result:
     claimed, stopped = stressor.workers * stressor.load / 100, figures["stoppedShare"]
     if "foreignCores" not in figures:
         lost = claimed / (claimed + 1)
         text = f"stopped {stopped * 100:.0f} % of the time; such a load on its core takes {lost * 100:.0f} %"
-        return Result(confirmed_if(stopped > _IDLE and abs(stopped - lost) <= TOLERANCE), text)
+        return Result(confirmed_if(stopped > _IDLE_SHARE and abs(stopped - lost) <= TOLERANCE), text)
     cores, expected = figures["foreignCores"], min(claimed, limit)
     text = f"added processes use {cores:.2f} cores"
-    if _IDLE < cores < expected * (1 - TOLERANCE):
+    if _IDLE_SHARE < cores < expected * (1 - TOLERANCE):
         return Result("inconclusive", f"{text}; the node or the limit may leave them no more")
     if cores > expected * (1 + TOLERANCE) and stressor.options:
         return Result("inconclusive", f"{text}; its stress-ng options may account for that")
     return Result(confirmed_if(abs(cores - expected) <= expected * TOLERANCE), text)
 
 
-def _memory(stressor: Stressor, figures: dict[str, float], target: Target) -> Result:
+def _judge_memory(stressor: Stressor, figures: dict[str, float], target: Target) -> Result:
     if "foreignBytes" not in figures:
         return Result("inconclusive", "its container has no memory cgroup")
     used_bytes = figures["foreignBytes"]
@@ -176,11 +176,11 @@ def _memory(stressor: Stressor, figures: dict[str, float], target: Target) -> Re
             return Result(
                 "inconclusive", f"{text}; the size is a share of the node's memory, which is unknown"
             )
-        claimed = share(stressor.size) * capacity
+        claimed = parse_share(stressor.size) * capacity
         text += f", and {stressor.size} of the node's memory is {claimed / _MIB:,.0f} MiB"
     else:
-        claimed = size_bytes(stressor.size)
-    limit = target.limit("memory")
+        claimed = parse_size_bytes(stressor.size)
+    limit = target.get_limit("memory")
     if claimed >= limit:
         return Result(
             "inconclusive", f"{text}; they may have been killed at the limit of {limit / _MIB:,.0f} MiB"
@@ -193,7 +193,7 @@ def _memory(stressor: Stressor, figures: dict[str, float], target: Target) -> Re
     return Result(confirmed_if(any(near)), text, figures)
 
 
-async def _dns(experiment: Experiment, target: Target) -> Result:
+async def _measure_dns_chaos(experiment: Experiment, target: Target) -> Result:
     """Resolves names in the pod. A name may fail for everybody, so a pod under no fault resolves it too."""
     patterns = experiment.spec.patterns
     exact = [pattern for pattern in patterns if not {"*", "?"} & set(pattern)]
@@ -209,8 +209,8 @@ async def _dns(experiment: Experiment, target: Target) -> Result:
     results = []
     for name in target.lookups or exact[:4] or [""]:
         observed = await resolve(locate(target.pod, target.container), name)
-        control = await resolve(target.cluster.operator_pod(), name)
-        text = f"{name or 'kubernetes.default'}: {_answers(observed)} (control: {_answers(control)})"
+        control = await resolve(target.cluster.find_operator_pod(), name)
+        text = f"{name or 'kubernetes.default'}: {_format_answers(observed)} (control: {_format_answers(control)})"
         if "ok" not in (*observed.outcomes, *control.outcomes):
             results.append(Result("inconclusive", text))
         elif experiment.spec.action == "error":
@@ -218,47 +218,54 @@ async def _dns(experiment: Experiment, target: Target) -> Result:
         else:
             invented = set(observed.addresses) - {"", *control.addresses}
             results.append(Result(confirmed_if(len(invented) == len(observed.addresses)), text))
-    return _combined(results)
+    return _combine(results)
 
 
-def _answers(got: traffic.Outcomes) -> str:
+def _format_answers(observed: traffic.Outcomes) -> str:
     return ", ".join(
-        sorted({address or outcome for outcome, address in zip(got.outcomes, got.addresses, strict=True)})
+        sorted(
+            {
+                address or outcome
+                for outcome, address in zip(observed.outcomes, observed.addresses, strict=True)
+            }
+        )
     )
 
 
-def _io_claim(spec: Spec) -> str:
+def _describe_io_claim(spec: Spec) -> str:
     effect = {"latency": f"delay {_io_delay(spec)}", "fault": f"errno {spec.errno}"}.get(
         spec.action, spec.action
     )
     return f"{effect} for {spec.percent} % of the calls on {spec.path or spec.volume_path}"
 
 
-def _stress_claim(spec: Spec) -> str:
+def _describe_stress_claim(spec: Spec) -> str:
     cpu, memory = spec.stressors.cpu, spec.stressors.memory
     parts = (
         f"a load of {cpu.workers * cpu.load} % of a core" if cpu else "",
-        _memory_claim(memory.size) if memory else "",
+        _describe_memory_claim(memory.size) if memory else "",
     )
     return " and ".join(filter(None, parts)) or "stress"
 
 
-def _memory_claim(size: str) -> str:
+def _describe_memory_claim(size: str) -> str:
     return f"{size} of the node's memory" if size.endswith("%") else f"{size or 'no stated amount'} of memory"
 
 
-class Kind(NamedTuple):
+class ChaosKind(NamedTuple):
     """How to describe and how to measure the claim of one kind of experiment."""
 
-    claim: Callable[[Spec], str]
+    describe_claim: Callable[[Spec], str]
     measure: Callable[[Experiment, Target], Awaitable[Result]]
     """Raises AgentError if the container cannot be measured, and CliError for an invalid claim."""
 
 
 KINDS: Final = {
-    "PodChaos": Kind(lambda spec: spec.action, _pod),
-    "TimeChaos": Kind(lambda spec: f"a clock offset of {spec.time_offset}", _time),
-    "IOChaos": Kind(_io_claim, _io),
-    "StressChaos": Kind(_stress_claim, _stress),
-    "DNSChaos": Kind(lambda spec: f"{spec.action} for {', '.join(spec.patterns) or 'all names'}", _dns),
+    "PodChaos": ChaosKind(lambda spec: spec.action, _measure_pod_chaos),
+    "TimeChaos": ChaosKind(lambda spec: f"a clock offset of {spec.time_offset}", _measure_time_chaos),
+    "IOChaos": ChaosKind(_describe_io_claim, _measure_io_chaos),
+    "StressChaos": ChaosKind(_describe_stress_claim, _measure_stress_chaos),
+    "DNSChaos": ChaosKind(
+        lambda spec: f"{spec.action} for {', '.join(spec.patterns) or 'all names'}", _measure_dns_chaos
+    ),
 }

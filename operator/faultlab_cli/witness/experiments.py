@@ -12,12 +12,12 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from faultlab_cli.cluster.kube import Document
-from faultlab_cli.witness.cluster import Cluster, locate
+from faultlab_cli.witness.cluster import WitnessCluster, locate
 from faultlab_cli.witness.containers import KINDS, Target
 from faultlab_cli.witness.external import witness_external
-from faultlab_cli.witness.findings import Finding, Report, Result, Verdict, all_of, some_of
+from faultlab_cli.witness.findings import Finding, Report, Result, Verdict, combine_verdicts, judge_count
 from faultlab_cli.witness.http import witness_http
-from faultlab_cli.witness.kills import LOOK_BACK, Start, pod_killed, without_replaced
+from faultlab_cli.witness.kills import LOOK_BACK, ExperimentStart, drop_replaced_pods, judge_pod_kill
 from faultlab_cli.witness.links import witness_link
 from faultlab_cli.witness.manifests import Experiment, Selection, Selector
 from faultlab_operator.common.containers import list_container_names
@@ -26,10 +26,10 @@ from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodLocation, explain_protection, locate_network
 
 MAX_PODS: Final = 32
-_AT_ONCE: Final = 3
+_MAX_CONCURRENT: Final = 3
 _SAMPLED_PEERS: Final = 2
 """How many peers are measured for a NetworkChaos without a target, which affects the traffic to every pod."""
-_RECOVERY: Final = timedelta(seconds=5)
+_RECOVERY_TIME: Final = timedelta(seconds=5)
 
 
 class Witness:
@@ -37,7 +37,7 @@ class Witness:
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: WitnessCluster,
         experiment: Experiment,
         namespace: str,
         port: int | None,
@@ -52,7 +52,7 @@ class Witness:
         self._namespace = experiment.metadata.namespace or namespace
         self._port = port
         self._lookups = lookups
-        self._slots = asyncio.Semaphore(_AT_ONCE)
+        self._slots = asyncio.Semaphore(_MAX_CONCURRENT)
         self._senders: defaultdict[PodLocation, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._findings: list[Finding] = []
         self._links: dict[tuple[PodLocation, PodLocation], asyncio.Task[Verdict]] = {}
@@ -61,17 +61,19 @@ class Witness:
         """Measures the experiment, and returns its verdict with all findings."""
         experiment, spec = self._experiment, self._spec
         claim = (
-            KINDS[experiment.kind].claim(spec)
+            KINDS[experiment.kind].describe_claim(spec)
             if experiment.kind in KINDS
             else str(spec.http or spec.link_claim())
         )
-        ended_earlier = experiment.why_inactive(now() - _RECOVERY)
-        start = Start(self._since) if self._since else Start(now() - LOOK_BACK, assumed=True)
+        ended_earlier = experiment.explain_inactive(now() - _RECOVERY_TIME)
+        start = (
+            ExperimentStart(self._since) if self._since else ExperimentStart(now() - LOOK_BACK, assumed=True)
+        )
         verdict, summary = await self._judge(start)
         findings = sorted(self._findings, key=lambda finding: finding.subject)
         if ended_earlier and any(finding.verdict == "confirmed" for finding in findings):
             verdict, summary = "mismatch", f"{ended_earlier}, but the effect is still there"
-        elif verdict == "mismatch" and (ended := experiment.why_inactive(now())):
+        elif verdict == "mismatch" and (ended := experiment.explain_inactive(now())):
             verdict, summary = "inconclusive", f"{summary}, but {ended}"
         if experiment.metadata.creation_timestamp is None:
             summary += "; the manifest is not applied in this cluster"
@@ -80,30 +82,30 @@ class Witness:
         name = f"{experiment.kind} {self._namespace}/{experiment.name}"
         return Report(name, verdict, claim, summary, findings)
 
-    async def _judge(self, start: Start) -> tuple[Verdict, str]:
+    async def _judge(self, start: ExperimentStart) -> tuple[Verdict, str]:
         """Measures the selected pods. Returns the overall verdict, and a sentence that sums it up."""
         spec = self._spec
         if spec.remote_cluster:
             return "inconclusive", f"it acts on the cluster {spec.remote_cluster}"
-        selection = self._narrowed(spec, ".")
+        selection = self._narrow_selection(spec, ".")
         pods = self._cluster.select(selection.selector, self._namespace)
-        verdicts = self._vanished(pods, selection.selector)
+        verdicts = self._judge_missing_pods(pods, selection.selector)
         if spec.action != "pod-kill":
             pods = [pod for pod in pods if not pod["metadata"].get("deletionTimestamp")]
         elif not selection.selector.pods:
-            pods = without_replaced(pods, start)
+            pods = drop_replaced_pods(pods, start)
         if not pods and not verdicts:
             return "inconclusive", "its selector matches no pod"
         if spec.action == "pod-kill":
-            verdicts += [self._pod_killed(pod, start) for pod in pods]
+            verdicts += [self._judge_pod_kill(pod, start) for pod in pods]
         elif len(pods) > MAX_PODS:
             return "inconclusive", f"its selector matches {len(pods)} pods; at most {MAX_PODS} are measured"
         elif self._experiment.kind in KINDS:
-            verdicts += await asyncio.gather(*(self._containers_of(pod, start) for pod in pods))
+            verdicts += await asyncio.gather(*(self._measure_containers(pod, start) for pod in pods))
         elif self._experiment.kind == "HTTPChaos":
-            verdicts += await asyncio.gather(*(self._requests_to(pod, pods) for pod in pods))
+            verdicts += await asyncio.gather(*(self._measure_requests(pod, pods) for pod in pods))
         else:
-            verdicts += await asyncio.gather(*map(self._traffic_of, pods))
+            verdicts += await asyncio.gather(*map(self._measure_traffic, pods))
         minimum, maximum = selection.bounds(len(verdicts), spec.rounds_up)
         expected = f"{minimum}" if minimum == maximum else f"{minimum} to {maximum}"
         confirmed = verdicts.count("confirmed")
@@ -111,54 +113,56 @@ class Witness:
         if selection.mode == "random-max-percent" and not confirmed:
             return "inconclusive", f"{summary}, but Chaos Mesh can also draw no pod"
         # An effect in both directions also shows on the pods at the other end.
-        return some_of(verdicts, minimum, len(verdicts) if spec.direction == "both" else maximum), summary
+        return judge_count(verdicts, minimum, len(verdicts) if spec.direction == "both" else maximum), summary
 
-    def _narrowed(self, selection: Selection, selector_key: str) -> Selection:
+    def _narrow_selection(self, selection: Selection, selector_key: str) -> Selection:
         """Returns a selection of the pods that Chaos Mesh chose, or `selection` if its status names none."""
-        chosen = self._experiment.chosen(selector_key)
+        chosen = self._experiment.chosen_pods(selector_key)
         return Selection(Selector(pods=chosen), "all") if chosen else selection
 
-    def _vanished(self, pods: list[Document], selector: Selector) -> list[Verdict]:
+    def _judge_missing_pods(self, pods: list[Document], selector: Selector) -> list[Verdict]:
         """Judges the pods that Chaos Mesh chose, or that are named for a pod-kill, and that do not exist."""
         present = {(pod["metadata"]["namespace"], pod["metadata"]["name"]) for pod in pods}
         named: set[tuple[str, str]] = set()
         for namespace, names in selector.pods.items():
             named.update((namespace, name) for name in names)
         deletes = self._spec.action == "pod-kill"
-        if self._experiment.chosen("."):
+        if self._experiment.chosen_pods("."):
             result = Result("confirmed" if deletes else "inconclusive", "the pod is gone")
         elif deletes:
             result = Result("inconclusive", "there is no such pod, and perhaps there never was")
         else:
             return []
-        return [self._note(Finding(name, result.verdict, result.measured)) for _, name in named - present]
+        return [self._record(Finding(name, result.verdict, result.measured)) for _, name in named - present]
 
-    def _pod_killed(self, pod: Document, start: Start) -> Verdict:
-        result = pod_killed(pod, self._cluster.controller(pod), start)
-        return self._note(
+    def _judge_pod_kill(self, pod: Document, start: ExperimentStart) -> Verdict:
+        result = judge_pod_kill(pod, self._cluster.find_controller(pod), start)
+        return self._record(
             Finding(pod["metadata"]["name"], result.verdict, result.measured, result.figures or {})
         )
 
-    async def _containers_of(self, pod: Document, start: Start) -> Verdict:
+    async def _measure_containers(self, pod: Document, start: ExperimentStart) -> Verdict:
         metadata, present = pod["metadata"], list_container_names(pod)
         named = self._experiment.chosen_containers(metadata["namespace"], metadata["name"])
         named = () if self._spec.hits_all_containers else named or self._spec.containers
         # Chaos Mesh skips the names that a pod does not have.
         containers = [name for name in present if name in named] or named or present
-        verdicts = await asyncio.gather(*(self._container(pod, name, start) for name in containers))
+        verdicts = await asyncio.gather(*(self._measure_container(pod, name, start) for name in containers))
         if named or self._spec.hits_all_containers:
-            return all_of(verdicts)
+            return combine_verdicts(verdicts)
         # Chaos Mesh takes the first container, and other tools another one.
         return "confirmed" if "confirmed" in verdicts else verdicts[0]
 
-    async def _container(self, pod: Document, container: str, start: Start) -> Verdict:
+    async def _measure_container(self, pod: Document, container: str, start: ExperimentStart) -> Verdict:
         subject = pod["metadata"]["name"]
         if self._spec.containers or len(list_container_names(pod)) > 1:
             subject += f"/{container}"
         target = Target(self._cluster, pod, container, start, self._lookups)
-        return await self._measured(subject, KINDS[self._experiment.kind].measure(self._experiment, target))
+        return await self._run_measurement(
+            subject, KINDS[self._experiment.kind].measure(self._experiment, target)
+        )
 
-    async def _requests_to(self, pod: Document, selected: Sequence[Document]) -> Verdict:
+    async def _measure_requests(self, pod: Document, selected: Sequence[Document]) -> Verdict:
         """Measures HTTP requests to the pod.
 
         Chaos Mesh also affects what a pod sends, so the requests come from a pod that is not selected.
@@ -174,38 +178,38 @@ class Witness:
             others = (
                 other for other in locations if other and other.is_running and other.ref.name not in names
             )
-            source = next(others, None) or self._cluster.operator_pod()
+            source = next(others, None) or self._cluster.find_operator_pod()
             return await witness_http(self._cluster, source, target, self._spec.http)
 
-        return await self._measured(pod["metadata"]["name"], measure())
+        return await self._run_measurement(pod["metadata"]["name"], measure())
 
-    async def _traffic_of(self, pod: Document) -> Verdict:
+    async def _measure_traffic(self, pod: Document) -> Verdict:
         spec, location = self._spec, locate_network(pod)
         if location is None:
-            return self._note(Finding(pod["metadata"]["name"], "inconclusive", "the pod is not running"))
+            return self._record(Finding(pod["metadata"]["name"], "inconclusive", "the pod is not running"))
         verdicts = []
         if spec.external_targets:
             outside = witness_external(
-                self._cluster, location, spec, self._cluster.addresses_in(location.ref.namespace)
+                self._cluster, location, spec, self._cluster.list_addresses(location.ref.namespace)
             )
-            verdicts.append(await self._measured(f"{location.ref.name} → outside", outside))
+            verdicts.append(await self._run_measurement(f"{location.ref.name} → outside", outside))
         if spec.target or not spec.external_targets:
-            verdicts.append(await self._links_of(pod, location))
-        return all_of(verdicts)
+            verdicts.append(await self._measure_links(pod, location))
+        return combine_verdicts(verdicts)
 
-    async def _measured(self, subject: str, measuring: Awaitable[Result]) -> Verdict:
+    async def _run_measurement(self, subject: str, measuring: Awaitable[Result]) -> Verdict:
         """Awaits a measurement within the concurrency limit, and records it as a finding on `subject`."""
         try:
             async with self._slots:
                 result = await measuring
         except AgentError as error:
-            return self._note(Finding(subject, "inconclusive", str(error)))
-        return self._note(Finding(subject, result.verdict, result.measured, result.figures or {}))
+            return self._record(Finding(subject, "inconclusive", str(error)))
+        return self._record(Finding(subject, result.verdict, result.measured, result.figures or {}))
 
-    async def _links_of(self, pod: Document, location: PodLocation) -> Verdict:
+    async def _measure_links(self, pod: Document, location: PodLocation) -> Verdict:
         spec = self._spec
         anybody = Selection(Selector(namespaces=(location.ref.namespace,)), "all")
-        selection = self._narrowed(spec.target, ".Target") if spec.target else anybody
+        selection = self._narrow_selection(spec.target, ".Target") if spec.target else anybody
         candidates = self._cluster.select(selection.selector, self._namespace)
         candidates = [
             candidate for candidate in candidates if not candidate["metadata"].get("deletionTimestamp")
@@ -219,7 +223,7 @@ class Witness:
         peers = peers if spec.target else peers[:_SAMPLED_PEERS]
         if not 0 < len(peers) <= MAX_PODS:
             reason = f"{len(peers)} running pods are at the other end; 1 to {MAX_PODS} can be measured"
-            return self._note(Finding(location.ref.name, "inconclusive", reason))
+            return self._record(Finding(location.ref.name, "inconclusive", reason))
 
         async def measure_peer(peer: PodLocation) -> Verdict:
             edges = {
@@ -227,20 +231,22 @@ class Witness:
                 "from": [(peer, location)],
                 "both": [(location, peer), (peer, location)],
             }
-            return all_of(await asyncio.gather(*(self._link(*edge) for edge in edges[spec.direction])))
+            return combine_verdicts(
+                await asyncio.gather(*(self._measure_link(*edge) for edge in edges[spec.direction]))
+            )
 
         minimum, _ = selection.bounds(len(peers), spec.rounds_up)
         _, maximum = selection.bounds(len(candidates), spec.rounds_up)
-        return some_of(await asyncio.gather(*map(measure_peer, peers)), minimum, maximum)
+        return judge_count(await asyncio.gather(*map(measure_peer, peers)), minimum, maximum)
 
-    def _link(self, source: PodLocation, target: PodLocation) -> asyncio.Task[Verdict]:
+    def _measure_link(self, source: PodLocation, target: PodLocation) -> asyncio.Task[Verdict]:
         """Returns the task that measures one direction of a link. Each direction is measured only once."""
 
         async def measure() -> Verdict:
-            claim, amounts = self._spec.link_claim(), self._spec.amounts()
+            claim, amounts = self._spec.link_claim(), self._spec.adjusted_shares()
             # Other measurements from the same pod would take a share of its bandwidth.
             async with self._senders[source] if claim.bits_per_s else nullcontext(), self._slots:
-                return self._note(
+                return self._record(
                     await witness_link(self._cluster, source, target, claim, self._port, amounts)
                 )
 
@@ -248,6 +254,6 @@ class Witness:
             self._links[source, target] = asyncio.create_task(measure())
         return self._links[source, target]
 
-    def _note(self, finding: Finding) -> Verdict:
+    def _record(self, finding: Finding) -> Verdict:
         self._findings.append(finding)
         return finding.verdict

@@ -11,7 +11,7 @@ from faultlab_chaos.contract.address_set import NEVER_EXTERNAL, AddressSet
 from faultlab_chaos.contract.traffic import SeenConnection
 from faultlab_cli.witness.claims import LinkClaim
 from faultlab_cli.witness.findings import Result
-from faultlab_cli.witness.manifests import Spec, host_and_port
+from faultlab_cli.witness.manifests import Spec, split_host_and_port
 from faultlab_operator.common.formatting import format_count
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.network.figures import TOLERANCE
@@ -31,8 +31,8 @@ async def witness_external(agents: AgentClient, pod: PodLocation, spec: Spec, in
     is_delay = claim.delay_ms and claim == LinkClaim(delay_ms=claim.delay_ms, jitter_ms=claim.jitter_ms)
     if claim.loss != 1 and not is_delay:
         return Result("inconclusive", "towards outside hosts, only a plain delay or a cut can be measured")
-    targets = [host_and_port(target) for target in spec.external_targets]
-    addresses = await _addresses(agents, pod, [host for host, _ in targets])
+    targets = [split_host_and_port(target) for target in spec.external_targets]
+    addresses = await _resolve_hosts(agents, pod, [host for host, _ in targets])
     request = traffic.WatchConnections(pod.ref, _WINDOW_MS)
     observed = await agents.post(
         pod.node, "/v1/traffic/connections", request, traffic.SeenConnections, _WINDOW_MS
@@ -45,11 +45,15 @@ async def witness_external(agents: AgentClient, pod: PodLocation, spec: Spec, in
 
     connections = list(filter(is_claimed, observed.connections))
     return (
-        _cut(connections) if claim.loss == 1 else _delay(connections, claim, 1 + (spec.direction == "both"))
+        _judge_cut(connections)
+        if claim.loss == 1
+        else _judge_delay(connections, claim, 1 + (spec.direction == "both"))
     )
 
 
-async def _addresses(agents: AgentClient, pod: PodLocation, hosts: Sequence[str]) -> dict[str, AddressSet]:
+async def _resolve_hosts(
+    agents: AgentClient, pod: PodLocation, hosts: Sequence[str]
+) -> dict[str, AddressSet]:
     resolved = dict.fromkeys(hosts, AddressSet())
     for host in hosts:
         with suppress(ValueError):  # A name.
@@ -63,22 +67,22 @@ async def _addresses(agents: AgentClient, pod: PodLocation, hosts: Sequence[str]
     return resolved
 
 
-def _no_traffic() -> Result:
+def _no_traffic_result() -> Result:
     return Result("inconclusive", f"it sent nothing to these hosts over TCP for {_WINDOW_MS / 1000:g} s")
 
 
-def _cut(connections: Sequence[SeenConnection]) -> Result:
+def _judge_cut(connections: Sequence[SeenConnection]) -> Result:
     if answered := sum(connection.answered for connection in connections):
         return Result("mismatch", f"the hosts answered on {format_count(answered, 'connection')}")
     if stuck := sum(connection.unanswered for connection in connections):
         return Result("confirmed", f"the hosts did not answer on {format_count(stuck, 'connection')}")
-    return _no_traffic()
+    return _no_traffic_result()
 
 
-def _delay(connections: Sequence[SeenConnection], claim: LinkClaim, directions: int) -> Result:
+def _judge_delay(connections: Sequence[SeenConnection], claim: LinkClaim, directions: int) -> Result:
     answered = [connection for connection in connections if connection.answered]
     if not answered:
-        return _no_traffic()
+        return _no_traffic_result()
     # The kernel's average of an older connection follows a change slowly.
     new = [connection for connection in answered if connection.is_new]
     took_ms = statistics.median(connection.round_trip_ms for connection in new or answered)

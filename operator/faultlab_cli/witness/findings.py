@@ -9,7 +9,7 @@ import msgspec
 from faultlab_operator.faults.network.figures import TOLERANCE
 
 Verdict: TypeAlias = Literal["confirmed", "mismatch", "inconclusive"]
-Z: Final = 3.0
+Z_SCORE: Final = 3.0
 """How many standard errors sampling may account for."""
 
 
@@ -44,7 +44,7 @@ def confirmed_if(condition: bool) -> Verdict:
     return "confirmed" if condition else "mismatch"
 
 
-def all_of(verdicts: Iterable[Verdict]) -> Verdict:
+def combine_verdicts(verdicts: Iterable[Verdict]) -> Verdict:
     """Returns mismatch if any verdict is, confirmed if all are, and otherwise inconclusive."""
     distinct = set(verdicts)
     if "mismatch" in distinct:
@@ -52,7 +52,7 @@ def all_of(verdicts: Iterable[Verdict]) -> Verdict:
     return "confirmed" if distinct == {"confirmed"} else "inconclusive"
 
 
-def some_of(verdicts: Sequence[Verdict], minimum: int, maximum: int) -> Verdict:
+def judge_count(verdicts: Sequence[Verdict], minimum: int, maximum: int) -> Verdict:
     """Judges the claim that between `minimum` and `maximum` of the subjects show the effect."""
     confirmed = verdicts.count("confirmed")
     if not verdicts:
@@ -67,8 +67,8 @@ def judge_share(hits: int, trials: int, claimed: float) -> Verdict:
     if not trials:
         return "inconclusive"
     hits = min(hits, trials)
-    centre = (hits + Z**2 / 2) / (trials + Z**2)
-    margin = Z * math.sqrt(hits * (trials - hits) / trials + Z**2 / 4) / (trials + Z**2)
+    centre = (hits + Z_SCORE**2 / 2) / (trials + Z_SCORE**2)
+    margin = Z_SCORE * math.sqrt(hits * (trials - hits) / trials + Z_SCORE**2 / 4) / (trials + Z_SCORE**2)
     low, high = centre - margin, centre + margin
     if high < claimed * (1 - TOLERANCE) or low > claimed * (1 + TOLERANCE):
         return "mismatch"

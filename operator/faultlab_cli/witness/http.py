@@ -9,15 +9,15 @@ from urllib.parse import quote
 
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.traffic import Fetched
-from faultlab_cli.witness.claims import seconds
-from faultlab_cli.witness.findings import Result, all_of, confirmed_if
+from faultlab_cli.witness.claims import parse_seconds
+from faultlab_cli.witness.findings import Result, combine_verdicts, confirmed_if
 from faultlab_cli.witness.http_spec import HttpSpec, Patch, Replace
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.network.figures import TOLERANCE
 from faultlab_operator.faults.pods import PodLocation, find_reachable_addresses
 
 _REQUESTS: Final = 3
-_SERVER_MS: Final = 50
+_SERVER_TIME_MS: Final = 50
 """The time that a quick server may take by itself."""
 _PATIENCE_MS: Final = 3000
 
@@ -26,12 +26,12 @@ async def witness_http(
     agents: AgentClient, source: PodLocation, target: PodLocation, spec: HttpSpec
 ) -> Result:
     """Sends requests from `source` to `target`, and judges the responses by the spec. Raises AgentError."""
-    if reason := _why_unmeasurable(spec):
+    if reason := _explain_unmeasurable(spec):
         return Result("inconclusive", reason)
     addresses = find_reachable_addresses(source.addresses, target.addresses)
     if not addresses:
         return Result("inconclusive", "the pods have no address family in common")
-    delay_ms = 0 if spec.abort else seconds(spec.delay or "0") * 1000
+    delay_ms = 0 if spec.abort else parse_seconds(spec.delay or "0") * 1000
     wait_ms = min(traffic.MAX_WAIT_MS, round(delay_ms) + _PATIENCE_MS)
     # The shortest path that matches: * stands for any characters, and ? for one.
     path = "/" + quote(spec.path.replace("*", "").replace("?", "x").removeprefix("/"), safe="/%:@=,;+")
@@ -41,11 +41,11 @@ async def witness_http(
     sending = (
         agents.post(source.node, "/v1/traffic/fetch", request, Fetched, wait_ms) for _ in range(_REQUESTS)
     )
-    result = judge(await asyncio.gather(*sending), spec)
+    result = judge_responses(await asyncio.gather(*sending), spec)
     return result._replace(measured=f"{method} {path}: {result.measured}")
 
 
-def _why_unmeasurable(spec: HttpSpec) -> str:
+def _explain_unmeasurable(spec: HttpSpec) -> str:
     if not spec.port:
         return "it names no port"
     if spec.tls:
@@ -59,23 +59,23 @@ def _why_unmeasurable(spec: HttpSpec) -> str:
     return ""
 
 
-def judge(answers: Sequence[Fetched], spec: HttpSpec) -> Result:
+def judge_responses(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
     """Judges the responses by the spec. Their bodies and headers are compared, but never shown."""
-    outcomes = {response.outcome for response in answers}
+    outcomes = {response.outcome for response in responses}
     if outcomes & {"unreachable", "notHttp"}:
         return Result("inconclusive", f"no HTTP server could be reached on port {spec.port}")
     if "timeout" in outcomes:
-        longest_s = max(response.took_ms for response in answers) / 1000
+        longest_s = max(response.took_ms for response in responses) / 1000
         return Result("inconclusive", f"no answer within {longest_s:.0f} s")
-    answered = [response for response in answers if response.outcome == "ok"]
+    answered = [response for response in responses if response.outcome == "ok"]
     if spec.abort:
-        aborted = len(answers) - len(answered)
-        results = [Result(confirmed_if(not answered), f"{aborted} of {len(answers)} requests were aborted")]
-    elif len(answered) < len(answers):
+        aborted = len(responses) - len(answered)
+        results = [Result(confirmed_if(not answered), f"{aborted} of {len(responses)} requests were aborted")]
+    elif len(answered) < len(responses):
         return Result("inconclusive", "a connection was closed without an answer")
     else:
-        results = [*_delay(answers, spec), *_changes(answers, spec)]
-    verdict = all_of(result.verdict for result in results)
+        results = [*_judge_delay(responses, spec), *_judge_changes(responses, spec)]
+    verdict = combine_verdicts(result.verdict for result in results)
     text = "; ".join(result.measured for result in results)
     if (
         verdict == "mismatch"
@@ -83,47 +83,52 @@ def judge(answers: Sequence[Fetched], spec: HttpSpec) -> Result:
         and not all(_is_selected(response, spec) for response in answered)
     ):
         return Result("inconclusive", f"{text}, but code or response_headers may select other responses")
-    return Result(verdict, text, {"tookMs": min(response.took_ms for response in answers)})
+    return Result(verdict, text, {"tookMs": min(response.took_ms for response in responses)})
 
 
-def _delay(answers: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
-    claimed_ms, took_ms = seconds(spec.delay or "0") * 1000, min(response.took_ms for response in answers)
+def _judge_delay(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
+    claimed_ms, took_ms = (
+        parse_seconds(spec.delay or "0") * 1000,
+        min(response.took_ms for response in responses),
+    )
     if not claimed_ms:
         return
     text = f"the answer took {took_ms:.0f} ms"
     if took_ms < claimed_ms * (1 - TOLERANCE):
         yield Result("mismatch", text)
-    elif claimed_ms < _SERVER_MS or took_ms > claimed_ms * (1 + TOLERANCE) + _SERVER_MS:
+    elif claimed_ms < _SERVER_TIME_MS or took_ms > claimed_ms * (1 + TOLERANCE) + _SERVER_TIME_MS:
         yield Result("inconclusive", f"{text}, and the server's own share of that is unknown")
     else:
         yield Result("confirmed", text)
 
 
-def _changes(answers: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
+def _judge_changes(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
     replace, patch = spec.replace, spec.patch
     if not spec.on_response:
         if replace != Replace() or patch != Patch():
             yield Result("inconclusive", "a change to the request does not show in the answer")
         return
     if replace.code:
-        statuses = sorted({response.status for response in answers})
+        statuses = sorted({response.status for response in responses})
         yield Result(confirmed_if(statuses == [replace.code]), f"status {', '.join(map(str, statuses))}")
     for name, value in (*replace.headers.items(), *patch.headers):
-        found = all(str(value) in _values(response, name) for response in answers)
+        found = all(str(value) in _header_values(response, name) for response in responses)
         yield Result(confirmed_if(found), f"the header {name} {'is' if found else 'is not'} as claimed")
     if replace.body or patch.body:
-        yield _body(answers, spec)
+        yield _judge_body(responses, spec)
 
 
-def _body(answers: Sequence[Fetched], spec: HttpSpec) -> Result:
-    if spec.method == "HEAD" or any(len(response.body) >= traffic.MAX_FETCHED_BYTES for response in answers):
+def _judge_body(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
+    if spec.method == "HEAD" or any(
+        len(response.body) >= traffic.MAX_FETCHED_BYTES for response in responses
+    ):
         return Result("inconclusive", "the body was not read in full")
     if spec.patch.body is None:
-        same = all(response.body == spec.replace.body_bytes for response in answers)
+        same = all(response.body == spec.replace.body_bytes for response in responses)
         return Result(confirmed_if(same), f"the body {'is' if same else 'is not'} the replacement")
     with suppress(ValueError, RecursionError):
         patch = json.loads(spec.patch.body.value)
-        patched = all(_has_patch(json.loads(response.body), patch) for response in answers)
+        patched = all(_has_patch(json.loads(response.body), patch) for response in responses)
         return Result(confirmed_if(patched), f"the body {'has' if patched else 'lacks'} the patch")
     return Result("inconclusive", "the body or the patch is not JSON")
 
@@ -143,7 +148,7 @@ def _has_patch(value: Any, patch: Any) -> bool:
     return True
 
 
-def _values(response: Fetched, name: str) -> list[str]:
+def _header_values(response: Fetched, name: str) -> list[str]:
     """Returns each line of a header, and also each of their comma-separated values."""
     lines = [value for header, value in response.headers if header.lower() == name.lower()]
     values = list(lines)
@@ -153,5 +158,7 @@ def _values(response: Fetched, name: str) -> list[str]:
 
 
 def _is_selected(response: Fetched, spec: HttpSpec) -> bool:
-    has_headers = all(str(value) in _values(response, name) for name, value in spec.response_headers.items())
+    has_headers = all(
+        str(value) in _header_values(response, name) for name, value in spec.response_headers.items()
+    )
     return has_headers and spec.code in (0, response.status)

@@ -10,11 +10,11 @@ _Value: TypeAlias = str | int
 _Status: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=999)]
 
 
-class _Part(msgspec.Struct, frozen=True):
+class _SpecStruct(msgspec.Struct, frozen=True):
     pass
 
 
-class Replace(_Part, frozen=True):
+class Replace(_SpecStruct, frozen=True):
     code: _Status = 0
     body: str = ""
     headers: dict[str, _Value] = {}
@@ -36,18 +36,18 @@ class Replace(_Part, frozen=True):
         return self.body.encode(errors="replace") if decoded is None else decoded
 
 
-class PatchBody(_Part, frozen=True):
+class PatchBody(_SpecStruct, frozen=True):
     value: str
     type: Literal["JSON"] = "JSON"
 
 
-class Patch(_Part, frozen=True):
+class Patch(_SpecStruct, frozen=True):
     body: PatchBody | None = None
     headers: tuple[tuple[str, _Value], ...] = ()
     queries: tuple[tuple[str, _Value], ...] = ()
 
 
-class HttpSpec(_Part, frozen=True):
+class HttpSpec(_SpecStruct, frozen=True):
     """The spec of an HTTPChaos.
 
     Chaos Mesh applies `abort`, `delay`, `replace` and `patch` in this order, and stops after an abort.

@@ -13,16 +13,16 @@ _FIRST_PODS_WITHIN: Final = timedelta(seconds=3)
 """The time in which a new ReplicaSet creates its pods."""
 
 
-class Start(NamedTuple):
+class ExperimentStart(NamedTuple):
     """The time from which kills count."""
 
     at: datetime
     assumed: bool = False
     """Whether the real start is unknown, so that `at` is LOOK_BACK ago."""
 
-    def confirm(self, event: str, moment: datetime) -> Result:
+    def confirm(self, event: str, happened_at: datetime) -> Result:
         """Returns a confirmed result for an event that happened at this time."""
-        after_s = (moment - self.at).total_seconds()
+        after_s = (happened_at - self.at).total_seconds()
         if self.assumed:
             return Result("confirmed", f"{event} {max(0, LOOK_BACK.total_seconds() - after_s):.0f} s ago")
         text = f"{event} {after_s:.0f} s after the experiment began"
@@ -32,14 +32,14 @@ class Start(NamedTuple):
         return "in the last minute" if self.assumed else "since the experiment began"
 
 
-def container_killed(status: Mapping[str, Any], start: Start) -> Result:
+def judge_container_kill(status: Mapping[str, Any], start: ExperimentStart) -> Result:
     ended = status.get("state", {}).get("terminated") or status.get("lastState", {}).get("terminated") or {}
     if ended.get("finishedAt") and (finished_at := datetime.fromisoformat(ended["finishedAt"])) >= start.at:
         return start.confirm(f"its container ended with code {ended.get('exitCode')}", finished_at)
     return Result("mismatch", f"its container has not ended {start}")
 
 
-def pod_killed(pod: Document, controller: Document | None, start: Start) -> Result:
+def judge_pod_kill(pod: Document, controller: Document | None, start: ExperimentStart) -> Result:
     """Confirms the kill of a pod that is being deleted, or that has replaced another.
 
     A container's restart does not count. `controller` is the pod's owner, if it could be read.
@@ -61,25 +61,25 @@ def pod_killed(pod: Document, controller: Document | None, start: Start) -> Resu
     return start.confirm("the pod was created", created)
 
 
-def without_replaced(pods: list[Document], start: Start) -> list[Document]:
+def drop_replaced_pods(pods: list[Document], start: ExperimentStart) -> list[Document]:
     """Returns the pods without those deleted before the start, and those that already have a successor.
 
     That makes each kill count only once.
     """
     staying = [pod for pod in pods if _deleted_at(pod) is None]
-    successors = Counter(_owners(pod) for pod in staying if _created_at(pod) >= start.at)
+    successors = Counter(_owner_uids(pod) for pod in staying if _created_at(pod) >= start.at)
     for pod in pods:
         deleted = _deleted_at(pod)
         if deleted is None or deleted < start.at:
             continue
-        if _owners(pod) and successors[_owners(pod)]:
-            successors[_owners(pod)] -= 1
+        if _owner_uids(pod) and successors[_owner_uids(pod)]:
+            successors[_owner_uids(pod)] -= 1
         else:
             staying.append(pod)
     return staying
 
 
-def _owners(pod: Document) -> tuple[str, ...]:
+def _owner_uids(pod: Document) -> tuple[str, ...]:
     return tuple(owner["uid"] for owner in pod["metadata"].get("ownerReferences") or ())
 
 

@@ -8,8 +8,15 @@ from typing import Final
 
 from faultlab_chaos.contract.traffic import MAX_DATAGRAM_BYTES, MAX_WAIT_MS, MIN_DATAGRAM_BYTES, Arrival
 from faultlab_cli.witness.claims import LinkClaim
-from faultlab_cli.witness.findings import Finding, Verdict, Z, all_of, confirmed_if, judge_share
-from faultlab_cli.witness.netem import Amount
+from faultlab_cli.witness.findings import (
+    Z_SCORE,
+    Finding,
+    Verdict,
+    combine_verdicts,
+    confirmed_if,
+    judge_share,
+)
+from faultlab_cli.witness.netem import AdjustedShare
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network import probes
@@ -39,7 +46,7 @@ async def witness_link(
     target: PodLocation,
     claim: LinkClaim,
     port: int | None = None,
-    amounts: Mapping[str, Amount] | None = None,
+    amounts: Mapping[str, AdjustedShare] | None = None,
 ) -> Finding:
     """Measures the link from `source` to `target`, in the cluster's first address family.
 
@@ -60,7 +67,9 @@ async def witness_link(
 
     remark = ""
     try:
-        count, gap_s = _pace(_in_netem(claim, amounts or {}) or claim, MIN_DATAGRAM_BYTES + header_bytes)
+        count, gap_s = _plan_datagrams(
+            _adjust_for_netem(claim, amounts or {}) or claim, MIN_DATAGRAM_BYTES + header_bytes
+        )
         figures = summarize(await send(forth[0], count, gap_s), count, claim)
         if source.node != target.node and figures["received"] and (claim.delay_ms or not any(claim)):
             returned = await send(back[0], min(count, 100), gap_s)
@@ -78,35 +87,35 @@ async def witness_link(
     verdict, amounts_remark = judge_amounts(
         figures, claim, amounts or {}, same_clock=source.node == target.node
     )
-    return Finding(subject, verdict, _describe(figures) + remark + amounts_remark, figures)
+    return Finding(subject, verdict, _describe_figures(figures) + remark + amounts_remark, figures)
 
 
 def judge_amounts(
-    figures: dict[str, float], claim: LinkClaim, amounts: Mapping[str, Amount], *, same_clock: bool
+    figures: dict[str, float], claim: LinkClaim, amounts: Mapping[str, AdjustedShare], *, same_clock: bool
 ) -> tuple[Verdict, str]:
     """Judges the figures by the shares as written, which the lab injects, and as netem changes them.
 
     Either reading can confirm the claim. Returns the verdict, and a remark that says how the two differ.
     """
-    verdict = all_of(judge(figures, claim, same_clock=same_clock))
+    verdict = combine_verdicts(judge_effects(figures, claim, same_clock=same_clock))
     remark = "".join(f"; {amount}" for amount in amounts.values())
     if verdict == "confirmed" or not amounts:
         return verdict, remark
-    effective = _in_netem(claim, amounts)
+    effective = _adjust_for_netem(claim, amounts)
     if effective is None:
         return "inconclusive", remark
-    effective_verdict = all_of(judge(figures, effective, same_clock=same_clock))
+    effective_verdict = combine_verdicts(judge_effects(figures, effective, same_clock=same_clock))
     return (verdict if effective_verdict == "mismatch" else effective_verdict), remark
 
 
-def _in_netem(claim: LinkClaim, amounts: Mapping[str, Amount]) -> LinkClaim | None:
+def _adjust_for_netem(claim: LinkClaim, amounts: Mapping[str, AdjustedShare]) -> LinkClaim | None:
     """Returns the claim with the shares that netem really applies; None if one is too small to measure."""
     if not all(amount.measurable for amount in amounts.values()):
         return None
     return claim._replace(**{name: amount.effective or 0 for name, amount in amounts.items()})
 
 
-def _pace(claim: LinkClaim, packet_bytes: int) -> tuple[int, float]:
+def _plan_datagrams(claim: LinkClaim, packet_bytes: int) -> tuple[int, float]:
     """Returns a count of datagrams that suffices for the rarest effect, and a gap in seconds that fills no
     queue.
     """
@@ -195,7 +204,7 @@ def _after_burst(arrivals: Sequence[Arrival], packet_bits: int, claim: LinkClaim
     return ()
 
 
-def judge(figures: dict[str, float], claim: LinkClaim, *, same_clock: bool) -> Iterator[Verdict]:
+def judge_effects(figures: dict[str, float], claim: LinkClaim, *, same_clock: bool) -> Iterator[Verdict]:
     """Yields a verdict for each claimed effect."""
     sent, received = int(figures["sent"]), int(figures["received"])
     lost, duplicated, corrupted = sent - received, int(figures["duplicated"]), int(figures["corrupted"])
@@ -229,7 +238,7 @@ def judge(figures: dict[str, float], claim: LinkClaim, *, same_clock: bool) -> I
 def _judge_delay(figures: dict[str, float], claim: LinkClaim, *, same_clock: bool) -> Verdict:
     if "delayMs" not in figures:
         return "inconclusive"
-    sampling_ms = Z * figures["jitterMs"] / math.sqrt(figures["received"])
+    sampling_ms = Z_SCORE * figures["jitterMs"] / math.sqrt(figures["received"])
     tolerance = max(claim.delay_ms * TOLERANCE, TOLERANCE_MS) + sampling_ms
     forth, back = figures["delayMs"], figures.get("reverseDelayMs")
     matches = abs(forth - claim.delay_ms) <= tolerance and forth >= (claim.delay_ms / 2 or -tolerance)
@@ -256,7 +265,7 @@ def _judge_rate(figures: dict[str, float], claimed: float) -> Verdict:
     return confirmed_if(measured <= claimed * (1 + TOLERANCE) and framed >= claimed * (1 - TOLERANCE))
 
 
-def _describe(figures: dict[str, float]) -> str:
+def _describe_figures(figures: dict[str, float]) -> str:
     sent, received = figures["sent"], figures["received"]
     if not received:
         return f"none of {sent:,.0f} datagrams arrived"

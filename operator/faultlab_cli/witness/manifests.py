@@ -11,9 +11,15 @@ import msgspec
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
-from faultlab_cli.witness.claims import LinkClaim, bits_per_s, seconds, share, size_bytes
+from faultlab_cli.witness.claims import (
+    LinkClaim,
+    parse_bit_rate,
+    parse_seconds,
+    parse_share,
+    parse_size_bytes,
+)
 from faultlab_cli.witness.http_spec import HttpSpec
-from faultlab_cli.witness.netem import Amount, effective_share
+from faultlab_cli.witness.netem import AdjustedShare, effective_share
 
 API_VERSION: Final = "chaos-mesh.org/v1alpha1"
 ACTIONS: Final = {
@@ -25,7 +31,7 @@ ACTIONS: Final = {
     "DNSChaos": ("error", "random"),
     "HTTPChaos": ("",),
 }
-_VERBATIM: Final = frozenset(
+_VERBATIM_FIELDS: Final = frozenset(
     {
         "labels",
         "annotations",
@@ -35,30 +41,32 @@ _VERBATIM: Final = frozenset(
     }
 )
 """Maps with the user's own keys, which are not normalized: dropping an empty value would select more pods."""
-_QUOTED: Final = frozenset({"value", "correlation", "loss", "duplicate", "corrupt", "reorder", "jitter"})
+_NUMERIC_STRING_FIELDS: Final = frozenset(
+    {"value", "correlation", "loss", "duplicate", "corrupt", "reorder", "jitter"}
+)
 """Numbers that Chaos Mesh wants as strings, and people often write without quotes."""
-_OF_EVERY_KIND: Final = ("selector", "mode", "value", "duration", "remoteCluster", "scheduler")
+_COMMON_FIELDS: Final = ("selector", "mode", "value", "duration", "remoteCluster", "scheduler")
 _WITH_PORT: Final = re.compile(r"(?:\[(.+)]|([^:]+)):([0-9]{1,5})")
 Time: TypeAlias = Annotated[datetime, msgspec.Meta(tz=True)]
 
 
-class _Part(msgspec.Struct, frozen=True, rename="camel"):
+class _ManifestStruct(msgspec.Struct, frozen=True, rename="camel"):
     pass
 
 
-class Expression(_Part, frozen=True):
+class Expression(_ManifestStruct, frozen=True):
     key: str
     operator: Literal["In", "NotIn", "Exists", "DoesNotExist"]
     values: tuple[str, ...] = ()
 
-    def holds(self, labels: dict[str, str]) -> bool:
+    def matches(self, labels: dict[str, str]) -> bool:
         is_present = (
             labels.get(self.key) in self.values if self.operator.endswith("In") else self.key in labels
         )
         return is_present == (self.operator in ("In", "Exists"))
 
 
-class Selector(_Part, frozen=True):
+class Selector(_ManifestStruct, frozen=True):
     namespaces: tuple[str, ...] = ()
     pods: dict[str, tuple[str, ...]] = {}
     label_selectors: dict[str, str] = {}
@@ -70,7 +78,7 @@ class Selector(_Part, frozen=True):
     pod_phase_selectors: tuple[str, ...] = ()
 
 
-class Selection(_Part, frozen=True):
+class Selection(_ManifestStruct, frozen=True):
     """A selector, with the `mode` and `value` that say how many of its pods are affected."""
 
     selector: Selector
@@ -89,13 +97,13 @@ class Selection(_Part, frozen=True):
         return (1 if self.mode == "random-max-percent" else maximum), maximum
 
 
-class _Reorder(_Part, frozen=True):
+class _Reorder(_ManifestStruct, frozen=True):
     reorder: str = "0"
     correlation: str = "0"
     gap: Annotated[int, msgspec.Meta(ge=0)] = 0
 
 
-class _Netem(_Part, frozen=True):
+class _Netem(_ManifestStruct, frozen=True):
     """Any of `delay`, `loss`, `duplicate`, `corrupt`, `rate` and `bandwidth`."""
 
     latency: str = "0"
@@ -109,11 +117,11 @@ class _Netem(_Part, frozen=True):
     buffer: Annotated[int, msgspec.Meta(ge=0)] = 0
 
 
-class _Scheduler(_Part, frozen=True):
+class _Scheduler(_ManifestStruct, frozen=True):
     cron: str = ""
 
 
-class Stressor(_Part, frozen=True):
+class Stressor(_ManifestStruct, frozen=True):
     workers: Annotated[int, msgspec.Meta(ge=1)] = 1
     load: Annotated[int, msgspec.Meta(ge=0, le=100)] = 100
     size: str = ""
@@ -121,7 +129,7 @@ class Stressor(_Part, frozen=True):
     options: tuple[str, ...] = ()
 
 
-class _Stressors(_Part, frozen=True):
+class _Stressors(_ManifestStruct, frozen=True):
     cpu: Stressor | None = None
     memory: Stressor | None = None
 
@@ -182,7 +190,7 @@ class Spec(Selection, frozen=True):
         """Whether a percentage of pods is rounded up. Chaos Mesh 1 rounded down."""
         return self.scheduler is None
 
-    def amounts(self) -> dict[str, Amount]:
+    def adjusted_shares(self) -> dict[str, AdjustedShare]:
         """Returns the shares that a `correlation` or a `gap` changes, by their field name in a LinkClaim."""
         if self.action in ("partition", "bandwidth") or isinstance(self.delay, str):
             return {}
@@ -195,12 +203,12 @@ class Spec(Selection, frozen=True):
         }
         adjusted = {}
         for name, (field, text, correlation, gap) in settings.items():
-            written = share(text)
-            effective = effective_share(written, share(correlation), gap)
+            written = parse_share(text)
+            effective = effective_share(written, parse_share(correlation), gap)
             if effective != written:
-                causes = [f"correlation: {correlation}"] if share(correlation) else []
+                causes = [f"correlation: {correlation}"] if parse_share(correlation) else []
                 causes += [f"gap: {gap}"] if gap > 1 else []
-                adjusted[name] = Amount(field, " and ".join(causes), written, effective)
+                adjusted[name] = AdjustedShare(field, " and ".join(causes), written, effective)
         return adjusted
 
     def link_claim(self) -> LinkClaim:
@@ -210,24 +218,26 @@ class Spec(Selection, frozen=True):
         if self.action == "partition":
             return LinkClaim(loss=1)
         if self.action == "bandwidth":
-            return LinkClaim(bits_per_s=bits_per_s(self.bandwidth.rate), burst_bytes=self.bandwidth.buffer)
+            return LinkClaim(
+                bits_per_s=parse_bit_rate(self.bandwidth.rate), burst_bytes=self.bandwidth.buffer
+            )
         if isinstance(self.delay, str):
             raise CliError("the delay of a NetworkChaos is an object: write delay: {latency: 50ms}")
-        undelayed = share(self.delay.reorder.reorder)
+        undelayed = parse_share(self.delay.reorder.reorder)
         if undelayed == 1:  # Only the gap leaves packets to delay.
             undelayed /= max(1, self.delay.reorder.gap)
         return LinkClaim(
-            delay_ms=seconds(self.delay.latency) * 1000,
-            jitter_ms=seconds(self.delay.jitter) * 1000,
-            loss=share(self.loss.loss),
-            duplicate=share(self.duplicate.duplicate),
-            corrupt=share(self.corrupt.corrupt),
+            delay_ms=parse_seconds(self.delay.latency) * 1000,
+            jitter_ms=parse_seconds(self.delay.jitter) * 1000,
+            loss=parse_share(self.loss.loss),
+            duplicate=parse_share(self.duplicate.duplicate),
+            corrupt=parse_share(self.corrupt.corrupt),
             undelayed=undelayed,
-            bits_per_s=bits_per_s(self.rate.rate) if self.rate.rate else 0,
+            bits_per_s=parse_bit_rate(self.rate.rate) if self.rate.rate else 0,
         )
 
 
-class _Metadata(_Part, frozen=True):
+class _Metadata(_ManifestStruct, frozen=True):
     name: str = ""
     generate_name: str = ""
     namespace: str = ""
@@ -235,21 +245,21 @@ class _Metadata(_Part, frozen=True):
     annotations: dict[str, str] = {}
 
 
-class _Record(_Part, frozen=True):
+class _Record(_ManifestStruct, frozen=True):
     id: str
     """NAMESPACE/POD, or NAMESPACE/POD/CONTAINER."""
     selector_key: str = "."
 
 
-class _Progress(_Part, frozen=True):
+class _Progress(_ManifestStruct, frozen=True):
     container_records: tuple[_Record, ...] | None = None
 
 
-class _Status(_Part, frozen=True):
+class _Status(_ManifestStruct, frozen=True):
     experiment: _Progress = _Progress()
 
 
-class Experiment(_Part, frozen=True):
+class Experiment(_ManifestStruct, frozen=True):
     kind: str
     metadata: _Metadata
     spec: Spec
@@ -264,7 +274,7 @@ class Experiment(_Part, frozen=True):
         """Whether the experiment kills pods or containers, and so acts once and not for a duration."""
         return self.spec.action in ("pod-kill", "container-kill")
 
-    def chosen(self, selector_key: str) -> dict[str, tuple[str, ...]]:
+    def chosen_pods(self, selector_key: str) -> dict[str, tuple[str, ...]]:
         """Returns the pods that Chaos Mesh says it chose, by namespace."""
         pods: dict[str, dict[str, None]] = {}
         for record in self.status.experiment.container_records or ():
@@ -278,47 +288,52 @@ class Experiment(_Part, frozen=True):
         prefix, records = f"{namespace}/{pod}/", self.status.experiment.container_records or ()
         return tuple(record.id.removeprefix(prefix) for record in records if record.id.startswith(prefix))
 
-    def why_inactive(self, now: datetime) -> str:
+    def explain_inactive(self, now: datetime) -> str:
         """Returns why the experiment should have no effect at this time, or an empty string if it should."""
         if self.metadata.annotations.get("experiment.chaos-mesh.org/pause") == "true":
             return "it is paused"
         began, duration = self.metadata.creation_timestamp, self.spec.duration
-        if began and duration and not self.kills and (now - began) / timedelta(seconds=1) > seconds(duration):
+        if (
+            began
+            and duration
+            and not self.kills
+            and (now - began) / timedelta(seconds=1) > parse_seconds(duration)
+        ):
             return f"its duration of {duration} is over"
         return ""
 
 
-class _HttpChaos(_Part, frozen=True):
+class _HttpChaos(_ManifestStruct, frozen=True):
     spec: HttpSpec
 
 
-def normalized(document: Document) -> Document:
+def normalize(document: Document) -> Document:
     """Returns the manifest without nulls and empty strings, which Chaos Mesh reads as absent.
 
     It also updates the old spelling `IoChaos`.
     """
-    tidied: Document = _tidied(document)
+    tidied: Document = _tidy(document)
     return tidied | {"kind": "IOChaos"} if tidied.get("kind") == "IoChaos" else tidied
 
 
-def _tidied(value: Any, name: str = "") -> Any:
+def _tidy(value: Any, name: str = "") -> Any:
     """Drops nulls and empty strings, and turns numbers into strings where Chaos Mesh wants that.
 
     `name` is the name of the field that has this value.
     """
-    if name in _VERBATIM:
+    if name in _VERBATIM_FIELDS:
         return value
     if isinstance(value, dict):
-        return {key: _tidied(inner, key) for key, inner in value.items() if inner not in (None, "")}
+        return {key: _tidy(inner, key) for key, inner in value.items() if inner not in (None, "")}
     if isinstance(value, list):
-        return [_tidied(inner) for inner in value]
-    return str(value) if name in _QUOTED and type(value) in (int, float) else value
+        return [_tidy(inner) for inner in value]
+    return str(value) if name in _NUMERIC_STRING_FIELDS and type(value) in (int, float) else value
 
 
 def parse(document: Document) -> Experiment:
     """Parses and validates an experiment's manifest. Raises CliError."""
     try:
-        experiment = _read(normalized(document))
+        experiment = _decode(normalize(document))
     except msgspec.ValidationError as error:
         raise CliError(f"invalid {document.get('kind')}: {error}") from error
     if not experiment.name:
@@ -333,17 +348,17 @@ def parse(document: Document) -> Experiment:
     return experiment
 
 
-def _read(document: Document) -> Experiment:
+def _decode(document: Document) -> Experiment:
     spec = document.get("spec")
     if document.get("kind") != "HTTPChaos" or not isinstance(spec, dict):
         return msgspec.convert(document, Experiment)
-    common = {name: spec[name] for name in _OF_EVERY_KIND if name in spec}
+    common = {name: spec[name] for name in _COMMON_FIELDS if name in spec}
     experiment = msgspec.convert({**document, "spec": common}, Experiment)
     http = msgspec.convert(document, _HttpChaos, strict=False).spec  # Also numbers in quotes.
     return msgspec.structs.replace(experiment, spec=msgspec.structs.replace(experiment.spec, http=http))
 
 
-def host_and_port(external_target: str) -> tuple[str, int]:
+def split_host_and_port(external_target: str) -> tuple[str, int]:
     """Splits an entry of `externalTargets`. The port is 0 if it has none."""
     match = _WITH_PORT.fullmatch(external_target.strip())
     return (match[1] or match[2], int(match[3])) if match else (external_target.strip(), 0)
@@ -352,30 +367,39 @@ def host_and_port(external_target: str) -> tuple[str, int]:
 def _check_units(experiment: Experiment) -> None:
     """Reads every quantity once, so that an error names its field."""
     spec, delay, memory = experiment.spec, experiment.spec.delay, experiment.spec.stressors.memory
-    fields: list[tuple[str, str, Callable[[str], float]]] = [("duration", spec.duration or "0", seconds)]
+    fields: list[tuple[str, str, Callable[[str], float]]] = [
+        ("duration", spec.duration or "0", parse_seconds)
+    ]
     if experiment.kind == "TimeChaos":
-        fields.append(("timeOffset", spec.time_offset, partial(seconds, signed=True)))
+        fields.append(("timeOffset", spec.time_offset, partial(parse_seconds, signed=True)))
     if spec.action == "bandwidth":
-        fields.append(("bandwidth.rate", spec.bandwidth.rate, bits_per_s))
+        fields.append(("bandwidth.rate", spec.bandwidth.rate, parse_bit_rate))
     if spec.http and spec.http.delay:
-        fields.append(("delay", spec.http.delay, seconds))
+        fields.append(("delay", spec.http.delay, parse_seconds))
     if spec.rate.rate:
-        fields.append(("rate.rate", spec.rate.rate, bits_per_s))
+        fields.append(("rate.rate", spec.rate.rate, parse_bit_rate))
     if memory and memory.size:
-        fields.append(("stressors.memory.size", memory.size, share if "%" in memory.size else size_bytes))
+        fields.append(
+            ("stressors.memory.size", memory.size, parse_share if "%" in memory.size else parse_size_bytes)
+        )
     shares: dict[str, _Netem | _Reorder] = {
         "loss": spec.loss,
         "duplicate": spec.duplicate,
         "corrupt": spec.corrupt,
     }
     if isinstance(delay, str):
-        fields.append(("delay", delay, seconds))
+        fields.append(("delay", delay, parse_seconds))
     else:
-        fields += [("delay.latency", delay.latency, seconds), ("delay.jitter", delay.jitter, seconds)]
+        fields += [
+            ("delay.latency", delay.latency, parse_seconds),
+            ("delay.jitter", delay.jitter, parse_seconds),
+        ]
         shares["delay.reorder"] = delay.reorder
     for path, settings in shares.items():
         name = path.rpartition(".")[2]
-        fields += [(f"{path}.{field}", getattr(settings, field), share) for field in (name, "correlation")]
+        fields += [
+            (f"{path}.{field}", getattr(settings, field), parse_share) for field in (name, "correlation")
+        ]
     for path, text, parse_quantity in fields:
         try:
             parse_quantity(text)

@@ -8,10 +8,10 @@ from functools import cache
 from typing import Final, NamedTuple
 
 _DRAWS: Final = 50_000
-_RARE: Final = 0.005
+_MIN_MEASURABLE_SHARE: Final = 0.005
 
 
-class Amount(NamedTuple):
+class AdjustedShare(NamedTuple):
     """A share of packets for which netem's effective value differs from the written one."""
 
     field: str
@@ -25,7 +25,7 @@ class Amount(NamedTuple):
     @property
     def measurable(self) -> bool:
         """Whether the effective share can be told from no fault at all."""
-        return self.effective is not None and self.effective >= _RARE
+        return self.effective is not None and self.effective >= _MIN_MEASURABLE_SHARE
 
     def __str__(self) -> str:
         if self.effective is None:

@@ -14,21 +14,21 @@ from rich.text import Text
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.console import PipedConsole
-from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_cli.terminal.escaping import escape_controls
-from faultlab_cli.witness.claims import LinkClaim, seconds
-from faultlab_cli.witness.cluster import Cluster
+from faultlab_cli.witness.claims import LinkClaim, parse_seconds
+from faultlab_cli.witness.cluster import WitnessCluster
 from faultlab_cli.witness.experiments import Witness
-from faultlab_cli.witness.findings import Report, all_of
+from faultlab_cli.witness.findings import Report, combine_verdicts
 from faultlab_cli.witness.links import witness_link
-from faultlab_cli.witness.manifests import ACTIONS, API_VERSION, Experiment, normalized, parse
-from faultlab_cli.witness.sources import SUFFIXES, Skipped, read_sources
+from faultlab_cli.witness.manifests import ACTIONS, API_VERSION, Experiment, normalize, parse
+from faultlab_cli.witness.sources import SUFFIXES, SkippedFile, read_sources
 from faultlab_cli.witness.workflows import Workflow
 from faultlab_operator.faults.pods import PodLocation, locate_network
 
 _EXIT_CODES: Final = {"confirmed": 0, "mismatch": 1, "inconclusive": 2}
 _COLOURS: Final = {"confirmed": "green", "mismatch": "red", "inconclusive": "yellow"}
-_FINDINGS: Final = {"confirmed": "as claimed", "mismatch": "differs", "inconclusive": "unknown"}
+_FINDING_LABELS: Final = {"confirmed": "as claimed", "mismatch": "differs", "inconclusive": "unknown"}
 _ADVICE: Final = {
     "Schedule": "; name an experiment that it has created, as KIND/NAME",
     "Workflow": " as a whole; name the step that is running with --step",
@@ -36,7 +36,7 @@ _ADVICE: Final = {
 _USAGE: Final = "give two pods, files with Chaos Mesh manifests, or an applied one such as networkchaos/NAME"
 
 
-class Request(NamedTuple):
+class WitnessRequest(NamedTuple):
     """What to measure: a link between two `pods`, an `applied` experiment, or those of some `manifests`."""
 
     claim: LinkClaim
@@ -48,9 +48,9 @@ class Request(NamedTuple):
     since: datetime | None = None
 
     @classmethod
-    def of(
+    def from_arguments(
         cls,
-        what: Sequence[str],
+        arguments: Sequence[str],
         claim: LinkClaim,
         port: int | None,
         lookups: Sequence[str],
@@ -58,25 +58,27 @@ class Request(NamedTuple):
         since: str | None = None,
     ) -> Self:
         """Reads the command's arguments. Raises CliError."""
-        began = None if since is None else _moment(since)
-        several_files = len(what) > 1 and all(Path(argument).suffix in SUFFIXES for argument in what)
-        if len(what) == 2 and not several_files:
+        began = None if since is None else _parse_since(since)
+        several_files = len(arguments) > 1 and all(
+            Path(argument).suffix in SUFFIXES for argument in arguments
+        )
+        if len(arguments) == 2 and not several_files:
             if step or since:
                 raise CliError("--step and --since belong to a manifest, not to two pods")
-            return cls(claim, port, lookups, pods=what)
-        if not all(what) or (len(what) > 2 and not several_files):
+            return cls(claim, port, lookups, pods=arguments)
+        if not all(arguments) or (len(arguments) > 2 and not several_files):
             raise CliError(_USAGE)
         if any(claim):
             raise CliError("options such as --delay need two pods; a manifest states its own claim")
-        if what[0] == "-" or Path(what[0]).exists():
-            return cls(claim, port, lookups, manifests=_read_experiments(what, step), since=began)
-        applied = _kind_and_name(what[0])
+        if arguments[0] == "-" or Path(arguments[0]).exists():
+            return cls(claim, port, lookups, manifests=_read_experiments(arguments, step), since=began)
+        applied = _parse_kind_and_name(arguments[0])
         if step:
             raise CliError("--step needs a file with a Workflow")
         return cls(claim, port, lookups, applied=applied, since=began)
 
 
-def _kind_and_name(argument: str) -> tuple[str, str]:
+def _parse_kind_and_name(argument: str) -> tuple[str, str]:
     """Reads an argument that names no file as KIND/NAME. Raises CliError."""
     kind_text, _, name = argument.partition("/")
     kind = next((known_kind for known_kind in ACTIONS if known_kind.lower() == kind_text.lower()), None)
@@ -85,10 +87,10 @@ def _kind_and_name(argument: str) -> tuple[str, str]:
     return kind, name
 
 
-def _moment(text: str) -> datetime:
+def _parse_since(text: str) -> datetime:
     """Parses a timestamp, or a duration before now. Rounds down to seconds, like Kubernetes' timestamps."""
     try:
-        since = datetime.now(UTC) - timedelta(seconds=seconds(text))
+        since = datetime.now(UTC) - timedelta(seconds=parse_seconds(text))
     except (CliError, OverflowError):
         try:
             since = datetime.fromisoformat(text).astimezone(UTC)
@@ -101,14 +103,14 @@ def _read_experiments(files: Sequence[str], step: str | None) -> list[Experiment
     """Returns the files' experiments, and prints what it leaves out, which the verdict does not cover."""
     experiments = []
     for source in chain.from_iterable(map(read_sources, files)):
-        if isinstance(source, Skipped):
+        if isinstance(source, SkippedFile):
             typer.echo(escape_controls(str(source)), err=True)
             continue
-        document = normalized(source.document)
+        document = normalize(source.document)
         kind, name = document.get("kind"), document.get("metadata", {}).get("name")
         if step:
             if (document.get("apiVersion"), kind) == (API_VERSION, "Workflow"):
-                experiments.append(Workflow(document).experiment(step))
+                experiments.append(Workflow(document).parse_experiment(step))
         elif kind in ACTIONS:
             experiments.append(parse(document))
         elif document.get("apiVersion") == API_VERSION:
@@ -120,16 +122,16 @@ def _read_experiments(files: Sequence[str], step: str | None) -> list[Experiment
     return experiments
 
 
-def witness(cluster: Cluster, request: Request, namespace: str) -> list[Report]:
+def measure_request(cluster: WitnessCluster, request: WitnessRequest, namespace: str) -> list[Report]:
     """Measures the requested link or experiments, and returns a report for each. Raises CliError."""
     if request.pods:
-        source, target = (_running(cluster, namespace, name) for name in request.pods)
+        source, target = (_find_running_pod(cluster, namespace, name) for name in request.pods)
         if source == target:
             raise CliError("a link needs two different pods")
         finding = asyncio.run(witness_link(cluster, source, target, request.claim, request.port))
         return [Report(finding.subject, finding.verdict, str(request.claim), findings=[finding])]
     reports = []
-    for experiment in _experiments(cluster, request, namespace):
+    for experiment in _resolve_experiments(cluster, request, namespace):
         typer.echo(escape_controls(f"Measuring {experiment.kind} {experiment.name} ..."), err=True)
         measurement = Witness(cluster, experiment, namespace, request.port, request.lookups, request.since)
         reports.append(asyncio.run(measurement.report()))
@@ -138,9 +140,9 @@ def witness(cluster: Cluster, request: Request, namespace: str) -> list[Report]:
 
 def print_reports(reports: Sequence[Report], output: Output) -> int:
     """Prints the reports, and returns the exit code: 0 for confirmed, 1 for mismatch, 2 for inconclusive."""
-    verdict = all_of(report.verdict for report in reports)
+    verdict = combine_verdicts(report.verdict for report in reports)
     if output is not Output.table:
-        show({"verdict": verdict, "experiments": msgspec.to_builtins(reports)}, output)
+        print_document({"verdict": verdict, "experiments": msgspec.to_builtins(reports)}, output)
         return _EXIT_CODES[verdict]
     console = PipedConsole()
     for report in reports:
@@ -149,21 +151,23 @@ def print_reports(reports: Sequence[Report], output: Output) -> int:
         table = Table(box=None, show_header=False, padding=(0, 0, 0, 2))
         table.add_row("claim", "", Text(report.claim))
         for finding in report.findings:
-            table.add_row(Text(finding.subject), _FINDINGS[finding.verdict], Text(finding.measured))
+            table.add_row(Text(finding.subject), _FINDING_LABELS[finding.verdict], Text(finding.measured))
         console.print(table)
         if report.summary:
             console.print(Text(f"  {report.summary}"))
     return _EXIT_CODES[verdict]
 
 
-def _experiments(cluster: Cluster, request: Request, namespace: str) -> list[Experiment]:
+def _resolve_experiments(
+    cluster: WitnessCluster, request: WitnessRequest, namespace: str
+) -> list[Experiment]:
     """Returns the experiments to measure.
 
     An applied object is preferred to its file, because it has the time of creation and the chosen pods.
     """
     if request.applied:
         kind, name = request.applied
-        applied = cluster.experiment(kind, namespace, name)
+        applied = cluster.find_experiment(kind, namespace, name)
         if applied is None:
             raise CliError(f"there is no {kind} {name} in namespace {namespace}")
         return [parse(applied)]
@@ -171,7 +175,7 @@ def _experiments(cluster: Cluster, request: Request, namespace: str) -> list[Exp
     for manifest in request.manifests:
         name = manifest.metadata.name
         applied = (
-            cluster.experiment(manifest.kind, manifest.metadata.namespace or namespace, name)
+            cluster.find_experiment(manifest.kind, manifest.metadata.namespace or namespace, name)
             if name
             else None
         )
@@ -179,10 +183,10 @@ def _experiments(cluster: Cluster, request: Request, namespace: str) -> list[Exp
     return experiments
 
 
-def _running(cluster: Cluster, default_namespace: str, argument: str) -> PodLocation:
+def _find_running_pod(cluster: WitnessCluster, default_namespace: str, argument: str) -> PodLocation:
     namespace, _, name = argument.rpartition("/")
     namespace = default_namespace if namespace in ("", "pod", "pods") else namespace
-    pod = cluster.pod(namespace, name) if name else None
+    pod = cluster.find_pod(namespace, name) if name else None
     location = None if pod is None else locate_network(pod)
     if location is None:
         raise CliError(f"no pod {name} is running in namespace {namespace}")

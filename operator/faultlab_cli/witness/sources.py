@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import (
-    IDENTITY,
+    IDENTITY_FIELDS,
     Document,
     check_fields,
     compose_error,
@@ -25,18 +25,18 @@ from faultlab_kube.errors import InputError
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")
 MAX_FILES: Final = 10_000
-RENDER: Final = "render it first, with helm template or envsubst for example"
+RENDER_ADVICE: Final = "render it first, with helm template or envsubst for example"
 _GROUP: Final = "chaos-mesh.org/"
 
 
-class Found(NamedTuple):
+class FoundManifest(NamedTuple):
     """A manifest, and the name of the file that it came from."""
 
     source: str
     document: Document
 
 
-class Skipped(NamedTuple):
+class SkippedFile(NamedTuple):
     """A file or folder that was not read, with the reason."""
 
     source: str
@@ -48,21 +48,21 @@ class Skipped(NamedTuple):
         return f"{self.source}: skipped: {self.reason}"
 
 
-def read_sources(path: str) -> Iterator[Found | Skipped]:
+def read_sources(path: str) -> Iterator[FoundManifest | SkippedFile]:
     """Reads a file, a folder with its subfolders, or standard input (`-`). Raises CliError."""
     if path == "-":
-        yield from _manifests(sys.stdin.buffer.read(parsing.MAX_BYTES + 1), "standard input")
+        yield from _parse_manifests(sys.stdin.buffer.read(parsing.MAX_BYTES + 1), "standard input")
     elif os.path.isdir(path):
         for entry in _walk(Path(path)):
-            if isinstance(entry, Skipped):
+            if isinstance(entry, SkippedFile):
                 yield entry
             else:
-                yield from _in_folder(entry)
+                yield from _read_unnamed_file(entry)
     else:
-        yield from _manifests(_content(Path(path)), path)
+        yield from _parse_manifests(_read_content(Path(path)), path)
 
 
-def _walk(top: Path) -> Iterator[Path | Skipped]:
+def _walk(top: Path) -> Iterator[Path | SkippedFile]:
     """Yields the manifest files below a folder, breadth first, and what it skips. Raises CliError."""
     folders, entry_count = [top], 0
     while folders:
@@ -76,14 +76,16 @@ def _walk(top: Path) -> Iterator[Path | Skipped]:
         for entry in entries:
             if not os.path.isdir(entry):
                 is_manifest_file = entry.suffix.lower() in SUFFIXES and os.path.isfile(entry)
-                yield entry if is_manifest_file else Skipped(str(entry), "not a .yaml, .yml or .json file")
+                yield (
+                    entry if is_manifest_file else SkippedFile(str(entry), "not a .yaml, .yml or .json file")
+                )
             elif entry.name.startswith(".") or entry.is_symlink():
-                yield Skipped(str(entry), "a hidden or linked folder is read only if you name it")
+                yield SkippedFile(str(entry), "a hidden or linked folder is read only if you name it")
             else:
                 folders.append(entry)
 
 
-def _content(file: Path) -> bytes:
+def _read_content(file: Path) -> bytes:
     try:
         with file.open("rb") as stream:
             return stream.read(parsing.MAX_BYTES + 1)
@@ -91,52 +93,52 @@ def _content(file: Path) -> bytes:
         raise CliError(f"{file}: {error.strerror}") from error
 
 
-def _in_folder(file: Path) -> Iterator[Found | Skipped]:
+def _read_unnamed_file(file: Path) -> Iterator[FoundManifest | SkippedFile]:
     """Reads a file that was found in a folder.
 
     If it is invalid, that is an error only if it is for Chaos Mesh.
     """
-    content, source = _content(file), str(file)
+    content, source = _read_content(file), str(file)
     has_experiments = any(_GROUP.encode(encoding) in content for encoding in ("utf-8", "utf-16-le"))
     try:
-        manifests = list(_manifests(content, source))
+        manifests = list(_parse_manifests(content, source))
     except CliError:
         if b"{{" in content:
-            yield Skipped(source, f"it is a template: {RENDER}", has_experiments)
+            yield SkippedFile(source, f"it is a template: {RENDER_ADVICE}", has_experiments)
         elif has_experiments:
             raise
         else:
-            yield Skipped(source, "it is not a valid manifest")
+            yield SkippedFile(source, "it is not a valid manifest")
         return
     if manifests and (has_experiments or any("kind" in manifest.document for manifest in manifests)):
         yield from manifests
     else:
-        yield Skipped(source, "it has no manifest")
+        yield SkippedFile(source, "it has no manifest")
 
 
-def _manifests(content: bytes, source: str) -> Iterator[Found]:
+def _parse_manifests(content: bytes, source: str) -> Iterator[FoundManifest]:
     try:
         documents = parsing.read_stream(io.BytesIO(content), source)
     except InputError as error:
         if is_compose_tag(error):
             raise compose_error(source) from error
-        advice = f". If it is a template, {RENDER}" if b"{{" in content else ""
+        advice = f". If it is a template, {RENDER_ADVICE}" if b"{{" in content else ""
         raise CliError(single_line(f"{error}{advice}")) from error
     for document in documents:
         if is_compose(document):
             raise compose_error(source)
-        for manifest in _items(document, source):
+        for manifest in _unpack_items(document, source):
             if not isinstance(manifest, dict):
                 raise CliError(f"{source}: expected a manifest, found {type(manifest).__name__}")
-            check_fields(manifest, IDENTITY, source)
-            yield Found(source, manifest)
+            check_fields(manifest, IDENTITY_FIELDS, source)
+            yield FoundManifest(source, manifest)
 
 
-def _items(document: Any, source: str) -> list[Any]:
+def _unpack_items(document: Any, source: str) -> list[Any]:
     """Unpacks an array, a List, and a list of one kind such as PodChaosList."""
     if isinstance(document, list):
         return document
     if isinstance(document, dict) and str(document.get("kind")).endswith("List") and "items" in document:
-        check_fields(document, {"items": [IDENTITY]}, source)
+        check_fields(document, {"items": [IDENTITY_FIELDS]}, source)
         return document["items"] or []
     return [document]

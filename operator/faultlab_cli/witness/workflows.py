@@ -6,7 +6,7 @@ import msgspec
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
-from faultlab_cli.witness.claims import seconds
+from faultlab_cli.witness.claims import parse_seconds
 from faultlab_cli.witness.manifests import ACTIONS, Experiment, parse
 
 _MAX_NAMED: Final = 20
@@ -28,7 +28,7 @@ class Template(msgspec.Struct, frozen=True, rename="camel"):
 
     def deadline_ms(self) -> int | None:
         try:
-            return round(seconds(self.deadline) * 1000) if self.deadline else None
+            return round(parse_seconds(self.deadline) * 1000) if self.deadline else None
         except CliError as error:
             raise CliError(f"step {self.name}: deadline: {error}") from error
 
@@ -65,34 +65,34 @@ class Workflow:
         check = self._templates[step.name][1].get("statusCheck")
         return isinstance(check, dict) and check.get("mode") == "Continuous"
 
-    def manifest_of(self, step: Template) -> Document:
+    def build_manifest(self, step: Template) -> Document:
         """Returns the experiment or Schedule that Chaos Mesh creates for a step."""
         namespace = self._document.get("metadata", {}).get("namespace")
         metadata = {"generateName": step.name} | ({"namespace": namespace} if namespace else {})
-        spec = embedded(step.template_type, self._templates[step.name][1])
+        spec = get_nested_spec(step.template_type, self._templates[step.name][1])
         return {"kind": step.template_type, "metadata": metadata, "spec": spec}
 
-    def experiment(self, name: str) -> Experiment:
+    def parse_experiment(self, name: str) -> Experiment:
         """Returns the experiment of the step with this name; for a Schedule, that of each round."""
         step = self.step(name)
         if step.template_type not in (*ACTIONS, "Schedule"):
             raise CliError(f"step {name} is a {step.template_type}, which cannot be measured")
-        manifest = self.manifest_of(step)
+        manifest = self.build_manifest(step)
         if step.template_type == "Schedule":
             kind = str(manifest["spec"].get("type"))
             if kind not in ACTIONS:
                 raise CliError(f"step {name} schedules a {kind}, which cannot be measured")
-            manifest |= {"kind": kind, "spec": embedded(kind, manifest["spec"])}
+            manifest |= {"kind": kind, "spec": get_nested_spec(kind, manifest["spec"])}
         return parse(manifest)
 
 
-def field_of(kind: str) -> str:
+def spec_field_name(kind: str) -> str:
     """Returns the name of the field with the spec of this kind, such as ioChaos for IOChaos."""
     return kind.lower().replace("chaos", "Chaos")
 
 
-def embedded(kind: str, holder: Document) -> Document:
-    spec = holder.get(field_of(kind))
+def get_nested_spec(kind: str, parent: Document) -> Document:
+    spec = parent.get(spec_field_name(kind))
     if not isinstance(spec, dict):
-        raise CliError(f"the type {kind} needs the field {field_of(kind)}")
+        raise CliError(f"the type {kind} needs the field {spec_field_name(kind)}")
     return spec

@@ -39,7 +39,7 @@ class Chunk:
     last: bool = False
 
 
-class Wire(Protocol):
+class ClientConnection(Protocol):
     """The server's connection to a client of exec or attach, over any transport."""
 
     async def receive(self) -> Chunk | None:
@@ -59,32 +59,32 @@ class Wire(Protocol):
         ...
 
 
-class ChannelWire:
+class WebSocketConnection:
     """A `ClientConnection` over WebSocket channels.
 
     Output on a channel that is not in `channels` is dropped.
     """
 
-    def __init__(self, socket: web.WebSocketResponse, wanted: Collection[Channel]) -> None:
+    def __init__(self, socket: web.WebSocketResponse, channels: Collection[Channel]) -> None:
         self._socket = socket
-        self._wanted = wanted
-        self._plain = socket.ws_protocol not in (V5, V4)
+        self._channels = channels
+        self._has_plain_errors = socket.ws_protocol not in (V5, V4)
 
     async def receive(self) -> Chunk | None:
         while True:
             message = await self._socket.receive()
             if message.type is not aiohttp.WSMsgType.BINARY:
                 return None
-            chunk = parse_chunk(message.data, closes=self._socket.ws_protocol == V5)
+            chunk = parse_chunk(message.data, can_close=self._socket.ws_protocol == V5)
             if chunk is not None:
                 return chunk
 
     async def send(self, channel: Channel, data: bytes) -> None:
-        if channel in self._wanted:
+        if channel in self._channels:
             await self._socket.send_bytes(bytes((channel,)) + data)
 
     async def finish(self, status: dict[str, Any]) -> None:
-        if not self._plain:
+        if not self._has_plain_errors:
             await self.send(Channel.ERROR, json.dumps(status).encode())
         elif status["status"] != "Success":
             await self.send(Channel.ERROR, str(status.get("message", "")).encode())
@@ -96,10 +96,10 @@ class ChannelWire:
         await self._socket.pong()
 
 
-def parse_chunk(message: bytes, *, closes: bool) -> Chunk | None:
+def parse_chunk(message: bytes, *, can_close: bool) -> Chunk | None:
     """Parses a channel message, or returns None if it is empty. With `can_close`, byte 255 ends a channel."""
     if not message:
         return None
-    if closes and message[0] == CLOSE:
+    if can_close and message[0] == CLOSE:
         return Chunk(message[1], b"", last=True) if len(message) > 1 else None
     return Chunk(message[0], message[1:])

@@ -22,9 +22,9 @@ import aiohttp
 from faultlab_kube.remote.channels import CLOSE, V4, V5, Channel
 from faultlab_kube.remote.race import race
 
-OPEN_WITHIN_S = 15.0
+CONNECT_TIMEOUT_S = 15.0
 HEARTBEAT_S = 20.0
-AFTER_INPUT_S = 1.0
+HALF_CLOSE_IDLE_S = 1.0
 """After a local client half-closes, replies are relayed until they pause for this long, because channels
 cannot pass a half-close to the pod."""
 _CHUNK_BYTES = 32 * 1024
@@ -35,9 +35,9 @@ _HANDSHAKE = {
     "Sec-WebSocket-Key": "AAAAAAAAAAAAAAAAAAAAAA==",
 }
 
-Sizes = AsyncIterator[tuple[int, int]]
+TerminalSizes = AsyncIterator[tuple[int, int]]
 """Columns and rows of a terminal, at first and whenever they change."""
-Output = Callable[[Channel, bytes], None]
+OutputHandler = Callable[[Channel, bytes], None]
 """Receives what a program writes to STDOUT and STDERR.
 
 If it raises an OSError, as for a closed pipe, the program is ended and the error is raised again.
@@ -62,13 +62,13 @@ class ApiServer:
     """Called when the server has refused the credentials, before one more attempt."""
 
     @contextlib.asynccontextmanager
-    async def socket(
+    async def open_websocket(
         self, path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str]
     ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
         """Opens a WebSocket to a path. Raises RemoteError with the server's reason."""
         url = f"{self.url.rstrip('/')}{path}?{urlencode(query)}"
         options: dict[str, Any] = {"ssl": self.tls} if self.tls is not None else {}
-        timeout = aiohttp.ClientTimeout(total=OPEN_WITHIN_S)
+        timeout = aiohttp.ClientTimeout(total=CONNECT_TIMEOUT_S)
         # A refused connection is not used again: it would keep its client certificate.
         connector = aiohttp.TCPConnector(force_close=True)
         async with aiohttp.ClientSession(
@@ -77,7 +77,7 @@ class ApiServer:
             try:
                 socket = await self._connect(http, url, protocols, options)
             except aiohttp.WSServerHandshakeError as error:
-                raise RemoteError(await self._refusal(http, url, error, options)) from error
+                raise RemoteError(await self._explain_refusal(http, url, error, options)) from error
             except (aiohttp.ClientError, OSError, TimeoutError) as error:
                 reason = str(error) or "no answer in time"
                 raise RemoteError(f"the API server at {self.url} cannot be reached: {reason}") from error
@@ -109,7 +109,7 @@ class ApiServer:
             self.renew()
         return await attempt()
 
-    async def _refusal(
+    async def _explain_refusal(
         self, http: aiohttp.ClientSession, url: str, error: aiohttp.WSServerHandshakeError, options: Any
     ) -> str:
         """Returns the reason for a refused handshake.
@@ -140,45 +140,45 @@ async def execute(
     server: ApiServer,
     pod: PodName,
     command: Sequence[str],
-    output: Output,
+    output: OutputHandler,
     *,
     stdin: AsyncIterator[bytes] | None = None,
-    terminal: Sizes | None = None,
+    terminal: TerminalSizes | None = None,
 ) -> int:
     """Runs `command` in the pod and returns its exit code. Raises RemoteError.
 
     With `terminal`, the program gets a terminal of those sizes, and all its output arrives on STDOUT.
     """
     query = [("command", word) for word in command]
-    return await _converse(server, pod, "exec", query, output, stdin, terminal)
+    return await _run_session(server, pod, "exec", query, output, stdin, terminal)
 
 
 async def attach(
     server: ApiServer,
     pod: PodName,
-    output: Output,
+    output: OutputHandler,
     *,
     stdin: AsyncIterator[bytes] | None = None,
-    terminal: Sizes | None = None,
+    terminal: TerminalSizes | None = None,
 ) -> None:
     """Attaches to a container's main program until it ends. Raises RemoteError."""
-    await _converse(server, pod, "attach", [], output, stdin, terminal)
+    await _run_session(server, pod, "attach", [], output, stdin, terminal)
 
 
-async def _converse(
+async def _run_session(
     server: ApiServer,
     pod: PodName,
     subresource: str,
     query: list[tuple[str, str]],
-    output: Output,
+    output: OutputHandler,
     stdin: AsyncIterator[bytes] | None,
-    terminal: Sizes | None,
+    terminal: TerminalSizes | None,
 ) -> int:
     """Runs an exec or attach session to its end, and returns the program's exit code."""
     query += [("stdout", "true"), ("stderr", "true") if terminal is None else ("tty", "true")]
     query += [("container", pod.container)] if pod.container else []
     query += [("stdin", "true")] if stdin is not None else []
-    async with server.socket(pod.path(subresource), query, (V5, V4)) as socket:
+    async with server.open_websocket(pod.path(subresource), query, (V5, V4)) as socket:
         status_bytes = bytearray()
         output_errors: list[OSError] = []
 
@@ -195,13 +195,13 @@ async def _converse(
                             output_errors.append(error)
                             return
 
-        await race(receive(), _pass_on(socket, stdin), _resize(socket, terminal))
+        await race(receive(), _send_input(socket, stdin), _send_sizes(socket, terminal))
     if output_errors:
         raise output_errors[0]
-    return _exit_code(bytes(status_bytes))
+    return _parse_exit_code(bytes(status_bytes))
 
 
-async def _pass_on(socket: aiohttp.ClientWebSocketResponse, stdin: AsyncIterator[bytes] | None) -> None:
+async def _send_input(socket: aiohttp.ClientWebSocketResponse, stdin: AsyncIterator[bytes] | None) -> None:
     if stdin is not None:
         with contextlib.suppress(ConnectionError):  # the program has exited; its status is still to come
             async for data in stdin:
@@ -211,7 +211,7 @@ async def _pass_on(socket: aiohttp.ClientWebSocketResponse, stdin: AsyncIterator
     await asyncio.Event().wait()  # Never returns: the session ends when the program does.
 
 
-async def _resize(socket: aiohttp.ClientWebSocketResponse, sizes: Sizes | None) -> None:
+async def _send_sizes(socket: aiohttp.ClientWebSocketResponse, sizes: TerminalSizes | None) -> None:
     if sizes is not None:
         with contextlib.suppress(ConnectionError):
             async for columns, rows in sizes:
@@ -220,7 +220,7 @@ async def _resize(socket: aiohttp.ClientWebSocketResponse, sizes: Sizes | None) 
     await asyncio.Event().wait()
 
 
-def _exit_code(status_bytes: bytes) -> int:
+def _parse_exit_code(status_bytes: bytes) -> int:
     """Extracts the exit code from the error channel's final status. Raises RemoteError."""
     if not status_bytes:
         raise RemoteError("the connection to the pod was lost before the program ended")
@@ -261,7 +261,9 @@ async def listen(
         assert task is not None
         connections.add(task)
         try:
-            async with server.socket(pod.path("portforward"), [("ports", str(port))], (V4,)) as socket:
+            async with server.open_websocket(
+                pod.path("portforward"), [("ports", str(port))], (V4,)
+            ) as socket:
                 await _forward_connection(socket, reader, writer, on_failure)
         except RemoteError as error:
             on_failure(str(error))
@@ -299,7 +301,7 @@ async def _forward_connection(
         while True:
             activity.clear()
             try:
-                async with asyncio.timeout(AFTER_INPUT_S):
+                async with asyncio.timeout(HALF_CLOSE_IDLE_S):
                     await activity.wait()
             except TimeoutError:
                 return

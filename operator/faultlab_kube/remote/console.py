@@ -38,19 +38,19 @@ async def interact(
         outputs[channel].write(data)
         outputs[channel].flush()
 
-    with _raw(sys.stdin) if terminal and stdin else contextlib.nullcontext():
+    with _raw_mode(sys.stdin) if terminal and stdin else contextlib.nullcontext():
         return await execute(
             server,
             pod,
             command,
             show,
-            stdin=_typed(sys.stdin.fileno()) if stdin else None,
-            terminal=_sizes(sys.stdout.fileno()) if terminal else None,
+            stdin=_read_input(sys.stdin.fileno()) if stdin else None,
+            terminal=_watch_terminal_size(sys.stdout.fileno()) if terminal else None,
         )
 
 
 @contextlib.contextmanager
-def _raw(stream: IO[str]) -> Iterator[None]:
+def _raw_mode(stream: IO[str]) -> Iterator[None]:
     """Puts the terminal into raw mode, which passes keys on as they are pressed, without echo."""
     import termios  # Not available on Windows.
     import tty
@@ -63,7 +63,7 @@ def _raw(stream: IO[str]) -> Iterator[None]:
         termios.tcsetattr(stream, termios.TCSADRAIN, saved_attributes)
 
 
-async def _typed(fd: int) -> AsyncIterator[bytes]:
+async def _read_input(fd: int) -> AsyncIterator[bytes]:
     """Yields this process's input until its end.
 
     A thread reads it, since not all files and terminals can be polled. The thread does not delay the end of
@@ -94,7 +94,7 @@ def _read_in_thread(loop: asyncio.AbstractEventLoop, fd: int, data: asyncio.Futu
     threading.Thread(target=read, name="typed", daemon=True).start()
 
 
-async def _sizes(fd: int) -> AsyncIterator[tuple[int, int]]:
+async def _watch_terminal_size(fd: int) -> AsyncIterator[tuple[int, int]]:
     changed = asyncio.Event()
     changed.set()
     loop = asyncio.get_running_loop()

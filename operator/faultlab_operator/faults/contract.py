@@ -139,7 +139,7 @@ class NemesisFault(NamedTuple):
 
 
 class StatusWriter(Protocol):
-    """Changes and saves a fault's status; implemented by `status_writer.Writer`."""
+    """Changes and saves a fault's status; implemented by `status_writer.FaultStatusWriter`."""
 
     def since(self, condition: str) -> str | None: ...
 

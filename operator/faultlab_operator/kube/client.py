@@ -245,7 +245,7 @@ class KubeClient:
 
         Returns False if the object does not exist, or if `uid` is given and the object has another one.
         """
-        body = wire.deletion(uid, grace_seconds)
+        body = wire.delete_options(uid, grace_seconds)
         try:
             await self._call("DELETE", self._resources[kind].path(namespace, name), body=body)
         except (NotFound, Conflict):
@@ -261,7 +261,7 @@ class KubeClient:
             "apiVersion": "policy/v1",
             "kind": "Eviction",
             "metadata": {"name": name, "namespace": namespace},
-            "deleteOptions": wire.deletion(uid, grace_seconds),
+            "deleteOptions": wire.delete_options(uid, grace_seconds),
         }
         try:
             await self._call("POST", self._resources["Pod"].path(namespace, name, "eviction"), body=body)
@@ -353,7 +353,7 @@ class KubeClient:
 
 def _to_kube_error(method: str, path: str, refusal: ApiResponse) -> KubeError:
     """Converts a Status document, or any other error body, to an exception."""
-    status = wire.refusal(refusal.body)
+    status = wire.parse_status(refusal.body)
     reason = status.get("reason") or refusal.reason
     text = f"{method} {path}: {refusal.status} {reason}: {status.get('message', '')}"
     # A 401 is not the object's fault. It ends with the next token, and counts as an outage until then.

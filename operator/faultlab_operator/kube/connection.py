@@ -11,22 +11,30 @@ from collections.abc import Mapping
 
 import kopf
 
-from faultlab_kube.credentials import Credential, CredentialsError, authorization, encryption, impersonation
-from faultlab_kube.kubeconfig import Chosen, Configured, KubeconfigError, service_account
+from faultlab_kube.credentials import (
+    Credential,
+    CredentialsError,
+    create_credential_provider,
+    create_ssl_context,
+    impersonation_headers,
+)
+from faultlab_kube.kubeconfig import KubeconfigError, KubeconfigFiles, KubeContext, service_account_context
 from faultlab_operator.errors import Unavailable
 
 
 class KubeConnection:
     """The connection settings shared by the operator's client and kopf's watches."""
 
-    def __init__(self, chosen: Chosen) -> None:
+    def __init__(self, chosen: KubeContext) -> None:
         """Raises CredentialsError, OSError or ValueError if the chosen context cannot be used."""
         self.server: str = chosen.cluster["server"].rstrip("/")
         self.proxy: str | None = chosen.cluster.get("proxy-url") or None
         secure = not self.server.startswith("http://")
-        self.tls: ssl.SSLContext | None = encryption(chosen.cluster, chosen.user) if secure else None
-        self.authorization = authorization(chosen.user, chosen.user_now, self.tls, chosen.cluster)
-        self.impersonation = impersonation(chosen.user)
+        self.tls: ssl.SSLContext | None = create_ssl_context(chosen.cluster, chosen.user) if secure else None
+        self.authorization = create_credential_provider(
+            chosen.user, chosen.reread_user, self.tls, chosen.cluster
+        )
+        self.impersonation = impersonation_headers(chosen.user)
 
 
 @dataclasses.dataclass(frozen=True, eq=False, kw_only=True)
@@ -72,7 +80,9 @@ def find_connection(environ: Mapping[str, str]) -> KubeConnection:
     Raises Unavailable, with the locations searched, if neither can be used.
     """
     try:
-        return KubeConnection(service_account(environ) or Configured(environ=environ).context(None))
+        return KubeConnection(
+            service_account_context(environ) or KubeconfigFiles(environ=environ).select_context(None)
+        )
     except (KubeconfigError, CredentialsError, OSError, ValueError) as error:
         raise Unavailable(
             0,

@@ -252,7 +252,7 @@ def _prove_lost_writes(
 
 
 def _decode_operation(encoded: Mapping[str, Any]) -> Operation:
-    """Rebuilds an operation from the output of `linearizability.as_evidence`."""
+    """Rebuilds an operation from the output of `linearizability.serialize_operation`."""
     return Operation(
         encoded["index"],
         encoded["process"],

@@ -184,7 +184,7 @@ def add_verdict(run: Run, verdict: VerdictDocument) -> Run:
 
 
 def describe_expectations(expect: Sequence[ExpectEntry], checks: Iterable[str]) -> dict[str, str]:
-    """Maps expectations and checks to their descriptions, for `Run.meanings`."""
+    """Maps expectations and checks to their descriptions, for `Run.describe_expectations`."""
     descriptions: dict[str, str] = {}
     for entry in expect:
         meaning = EXPECTED_ANOMALY if entry.anomaly else get_declaration(entry.check or "").question
@@ -194,7 +194,7 @@ def describe_expectations(expect: Sequence[ExpectEntry], checks: Iterable[str]) 
 
 
 def describe_intended_anomalies(expect: Sequence[ExpectEntry]) -> dict[str, str]:
-    """Describes the anomalies that a scenario is meant to show, by expectation, for `Run.intended`."""
+    """Describes the anomalies that a scenario is meant to show, by expectation, for `Run.describe_intended_anomalies`."""
     descriptions: dict[str, str] = {}
     for entry in expect:
         if entry.anomaly:

@@ -127,8 +127,8 @@ def test_the_embedded_agent_has_no_setting_that_the_charts_agent_lacks() -> None
 
 def test_both_install_the_same_kinds_accounts_and_namespaces() -> None:
     chart = [each for each in render() if "helm.sh/hook" not in each["metadata"].get("annotations", {})]
-    crds = [yaml.load(text, yaml.CSafeLoader) for text in lab_manifests.definitions()]
-    for ours in [*lab_manifests.objects(), *crds]:
+    crds = [yaml.load(text, yaml.CSafeLoader) for text in lab_manifests.read_crds()]
+    for ours in [*lab_manifests.initial_objects(), *crds]:
         kind, metadata = ours["kind"], ours["metadata"]
         if kind == "Namespace" and metadata["name"] == lab_manifests.SYSTEM_NAMESPACE:
             continue  # made by whoever installs the chart, see NOTES.txt

@@ -14,4 +14,4 @@ def cluster() -> Cluster:
 
 @pytest.fixture(autouse=True)
 def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(operator_pod, "PAUSE_S", 0.001)
+    monkeypatch.setattr(operator_pod, "RETRY_INTERVAL_S", 0.001)

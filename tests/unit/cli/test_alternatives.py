@@ -14,7 +14,7 @@ import yaml
 from typer.testing import CliRunner, Result
 
 from faultlab.contract.run import VerdictDocument
-from faultlab_cli.alternatives.variants import Request, alternatives_of, as_requested
+from faultlab_cli.alternatives.variants import RunRequest, apply_request, build_alternatives
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
@@ -30,7 +30,9 @@ from faultlab_operator.scenario.resource import Scenario
 from tests.unit.cli.runs.test_run import VERDICT
 
 LIBRARY: dict[str, Any] = {
-    name: Request(Path(name)).load()[0] for name in SCENARIOS.names() if "anomaly:" in SCENARIOS.text(name)
+    name: RunRequest(Path(name)).load()[0]
+    for name in SCENARIOS.names()
+    if "anomaly:" in SCENARIOS.read_text(name)
 }
 STALE: dict[str, Any] = yaml.safe_load("""
 apiVersion: faultlab.dev/v1alpha1
@@ -76,7 +78,7 @@ def written(file: str, name: str = "stale", **spec: Any) -> Path:
 
 
 def requested(name: str, *settings: str) -> dict[str, Any]:
-    return dict(as_requested(LIBRARY[name], Request(Path(name), settings=settings)).document["spec"])
+    return dict(apply_request(LIBRARY[name], RunRequest(Path(name), settings=settings)).document["spec"])
 
 
 def simulate(*arguments: str) -> Result:
@@ -97,7 +99,7 @@ def test_every_expected_anomaly_is_prevented_or_explained() -> None:
 def test_each_alternative_is_a_valid_scenario_and_its_command_runs_it(
     name: str, admission: Admission
 ) -> None:
-    variants = alternatives_of(LIBRARY[name], Request(Path(name)))
+    variants = build_alternatives(LIBRARY[name], RunRequest(Path(name)))
     for alternative, variant in zip(LIBRARY[name]["spec"]["alternatives"], variants, strict=True):
         admitted = admission.admit(variant.document)
         scenario = Scenario.parse(admitted | {"metadata": admitted["metadata"] | {"uid": "test"}})
@@ -140,8 +142,8 @@ def test_another_scenario_is_held_to_the_promise_too() -> None:
     promise = {"title": "Other", "scenario": "other", "prevents": ["staleRead"], "shows": ["leaderDisrupted"]}
     file = written("all.yaml", alternatives=[promise])
     written("all.yaml", "other", alternatives=None, expect=[{"check": "leaderUnchanged"}])
-    request = Request(file, only="stale")
-    (other,) = alternatives_of(request.load()[0], request)
+    request = RunRequest(file, only="stale")
+    (other,) = build_alternatives(request.load()[0], request)
     expected = [{"anomaly": "leaderDisrupted"}, {"anomaly": "staleRead", "forbidden": True}]
     assert (other.document["metadata"]["name"], other.document["spec"]["expect"]) == ("other", expected)
 
@@ -152,9 +154,9 @@ def test_another_scenario_is_held_to_the_promise_too() -> None:
 )
 def test_the_command_for_another_scenario_says_where_it_is(file: str, arguments: str) -> None:
     alternative = {"title": "Other", "scenario": "other", "prevents": ["staleRead"]}
-    request = Request(written("my dir/a.yaml", alternatives=[alternative]), only="stale")
+    request = RunRequest(written("my dir/a.yaml", alternatives=[alternative]), only="stale")
     written(file, "other")
-    spec = as_requested(request.load()[0], request).document["spec"]
+    spec = apply_request(request.load()[0], request).document["spec"]
     (remedy,), _ = find_remedies("stale", read_spec(spec), ["staleRead"])
     assert remedy.command == f"faultlab run {arguments}"
 
@@ -164,15 +166,15 @@ def test_a_pipe_is_not_read_a_second_time_for_another_scenario() -> None:
     with open(reading, "rb"):
         with open(writing, "w") as stream:
             yaml.safe_dump(LIBRARY["cap"], stream)
-        request = Request(Path(f"/dev/fd/{reading}"))
-        spec = as_requested(request.load()[0], request).document["spec"]
+        request = RunRequest(Path(f"/dev/fd/{reading}"))
+        spec = apply_request(request.load()[0], request).document["spec"]
     (remedy,), _ = find_remedies("cap", read_spec(spec), ["staleRead"])
     assert remedy.command == "faultlab run cap-raft"
 
 
 def test_a_scenario_without_alternatives_is_sent_as_written() -> None:
-    request = Request(written("a.yaml", alternatives=None), options=("-n", "mine"))
-    assert as_requested(request.load()[0], request).document == request.load()[0]
+    request = RunRequest(written("a.yaml", alternatives=None), options=("-n", "mine"))
+    assert apply_request(request.load()[0], request).document == request.load()[0]
 
 
 def test_arguments_that_cannot_be_recorded_give_no_command_rather_than_a_wrong_one() -> None:
@@ -253,7 +255,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
         return Outcome(verdict, Path("results"))
 
     kube = SimpleNamespace(namespace="faultlab", options="")
-    monkeypatch.setattr("faultlab_cli.cluster.contexts.held", lambda *_: contextlib.nullcontext(kube))
+    monkeypatch.setattr("faultlab_cli.cluster.contexts.use_cluster", lambda *_: contextlib.nullcontext(kube))
     monkeypatch.setattr("faultlab_cli.images.prefetch", lambda *_: None)
     monkeypatch.setattr("faultlab_cli.lab.start", lambda persist: setattr(seen, "persists", persist))
     monkeypatch.setattr("faultlab_cli.runs.runner.run_scenario", run)

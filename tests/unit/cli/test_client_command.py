@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from faultlab_cli.alternatives.variants import Request, as_requested
+from faultlab_cli.alternatives.variants import RunRequest, apply_request
 from faultlab_cli.errors import CliError
-from faultlab_cli.own_client.check import members_of, without_faults, workload_of
+from faultlab_cli.own_client.check import guess_workload, parse_members, remove_faults
 from faultlab_cli.own_client.new import write_starter
 from faultlab_cli.simulated.admission import Admission
 
@@ -19,8 +19,8 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def _manifest(client: str = "client.py", **options):
-    request = Request(Path("scenario.yaml"), client=Path(client), **options)
-    return as_requested(request.load()[0], request).document
+    request = RunRequest(Path("scenario.yaml"), client=Path(client), **options)
+    return apply_request(request.load()[0], request).document
 
 
 def test_new_overwrites_nothing(project):
@@ -28,7 +28,7 @@ def test_new_overwrites_nothing(project):
     with pytest.raises(CliError, match="exists already"):
         write_starter("set", project)
     assert not (project / "scenario.yaml").exists()
-    assert workload_of(project / "client.py") == "log"
+    assert guess_workload(project / "client.py") == "log"
 
 
 @pytest.mark.slow
@@ -52,7 +52,7 @@ def test_a_client_travels_with_its_modules_variables_and_secrets(project):
 def test_check_keeps_the_store_and_the_load_and_leaves_the_faults_out(project):
     del project
     whole = _manifest()
-    short = Admission("faultlab").admit(without_faults(whole))["spec"]
+    short = Admission("faultlab").admit(remove_faults(whole))["spec"]
     assert (short["timeline"], len(short["systems"])) == ([], 2)
     assert short["load"]["client"]["inline"] == whole["spec"]["load"]["client"]["inline"]
 
@@ -68,11 +68,11 @@ def test_a_client_needs_a_scenario_with_a_workload(project):
 @pytest.mark.parametrize("option", ["redis", ":1", "a:0", "a:70000", "a:²"])
 def test_a_member_needs_a_host_and_a_port(option):
     with pytest.raises(CliError, match="write HOST:PORT"):
-        members_of([option])
+        parse_members([option])
 
 
 def test_a_syntax_error_without_a_line_names_none(project):
     (project / "client.py").write_bytes(b"class Client: ...\0")
     with pytest.raises(CliError, match="null bytes") as raised:
-        workload_of(project / "client.py")
+        guess_workload(project / "client.py")
     assert "None" not in str(raised.value)

@@ -58,11 +58,11 @@ def test_tab_offers_what_may_appear_there(words: str, offered: list[str], tmp_pa
 
 
 def test_the_library_is_offered_by_name() -> None:
-    assert completion.scenarios("") == SCENARIOS.names()
-    assert completion.faults("") == FAULTS.names()
+    assert completion.complete_scenarios("") == SCENARIOS.names()
+    assert completion.complete_faults("") == FAULTS.names()
 
 
 def test_every_name_of_every_kind_of_the_labs_is_offered() -> None:
     names = [crd["spec"]["names"] for crd in load_crds()]
     wanted = {each for kind in names for each in (kind["plural"], *kind.get("shortNames", ()))}
-    assert wanted <= set(completion.kinds(""))
+    assert wanted <= set(completion.complete_kinds(""))

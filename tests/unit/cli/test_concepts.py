@@ -101,7 +101,7 @@ def search(*words: str) -> list[str]:
 
 
 def test_the_manual_explains_every_term_and_names_a_scenario_that_shows_it() -> None:
-    known = concepts.concepts()
+    known = concepts.read_concepts()
     missing = [
         term
         for scenario, terms in SHOWN_BY.items()
@@ -128,13 +128,13 @@ def test_a_term_without_a_scenario_finds_its_paragraph(section: str) -> None:
 
 
 def test_the_page_names_only_scenarios_that_exist() -> None:
-    named = {name for each in concepts.concepts() for name in each.scenarios}
+    named = {name for each in concepts.read_concepts() for name in each.scenarios}
     assert named <= set(SCENARIOS.names())
 
 
 def test_the_pages_links_lead_to_headings_that_exist() -> None:
-    for file, anchor in re.findall(r"\]\(([^)#]+)#([^)]+)\)", concepts.page().read_text()):
-        headings = re.findall(r"(?m)^#+ (.*)", (concepts.page().parent / file).read_text())
+    for file, anchor in re.findall(r"\]\(([^)#]+)#([^)]+)\)", concepts.concepts_page_path().read_text()):
+        headings = re.findall(r"(?m)^#+ (.*)", (concepts.concepts_page_path().parent / file).read_text())
         assert anchor in [re.sub(r"[^\w -]", "", each).lower().replace(" ", "-") for each in headings]
 
 

@@ -62,7 +62,7 @@ def site(tmp_path: Path) -> Path:
 @pytest.fixture
 def opened(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     addresses: list[str] = []
-    monkeypatch.setattr(browser, "browser_at_hand", lambda: True)
+    monkeypatch.setattr(browser, "can_open_browser", lambda: True)
     monkeypatch.setattr(browser, "open_address", addresses.append)
     return addresses
 
@@ -83,7 +83,7 @@ def docs(*arguments: str) -> Result:
     ],
 )
 def test_a_topic_is_a_page_a_heading_an_anchor_or_a_word(topic: str, place: str) -> None:
-    assert topics.find(topic, pages.pages(pages.folder()))[0].name == place
+    assert topics.find(topic, pages.read_pages(pages.manual_folder()))[0].name == place
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_a_topic_is_a_page_a_heading_an_anchor_or_a_word(topic: str, place: str)
     ],
 )
 def test_a_renamed_page_is_found_by_its_earlier_name(topic: str, place: str) -> None:
-    assert topics.find(topic, pages.pages(ROOT / "docs"))[0].name == place
+    assert topics.find(topic, pages.read_pages(ROOT / "docs"))[0].name == place
 
 
 def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_reference() -> None:
@@ -112,7 +112,7 @@ def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_refer
         "NetworkPartition": "reference/resources/networkpartition",
         "Scenario.spec.timeline": "reference/resources/scenario#spec-timeline",
     }
-    manual = pages.pages(ROOT / "docs")
+    manual = pages.read_pages(ROOT / "docs")
     assert {topic: topics.find(topic, manual)[0].name for topic in expected} == expected
     for word in topics.SYNONYMS:
         assert topics.find(word, manual), word
@@ -144,7 +144,7 @@ def test_the_home_page_is_served_for_the_lessons_even_if_the_usual_port_is_taken
     monkeypatch.setattr(showing.ThreadingHTTPServer, "serve_forever", lambda _: None)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         usual = taken.getsockname()[1]
-        monkeypatch.setattr(showing, "USUAL_PORT", usual)
+        monkeypatch.setattr(showing, "PREFERRED_PORT", usual)
         docs()
     (address,) = map(urlsplit, opened)
     assert (address.scheme, address.hostname, address.path) == ("http", "127.0.0.1", "/index.html")
@@ -182,6 +182,6 @@ def test_an_unknown_topic_gets_advice(topic: str, message: str) -> None:
 
 
 def test_completion_offers_pages_and_then_anchors() -> None:
-    manual = pages.pages(pages.folder())
-    assert topics.completions("", manual) == ["reference/checks", "systems/raft"]
-    assert topics.completions("wr", manual) == ["writesLost"]
+    manual = pages.read_pages(pages.manual_folder())
+    assert topics.complete_topic("", manual) == ["reference/checks", "systems/raft"]
+    assert topics.complete_topic("wr", manual) == ["writesLost"]

@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 from faultlab_cli import library
 from faultlab_cli.chapters import CHAPTERS, OTHER, chapter_of
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import FAULTS, SCENARIOS, Shelf
+from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_cli.main import app
 from faultlab_cli.runs.scenario_file import load_scenario
 
@@ -28,34 +28,34 @@ def elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_name_means_the_librarys_scenario_in_any_directory() -> None:
-    assert load_scenario(SCENARIOS.file(Path(NAME)))["metadata"]["name"] == NAME
+    assert load_scenario(SCENARIOS.resolve_file(Path(NAME)))["metadata"]["name"] == NAME
 
 
 @pytest.mark.parametrize("own", [NAME, f"{NAME}.yaml", f"{NAME}.yml"])
 def test_a_file_of_that_name_in_the_folder_wins(own: str) -> None:
     Path(own).write_text("kind: Scenario\nmetadata: {name: mine}")
-    assert load_scenario(SCENARIOS.file(Path(NAME)))["metadata"]["name"] == "mine"
+    assert load_scenario(SCENARIOS.resolve_file(Path(NAME)))["metadata"]["name"] == "mine"
 
 
 def test_a_folder_of_that_name_does_not() -> None:
     Path(NAME).mkdir()
-    assert SCENARIOS.file(Path(NAME)) == SCENARIOS.folder / f"{NAME}.yaml"
+    assert SCENARIOS.resolve_file(Path(NAME)) == SCENARIOS.folder / f"{NAME}.yaml"
 
 
 @pytest.mark.parametrize("path", ["nowhere.yaml", "some/nowhere", f"./chaos/{NAME}"])
 def test_a_path_is_not_looked_up(path: str) -> None:
     with pytest.raises(CliError, match="No such file"):
-        load_scenario(SCENARIOS.file(Path(path)))
+        load_scenario(SCENARIOS.resolve_file(Path(path)))
 
 
 def test_an_unknown_name_gets_a_suggestion() -> None:
     with pytest.raises(CliError, match=f"did you mean {NAME}.*`faultlab scenarios` lists them"):
-        SCENARIOS.file(Path("raft-leader-partitions"))
+        SCENARIOS.resolve_file(Path("raft-leader-partitions"))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("shelf", [SCENARIOS, FAULTS], ids=lambda shelf: shelf.plural)
-def test_the_list_has_a_sentence_for_each_and_show_prints_the_file(shelf: Shelf) -> None:
+def test_the_list_has_a_sentence_for_each_and_show_prints_the_file(shelf: ManifestLibrary) -> None:
     listed = CliRunner().invoke(app, [shelf.plural]).stdout.splitlines()
     listed = [line for line in listed if line and line not in CHAPTERS]
     assert sorted(line.split()[0] for line in listed) == shelf.names()
@@ -70,7 +70,7 @@ def test_the_list_has_a_sentence_for_each_and_show_prints_the_file(shelf: Shelf)
 
 @pytest.mark.parametrize("shelf", [SCENARIOS, FAULTS], ids=lambda shelf: shelf.plural)
 def test_a_wheel_has_the_manifests_where_they_are_searched_for(
-    shelf: Shelf, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    shelf: ManifestLibrary, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())
     wheel = project["tool"]["hatch"]["build"]["targets"]["wheel"]
@@ -78,8 +78,8 @@ def test_a_wheel_has_the_manifests_where_they_are_searched_for(
     installed = tmp_path / wheel["sources"][f"chaos/{shelf.plural}"]
     installed.mkdir(parents=True)
     (installed / "other.yaml").write_text("# Words.")
-    monkeypatch.setattr(library, "HERE", tmp_path / "faultlab_cli")
-    assert (shelf.names(), shelf.line("other")) == (["other"], "Words.")
+    monkeypatch.setattr(library, "PACKAGE_FOLDER", tmp_path / "faultlab_cli")
+    assert (shelf.names(), shelf.read_summary("other")) == (["other"], "Words.")
 
 
 def test_every_scenario_has_a_chapter() -> None:

@@ -14,12 +14,12 @@ from rich.text import Text
 
 from faultlab_cli import main
 from faultlab_cli.errors import CliError
-from faultlab_cli.resources.tables import cell
+from faultlab_cli.resources.tables import format_cell
 from faultlab_cli.runs import job_summary, junit
 from faultlab_cli.runs.live import LiveScreen
 from faultlab_cli.terminal.console import PipedConsole
-from faultlab_cli.terminal.documents import Output, show
-from faultlab_cli.terminal.plain import Plain
+from faultlab_cli.terminal.documents import Output, print_document
+from faultlab_cli.terminal.plain import PlainPrinter
 
 TYPED = "Disk [/data] [red] :key: \x1b[2J\x9b\u202e größer"
 SHOWN = r"Disk [/data] [red] :key: \x1b[2J\x9b\u202e größer"
@@ -53,20 +53,20 @@ def test_the_title_of_a_run_is_not_markup() -> None:
 
 
 def test_plain_output_and_errors_are_escaped(capsys: pytest.CaptureFixture[str]) -> None:
-    Plain().print(TYPED)
+    PlainPrinter().print(TYPED)
     main._print_error(CliError(TYPED))
     assert tuple(capsys.readouterr()) == (f"{SHOWN}\n", f"faultlab: {SHOWN}\n")
-    assert cell("a\nb") == r"a\nb"
+    assert format_cell("a\nb") == r"a\nb"
 
 
 def test_json_is_printable_and_keeps_its_value(capsys: pytest.CaptureFixture[str]) -> None:
-    show(TYPED, Output.json)
+    print_document(TYPED, Output.json)
     output = capsys.readouterr().out.strip()
     assert output.isprintable()
     assert json.loads(output) == TYPED
 
 
 def test_ci_files_are_escaped() -> None:
-    case = ElementTree.fromstring(junit.of_failure(TYPED, TYPED, datetime.now(UTC)))[0][0]
+    case = ElementTree.fromstring(junit.render_failure(TYPED, TYPED, datetime.now(UTC)))[0][0]
     assert (case.get("classname"), case[0].text) == (f"faultlab.{SHOWN}", SHOWN)
-    assert r"\\x1b\[2J \&lt; \$a\$" in job_summary.of_failure("s", "\x1b[2J &lt; $a$")
+    assert r"\\x1b\[2J \&lt; \$a\$" in job_summary.render_failure("s", "\x1b[2J &lt; $a$")

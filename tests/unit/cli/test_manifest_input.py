@@ -10,7 +10,7 @@ from faultlab_cli.cluster.kube import Resource
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.manifest_files import read_manifests
-from faultlab_cli.runs.overrides import vary
+from faultlab_cli.runs.overrides import apply_settings
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value
 
@@ -171,11 +171,11 @@ def test_a_name_cannot_address_another_object() -> None:
 @pytest.mark.parametrize("title", ["[/data] is full", "Disk: full #2", "2026-12-25", '"A" or "B"', "*"])
 def test_a_title_from_the_command_line_is_text(title: str) -> None:
     for written in (title, f"'{title}'"):
-        assert vary({"spec": None}, [f"title={written}"])["spec"]["title"] == title
+        assert apply_settings({"spec": None}, [f"title={written}"])["spec"]["title"] == title
 
 
 def test_a_variable_of_the_load_is_text() -> None:
-    varied = vary({"spec": None}, ["load.locustfile.env.PORT=080"])
+    varied = apply_settings({"spec": None}, ["load.locustfile.env.PORT=080"])
     assert varied["spec"]["load"]["locustfile"]["env"] == {"PORT": "080"}
 
 
@@ -185,7 +185,7 @@ def test_a_variable_of_the_load_is_text() -> None:
 )
 def test_a_bad_setting_is_refused(setting: str) -> None:
     with pytest.raises(CliError, match="--set"):
-        vary({"spec": {"systems": []}}, [setting])
+        apply_settings({"spec": {"systems": []}}, [setting])
 
 
 @pytest.mark.parametrize("start", ["!", "!!", "!a!", "!!int ", "*", "&$", "@", "%", "`", "|", ">"])

@@ -36,7 +36,7 @@ def test_benchmarks_refuse_a_file_that_cannot_be_written(path: str) -> None:
 
 
 def test_a_simulation_does_not_begin_without_a_place_for_its_files(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(simulation, "SimulatedWorld", lambda *_: pytest.fail("the work has begun"))
+    monkeypatch.setattr(simulation, "SimulatedEnvironment", lambda *_: pytest.fail("the work has begun"))
     document = yaml.safe_load(SCENARIO.read_text())
 
     with pytest.raises(CliError, match="nothing can be written to /proc/x"):

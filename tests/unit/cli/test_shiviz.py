@@ -13,7 +13,7 @@ from faultlab.contract.clocks import Stamp
 from faultlab.contract.observatory import Mark
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
-from faultlab_cli.watching.shiviz import shiviz_log
+from faultlab_cli.watching.shiviz import format_shiviz_log
 
 from tests.support.executions import execute
 
@@ -44,7 +44,7 @@ def test_any_selection_of_events_opens_and_keeps_its_order(seed: int) -> None:
     stamps, pasts = execute(seed)
     marks = [Mark(0, "Step", str(n), clocks=stamp) for n, stamp in enumerate(stamps)]
     chosen = random.Random(seed).sample(marks, len(marks) // 2)
-    found = opened(shiviz_log([*chosen, chosen[0], Mark(0, "Healed", "without clocks")]))
+    found = opened(format_shiviz_log([*chosen, chosen[0], Mark(0, "Healed", "without clocks")]))
     assert sorted(message for message, _, _ in found) == sorted(mark.message for mark in chosen)
     for (a, _, first), (b, _, second) in permutations(found, 2):
         assert all(count <= second.get(host, 0) for host, count in first.items()) == (int(a) in pasts[int(b)])
@@ -56,12 +56,12 @@ def test_hosts_stay_apart_and_no_message_passes_for_a_clock() -> None:
         Mark(0, "Step", 'm {"m": 7}\nm {}', of=f"Store/{namespace}/demo", clocks=Stamp(host, 5, {host: 5}))
         for host, namespace in hosts
     ]
-    assert [host for _, host, _ in opened(shiviz_log(marks))] == ["a_m", "a_m-life2", "b_m"]
+    assert [host for _, host, _ in opened(format_shiviz_log(marks))] == ["a_m", "a_m-life2", "b_m"]
 
 
 def test_without_clocks_it_says_how_to_get_them() -> None:
     with pytest.raises(CliError, match="logicalClocks: true"):
-        shiviz_log([Mark(0, "Started", "m starts")])
+        format_shiviz_log([Mark(0, "Started", "m starts")])
 
 
 def test_the_command_exports_a_finished_run(tmp_path: Path) -> None:

@@ -30,13 +30,13 @@ from faultlab.contract.observatory import (
 )
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.in_order import InOrder
+from faultlab_cli.terminal.in_order import ReorderBuffer
 from faultlab_cli.watching import stream
-from faultlab_cli.watching.events import printer, seconds_back
+from faultlab_cli.watching.events import create_line_printer, parse_since
 from faultlab_cli.watching.picture import draw
-from faultlab_cli.watching.screen import Clock, keyboard
-from faultlab_cli.watching.state import LabState, condition_of, in_namespace
-from faultlab_cli.watching.stream import Connection, Feed, follow, until_now
+from faultlab_cli.watching.screen import OperatorClock, capture_keyboard
+from faultlab_cli.watching.state import LabState, classify_member, filter_by_namespace
+from faultlab_cli.watching.stream import ConnectionChange, Feed, follow, read_until_now
 from faultlab_cli.watching.words import QUIET_MS, MarkExtractor
 
 from tests.support.polling import wait_until
@@ -64,7 +64,7 @@ def sent(*changes: Change, first_id: int = 1) -> httpx.Response:
 
 @pytest.fixture
 def lab(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Cluster:
-    monkeypatch.setattr(stream, "PAUSE_S", 0.001)
+    monkeypatch.setattr(stream, "RECONNECT_DELAY_S", 0.001)
     cluster.has_pods(operator())
     return cluster
 
@@ -81,9 +81,9 @@ def test_a_stream_that_breaks_off_is_taken_up_after_the_last_event(lab: Cluster)
     ]
     found = list(islice(follow(OperatorPod(lab.kube()), 60), 5))
     assert found[:2] == [Lab(1), Gone(2, "x")]
-    assert isinstance(found[2], Connection)
-    assert found[2].trouble
-    assert found[3:] == [Connection(""), Gone(3, "y")], "a trouble that lasts is told once"
+    assert isinstance(found[2], ConnectionChange)
+    assert found[2].error
+    assert found[3:] == [ConnectionChange(""), Gone(3, "y")], "a trouble that lasts is told once"
     first, *later = asked(lab)
     assert first.url.params["back"] == "60"
     assert [each.headers["Last-Event-ID"] for each in later] == ["a-2", "a-2"]
@@ -93,7 +93,7 @@ def test_nobody_waits_for_a_world_that_has_ended(lab: Cluster) -> None:
     lab.answers[proxied("v1/lab/stream")] = [sent(Lab(1)), httpx.ConnectError("refused")]
     kube = lab.kube()
     news = follow(OperatorPod(kube), 60)
-    assert [next(news), next(news)] == [Lab(1), Connection("the operator has ended the stream")]
+    assert [next(news), next(news)] == [Lab(1), ConnectionChange("the operator has ended the stream")]
     kube.has_ended = lambda: True
     with pytest.raises(CliError, match="has ended"):
         next(news)
@@ -112,9 +112,9 @@ def test_the_past_is_over_once_the_present_is_reached() -> None:
         yield Gone(3000, "y")
         time.sleep(60)
 
-    assert [each.at_ms for each in until_now(Feed(news()), 2)] == [1000, 1500, 3000]
+    assert [each.at_ms for each in read_until_now(Feed(news()), 2)] == [1000, 1500, 3000]
     with pytest.raises(CliError, match="nobody"):
-        list(until_now(Feed(iter([Connection("nobody answers")])), 2))
+        list(read_until_now(Feed(iter([ConnectionChange("nobody answers")])), 2))
 
 
 def test_state_is_what_came_last_and_forgets_what_is_gone() -> None:
@@ -135,8 +135,8 @@ def test_state_is_what_came_last_and_forgets_what_is_gone() -> None:
 
 def test_who_takes_itself_for_the_leader_against_the_others_only_claims_to_lead() -> None:
     cut_off = Member("demo-0", True, True, None, 1, "demo-0")
-    assert condition_of(cut_off, "demo-0") == "leads"
-    assert condition_of(cut_off, "demo-1") == "claims"
+    assert classify_member(cut_off, "demo-0") == "leads"
+    assert classify_member(cut_off, "demo-1") == "claims"
 
 
 def full() -> LabState:
@@ -218,17 +218,17 @@ def test_what_a_member_says_all_the_time_is_reported_again_only_after_a_silence(
 
 
 def test_late_marks_find_their_place() -> None:
-    waiting = InOrder(hold_s=1.0, time_of=lambda mark: mark.at_ms)
+    waiting = ReorderBuffer(delay_s=1.0, get_time=lambda mark: mark.at_ms)
     waiting.add([Mark(20, "b", "")], now_s=0.0)
     waiting.add([Mark(10, "a", "")], now_s=0.5)
-    assert not list(waiting.ripe(0.9))
-    assert [mark.event for mark in waiting.ripe(1.5)] == ["a", "b"]
+    assert not list(waiting.pop_due(0.9))
+    assert [mark.event for mark in waiting.pop_due(1.5)] == ["a", "b"]
 
 
 @pytest.mark.parametrize(("since", "messages"), [("2h", "keeps an hour"), ("soon", "not a duration")])
 def test_what_is_no_time_or_too_long_ago_is_refused(since: str, messages: str) -> None:
     with pytest.raises(CliError, match=messages):
-        seconds_back(since)
+        parse_since(since)
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="no pseudo-terminals")
@@ -239,7 +239,7 @@ def test_the_terminal_is_left_as_it_was_and_no_early_key_is_lost(monkeypatch: py
     with open(inside, "rb", closefd=False) as terminal:
         monkeypatch.setattr(sys, "stdin", terminal)
         before: Any = termios.tcgetattr(inside)
-        with contextlib.suppress(KeyboardInterrupt), keyboard() as pressed:
+        with contextlib.suppress(KeyboardInterrupt), capture_keyboard() as pressed:
             assert termios.tcgetattr(inside) != before
             os.write(outside, b"q")
             assert wait_until(pressed) == ["q"]
@@ -250,7 +250,7 @@ def test_the_terminal_is_left_as_it_was_and_no_early_key_is_lost(monkeypatch: py
 
 
 def test_time_goes_on_from_the_present_also_where_nothing_has_happened_since() -> None:
-    clock = Clock(back_ms=120_000)
+    clock = OperatorClock(back_ms=120_000)
     clock.synchronize(NOW_MS - 120_000)
     clock.synchronize(NOW_MS - 90_000)
     assert NOW_MS - 1 <= clock.now_ms() < NOW_MS + 5_000
@@ -264,7 +264,9 @@ def test_top_shows_one_namespace_with_the_faults_that_hit_it() -> None:
     whole, state = Lab(1, systems=(system(0, "demo-0"), other), faults=faults), LabState("ns")
     state.apply(whole)
     assert [*state.systems, *state.faults] == [SYSTEM, "Cut/other/a"]
-    assert [each["id"] for each in in_namespace(msgspec.to_builtins(whole), "ns")["systems"]] == [SYSTEM]
+    assert [each["id"] for each in filter_by_namespace(msgspec.to_builtins(whole), "ns")["systems"]] == [
+        SYSTEM
+    ]
 
 
 def test_events_name_their_namespace() -> None:
@@ -274,7 +276,7 @@ def test_events_name_their_namespace() -> None:
             (mark,) = extractor.new_marks(
                 Mark(NOW_MS, "Started", "demo-0 started", of=f"Kind/{namespace}/demo")
             )
-            printer(console, namespaces=True)(mark)
+            create_line_printer(console, namespaces=True)(mark)
     assert [line.split()[1] for line in captured.get().splitlines()] == ["a", "b"]
 
 

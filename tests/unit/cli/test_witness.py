@@ -16,7 +16,7 @@ from faultlab_cli.witness import claims, links, manifests, run
 from faultlab_cli.witness.claims import LinkClaim
 from faultlab_cli.witness.cluster import locate
 from faultlab_cli.witness.experiments import Witness
-from faultlab_cli.witness.findings import all_of
+from faultlab_cli.witness.findings import combine_verdicts
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network import probes
 
@@ -47,9 +47,11 @@ def measured(link: LinkClaim, sent: int = 1000) -> dict[str, float]:
 )
 def test_an_effect_is_confirmed_only_at_its_claimed_size(claim: LinkClaim) -> None:
     actual = (claim, LinkClaim(*(each / 2 for each in claim)), LinkClaim())
-    verdicts = [all_of(links.judge(measured(each), claim, same_clock=True)) for each in actual]
+    verdicts = [
+        combine_verdicts(links.judge_effects(measured(each), claim, same_clock=True)) for each in actual
+    ]
     assert verdicts == ["confirmed", "mismatch", "mismatch"]
-    assert all_of(links.judge(measured(claim), LinkClaim(), same_clock=True)) == "mismatch"
+    assert combine_verdicts(links.judge_effects(measured(claim), LinkClaim(), same_clock=True)) == "mismatch"
 
 
 @pytest.mark.parametrize(
@@ -64,7 +66,7 @@ def test_an_effect_is_confirmed_only_at_its_claimed_size(claim: LinkClaim) -> No
 def test_weak_evidence_and_other_effects_confirm_nothing(
     claim: LinkClaim, actual: LinkClaim, verdict: str
 ) -> None:
-    assert all_of(links.judge(measured(actual), claim, same_clock=True)) == verdict
+    assert combine_verdicts(links.judge_effects(measured(actual), claim, same_clock=True)) == verdict
 
 
 @pytest.mark.parametrize(
@@ -73,7 +75,7 @@ def test_weak_evidence_and_other_effects_confirm_nothing(
 )
 def test_an_offset_between_clocks_is_not_taken_for_delay(forth: float, back: float, verdict: str) -> None:
     figures = measured(LinkClaim(forth)) | {"reverseDelayMs": back}
-    assert all_of(links.judge(figures, LinkClaim(50), same_clock=False)) == verdict
+    assert combine_verdicts(links.judge_effects(figures, LinkClaim(50), same_clock=False)) == verdict
 
 
 @pytest.mark.parametrize(
@@ -83,7 +85,9 @@ def test_an_offset_between_clocks_is_not_taken_for_delay(forth: float, back: flo
 def test_a_rate_is_judged_only_if_more_was_offered(sent_ms: int, received_ms: int, verdict: str) -> None:
     arrivals = [Arrival(n, n * sent_ms * 10**6, n * received_ms * 10**6) for n in range(100)]
     figures = measured(LinkClaim()) | links.summarize_rate(arrivals, 10_000)
-    assert all_of(links.judge(figures, LinkClaim(bits_per_s=1e6), same_clock=True)) == verdict
+    assert (
+        combine_verdicts(links.judge_effects(figures, LinkClaim(bits_per_s=1e6), same_clock=True)) == verdict
+    )
 
 
 def through_a_token_bucket(bits_per_s: float, burst_bytes: int) -> Any:
@@ -155,10 +159,10 @@ class FakeCluster:
     def select(self, selector: manifests.Selector, _namespace: str) -> list[dict[str, Any]]:
         return [pod for pod in self.pods if pod["metadata"]["name"] in selector.pods.get("lab", self.answers)]
 
-    def controller(self, _pod: dict[str, Any]) -> dict[str, Any] | None:
+    def find_controller(self, _pod: dict[str, Any]) -> dict[str, Any] | None:
         return self.owner
 
-    def operator_pod(self) -> Any:
+    def find_operator_pod(self) -> Any:
         return locate(self._pod("control"))
 
     def add_sidecar(self, answer: Any) -> None:
@@ -373,29 +377,32 @@ def test_a_correlated_loss_may_be_as_written_or_as_netem_makes_it(
     }
     spec = manifests.parse({"kind": "NetworkChaos", "metadata": {"name": "x"}, "spec": fields}).spec
     figures = measured(LinkClaim(loss=loss), 4000)
-    found, remark = links.judge_amounts(figures, spec.link_claim(), spec.amounts(), same_clock=True)
+    found, remark = links.judge_amounts(figures, spec.link_claim(), spec.adjusted_shares(), same_clock=True)
     assert (found, "about 17 % of the packets" in remark) == (verdict, correlation == "25")
 
 
 def test_units_are_those_of_go_and_tc() -> None:
-    assert claims.seconds("-10m1.5ms", signed=True) == -600.0015
-    assert claims.bits_per_s("125kbps") == claims.bits_per_s("1Mbit") == 1e6
-    assert claims.size_bytes("1GiB") == 2**30
+    assert claims.parse_seconds("-10m1.5ms", signed=True) == -600.0015
+    assert claims.parse_bit_rate("125kbps") == claims.parse_bit_rate("1Mbit") == 1e6
+    assert claims.parse_size_bytes("1GiB") == 2**30
 
 
 @pytest.mark.parametrize(
     ("attempt", "message"),
     [
-        (lambda: claims.seconds("50"), "not a duration"),
-        (lambda: claims.share("101"), "not a percentage"),
-        (lambda: claims.bits_per_s("0kbit"), "not a rate"),
-        (lambda: run.Request.of(["demo-0"], LinkClaim(), None, ()), "give two pods"),
-        (lambda: run.Request.of(["podchaos/x"], LinkClaim(5), None, ()), "need two pods"),
+        (lambda: claims.parse_seconds("50"), "not a duration"),
+        (lambda: claims.parse_share("101"), "not a percentage"),
+        (lambda: claims.parse_bit_rate("0kbit"), "not a rate"),
+        (lambda: run.WitnessRequest.from_arguments(["demo-0"], LinkClaim(), None, ()), "give two pods"),
+        (lambda: run.WitnessRequest.from_arguments(["podchaos/x"], LinkClaim(5), None, ()), "need two pods"),
         (
-            lambda: run.Request.of(["podchaos/x"], LinkClaim(), None, (), since="noon"),
+            lambda: run.WitnessRequest.from_arguments(["podchaos/x"], LinkClaim(), None, (), since="noon"),
             "write for example 30s",
         ),
-        (lambda: run.Request.of(["a", "b"], LinkClaim(), None, (), step="x"), "belong to a manifest"),
+        (
+            lambda: run.WitnessRequest.from_arguments(["a", "b"], LinkClaim(), None, (), step="x"),
+            "belong to a manifest",
+        ),
         (
             lambda: manifests.parse({"kind": "PodChaos", "metadata": {"name": "x"}, "spec": []}),
             "invalid PodChaos",
@@ -415,7 +422,9 @@ def test_two_files_are_not_pods_and_what_is_left_out_is_named(
         f"{head}kind: PodChaos\nspec: {{action: pod-kill, mode: one, selector: {{}}}}"
     )
     (tmp_path / "b.yaml").write_text(f"{head}kind: Schedule")
-    request = run.Request.of([str(file) for file in tmp_path.iterdir()], LinkClaim(), None, ())
+    request = run.WitnessRequest.from_arguments(
+        [str(file) for file in tmp_path.iterdir()], LinkClaim(), None, ()
+    )
     assert ([each.kind for each in request.manifests], request.pods) == (["PodChaos"], ())
     assert "Schedule x cannot be measured" in capsys.readouterr().err
 

@@ -22,7 +22,7 @@ class Recording(FakeCluster):
         super().__init__(answer)
         self.requests: list[Any] = []
 
-    def addresses_in(self, _namespace: str) -> AddressSet:
+    def list_addresses(self, _namespace: str) -> AddressSet:
         return AddressSet.of([POD])
 
     async def post(self, _node: str, _path: str, request: Any, *_: object) -> Any:

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from faultlab import __version__
-from faultlab_cli.doctor.check import Answer, Machine
-from faultlab_cli.doctor.programs import program_checks
+from faultlab_cli.doctor.check import CommandResult, Machine
+from faultlab_cli.doctor.programs import check_programs
 
 from tests.support import ROOT
 from tests.support.free_ports import free_port
@@ -131,8 +131,8 @@ class BareLinux(Machine):
     def find_program(self, _name: str) -> str | None:
         return None
 
-    def run(self, _command: object) -> Answer:
-        return Answer(127, "", "not there")
+    def run(self, _command: object) -> CommandResult:
+        return CommandResult(127, "", "not there")
 
 
 @contextmanager
@@ -248,7 +248,7 @@ def test_every_missing_program_is_named_with_the_doctors_command(bench: Bench) -
     assert code == 1
     if shutil.which("dnf") or not Path("/etc/debian_version").exists():
         pytest.skip("the doctor's commands are of another family of systems here")
-    fixes = {check.name: check.fix for check in program_checks(BareLinux())}
+    fixes = {check.name: check.fix for check in check_programs(BareLinux())}
     for name in TOOLS:
         fix = fixes["docker client" if name == "docker" else name]
         assert f"missing: {name}\n  get it:  {fix}\n" in output

@@ -15,7 +15,7 @@ from faultlab_embedded.apiserver.settings import ApiServerSettings as ApiSetting
 from faultlab_embedded.store.errors import NotFound
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.kubeconfig import Chosen
+from faultlab_kube.kubeconfig import KubeContext
 from faultlab_operator.api.generate import load_crds
 from faultlab_operator.core import Cache, Key, Settings, SystemClock, WorkQueue
 from faultlab_operator.kinds import CUSTOM_RESOURCES, RESOURCES
@@ -98,7 +98,7 @@ async def serving(kinds: Collection[str] | None = None) -> AsyncIterator[tuple[R
 
 
 def client(address: str, cache: Cache) -> KubeClient:
-    chosen = Chosen("tests", "", cluster={"server": address}, user={"token": TOKEN}, user_now=dict)
+    chosen = KubeContext("tests", "", cluster={"server": address}, user={"token": TOKEN}, reread_user=dict)
     return KubeClient(KubeConnection(chosen), cache, custom_resources=CUSTOM_RESOURCES)
 
 

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from faultlab_pytest.clients import redirected
+from faultlab_pytest.clients import redirect_clients
 from faultlab_pytest.errors import FaultlabError
 from faultlab_pytest.process import Process
 
@@ -52,7 +52,7 @@ def test_clients_go_to_the_world_and_afterwards_back(monkeypatch: pytest.MonkeyP
     early = type("Module", (), {"KUBE_CONFIG_DEFAULT_LOCATION": "/theirs"})
     monkeypatch.setitem(sys.modules, "kubernetes.config.kube_config", early)
     ours = str(tmp_path / "kubeconfig")
-    with redirected(Path(ours)):
+    with redirect_clients(Path(ours)):
         assert (early.KUBE_CONFIG_DEFAULT_LOCATION, os.environ["KUBECONFIG"]) == (ours, ours)
         assert "KUBERNETES_SERVICE_HOST" not in os.environ
         assert os.environ["no_proxy"] == "a.invalid,127.0.0.1"
@@ -73,7 +73,10 @@ def test_an_earlier_login_is_set_aside_with_a_warning(
     monkeypatch.setitem(
         sys.modules, "kubernetes.client.configuration", SimpleNamespace(Configuration=Configuration)
     )
-    with pytest.warns(pytest.PytestWarning, match="cluster.invalid"), redirected(tmp_path / "kubeconfig"):
+    with (
+        pytest.warns(pytest.PytestWarning, match="cluster.invalid"),
+        redirect_clients(tmp_path / "kubeconfig"),
+    ):
         assert Configuration._default is None
     assert Configuration._default.host == "https://cluster.invalid"
 

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from faultlab.contract.run import CheckRecord, OperationCounts, VerdictDocument
-from faultlab_cli.runs.overrides import vary
+from faultlab_cli.runs.overrides import apply_settings
 from faultlab_pytest.errors import FaultlabError
-from faultlab_pytest.lab import Lab, Place, _settings
+from faultlab_pytest.lab import Lab, RunTarget, _format_settings
 from faultlab_pytest.result import Result
 
 
@@ -69,13 +69,13 @@ def test_asking_for_a_check_that_did_not_run_names_those_that_did() -> None:
 
 @pytest.mark.parametrize("value", [False, 50, 0.5, None, "8s", "0.01", "off", "a: [b", "", [1], {"a": "1"}])
 def test_a_setting_arrives_with_its_type(value: Any) -> None:
-    varied = vary({"spec": {}}, _settings({"expect.atMost": value}))
+    varied = apply_settings({"spec": {}}, _format_settings({"expect.atMost": value}))
     assert repr(varied["spec"]["expect"]["atMost"]) == repr(value)
 
 
 @pytest.mark.slow
 def test_a_run_without_a_verdict_is_an_error_and_leaves_no_folder(tmp_path: Path) -> None:
-    lab = Lab(Place(), scratch=tmp_path, shared=tmp_path, out=tmp_path / "out", beside=tmp_path)
+    lab = Lab(RunTarget(), scratch=tmp_path, shared=tmp_path, out=tmp_path / "out", beside=tmp_path)
     with pytest.raises(FaultlabError, match="must contain exactly one Scenario"):
         lab.run({"kind": "Pod"})
     assert not lab.results
@@ -84,8 +84,8 @@ def test_a_run_without_a_verdict_is_an_error_and_leaves_no_folder(tmp_path: Path
 
 def test_a_file_with_several_scenarios_needs_a_choice(tmp_path: Path) -> None:
     (tmp_path / "all.yaml").write_text("metadata: {name: a}\n---\nmetadata: {name: b}")
-    lab = Lab(Place(), scratch=tmp_path, shared=tmp_path, out=tmp_path, beside=tmp_path)
-    assert lab._file_of("all.yaml", "b").read_text() == '{"metadata": {"name": "b"}}'
+    lab = Lab(RunTarget(), scratch=tmp_path, shared=tmp_path, out=tmp_path, beside=tmp_path)
+    assert lab._prepare_file("all.yaml", "b").read_text() == '{"metadata": {"name": "b"}}'
     for only in (None, "c"):
         with pytest.raises(FaultlabError, match="has a, b: choose one"):
             lab.run("all.yaml", only=only)
@@ -95,7 +95,7 @@ def test_a_file_with_several_scenarios_needs_a_choice(tmp_path: Path) -> None:
 def test_a_mistake_names_the_line_in_the_tests_own_file(tmp_path: Path) -> None:
     scenario = "kind: Scenario\nmetadata: {name: %s}\nspec: {titel: x}\n"
     (tmp_path / "all.yaml").write_text(f"{scenario % 'a'}---\n{scenario % 'b'}")
-    lab = Lab(Place(), scratch=tmp_path, shared=tmp_path, out=tmp_path, beside=tmp_path)
+    lab = Lab(RunTarget(), scratch=tmp_path, shared=tmp_path, out=tmp_path, beside=tmp_path)
     with pytest.raises(FaultlabError, match=r"all\.yaml:7: spec\.titel: unknown field; did you mean title"):
         lab.run("all.yaml", only="b", world="simulation")
 
@@ -112,8 +112,8 @@ def test_the_files_of_a_load_are_chosen_beside_the_test(
 
     (tmp_path / "data").mkdir()
     (tmp_path / "data" / "users.csv").touch()
-    lab = Lab(Place(), scratch=tmp_path, shared=tmp_path, out=tmp_path, beside=tmp_path)
-    monkeypatch.setattr(lab, "_command", command)
+    lab = Lab(RunTarget(), scratch=tmp_path, shared=tmp_path, out=tmp_path, beside=tmp_path)
+    monkeypatch.setattr(lab, "_run_command", command)
     with pytest.raises(FaultlabError, match="no verdict"):
         lab.run({"kind": "Scenario"}, locustfile="locustfile.py", include=include, exclude=exclude)
     chosen = [each for each in given if each.startswith(("--include", "--exclude"))]

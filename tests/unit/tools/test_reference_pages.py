@@ -13,9 +13,9 @@ import yaml
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
-from faultlab_cli.reference.checks import OF_REQUESTS, explained
-from faultlab_cli.reference.fields import SCENARIO, flow, kinds
-from faultlab_cli.reference.paths import check_names
+from faultlab_cli.reference.checks import REQUEST_GROUP, explain_checks
+from faultlab_cli.reference.fields import SCENARIO, load_kinds, to_flow_yaml
+from faultlab_cli.reference.paths import list_check_names
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.kinds import KINDS
 from faultlab_operator.scenario import dry_run, manifests
@@ -59,8 +59,8 @@ def test_the_pages_are_up_to_date(tool: Any, pages: dict[str, str]) -> None:
 
 
 def test_every_field_has_a_description_and_an_anchor(pages: dict[str, str]) -> None:
-    assert kinds().keys() == KINDS.keys()
-    for kind in kinds().values():
+    assert load_kinds().keys() == KINDS.keys()
+    for kind in load_kinds().values():
         fields, found = list(kind.root.walk()), anchors(pages[f"resources/{kind.name.lower()}.md"])
         assert [each.full_name for each in (kind.root, *fields) if not each.description] == []
         assert {"-".join(each.path).lower() for each in fields} <= {*found}
@@ -68,7 +68,7 @@ def test_every_field_has_a_description_and_an_anchor(pages: dict[str, str]) -> N
 
 
 def test_every_check_anomaly_and_scenario_has_an_anchor(pages: dict[str, str]) -> None:
-    assert {name.lower() for name in check_names()} <= {*anchors(pages["checks.md"])}
+    assert {name.lower() for name in list_check_names()} <= {*anchors(pages["checks.md"])}
     assert {*SCENARIOS.names()} <= {*anchors(pages["scenarios.md"])}
 
 
@@ -131,12 +131,15 @@ def test_checks_need_and_take_the_fields_that_the_reference_names(admission: Adm
 
     optional = {"atMost": "1", "relativeTo": "warmUp", "endpoint": "/"}
     # CEL is slow here, so one check stands for all that take the same fields.
-    alike = {(each.needs, each.takes, each.group == OF_REQUESTS): each for each in explained().values()}
+    alike = {
+        (each.required_fields, each.optional_fields, each.group == REQUEST_GROUP): each
+        for each in explain_checks().values()
+    }
     for each in alike.values():
         name = each.check.name
         assert is_admitted(each.example), name
-        assert not (each.needs and is_admitted({"check": name})), name
-        named = " ".join((*each.needs, *each.takes)).split()
+        assert not (each.required_fields and is_admitted({"check": name})), name
+        named = " ".join((*each.required_fields, *each.optional_fields)).split()
         for field, value in optional.items():
             if field not in each.example:
                 assert is_admitted({field: value, **each.example}) == (field in named), f"{name}: {field}"
@@ -146,4 +149,4 @@ def test_checks_need_and_take_the_fields_that_the_reference_names(admission: Adm
     "value", ["10", "true", "no", "a: b", "1e3x", "", "5..", "a, b", 0.5, {"a": ["1", 2]}]
 )
 def test_values_are_shown_as_yaml_that_means_the_same(value: Any) -> None:
-    assert yaml.safe_load(f"[{flow(value)}]") == [value]
+    assert yaml.safe_load(f"[{to_flow_yaml(value)}]") == [value]

@@ -4,8 +4,8 @@ A load pod knows its own operations, by member and by outcome. The operator know
 and sends the load those that concern it. So the tab has one source, whichever way the page was reached. A
 load pod serves:
 
-- `POST /faultlab/lab` with a `LabNews`: what has changed around the load. Answers 202.
-- `GET /faultlab/timeline[?after=ID]`: a `TimelineNews`, all that is new since the one that had this id.
+- `POST /faultlab/lab` with a `LabUpdate`: what has changed around the load. Answers 202.
+- `GET /faultlab/timeline[?after=ID]`: a `TimelineUpdate`, all that is new since the one that had this id.
 """
 
 import msgspec
@@ -16,7 +16,7 @@ LOAD_ID = "load"
 """The id of the load itself, in `Tick.loads`. What it did at one member has `LOAD_ID MEMBER`."""
 
 MAX_LAB_UPDATE_BYTES = 4 * 1024**2
-"""The maximum size of one `LabNews`."""
+"""The maximum size of one `LabUpdate`."""
 
 
 class LabUpdate(msgspec.Struct, frozen=True, rename="camel"):

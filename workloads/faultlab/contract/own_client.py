@@ -10,7 +10,7 @@
 | | poll | a log | `{key: offset}` | `{key: [[offset, value], ...]}` |
 
 The histories of `register` and `list-append` are those of the lab's own clients. The process `nemesis` adds
-a `ClientTrouble` under the `f` TROUBLE, a `Miss` of an unsent file under MISS, a `FailedAssertion` under
+a `ClientProblem` under the `f` TROUBLE, a `Miss` of an unsent file under MISS, a `FailedAssertion` under
 ASSERTION, and the `FinalReads` under FINAL_READS.
 """
 

@@ -16,7 +16,7 @@ class Chapter(msgspec.Struct, frozen=True):
 
 
 class Outline(msgspec.Struct, frozen=True):
-    """The content of `outline.toml`."""
+    """The content of `load_outline.toml`."""
 
     first_path: tuple[str, ...]
     chapters: tuple[Chapter, ...]

@@ -21,7 +21,7 @@ from faultlab_embedded.remote.sessions import Program, run_session
 from faultlab_embedded.store.errors import ApiError, BadRequest, Forbidden, MethodNotAllowed, TooManyRequests
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.remote import channels
-from faultlab_kube.remote.channels import Channel, ChannelWire, Wire
+from faultlab_kube.remote.channels import Channel, ClientConnection, WebSocketConnection
 
 SUBRESOURCES = ("exec", "attach", "portforward")
 MAX_CONNECTIONS = 256
@@ -107,14 +107,14 @@ def _is_requested(request: web.Request, channel: Channel) -> bool:
 
 async def _open_wire(
     request: web.Request, streams: Sequence[Channel]
-) -> tuple[web.StreamResponse, Wire | None]:
+) -> tuple[web.StreamResponse, ClientConnection | None]:
     """Upgrades the connection, and returns the response and the wire to the client.
 
     The wire is None if a SPDY client did not open its streams.
     """
     if _is_upgrade_to(request, "websocket"):
         socket = await _upgrade_to_websocket(request, (channels.V5, channels.V4, channels.V1), optional=True)
-        wire = ChannelWire(socket, streams)
+        wire = WebSocketConnection(socket, streams)
         # Browser clients wait for this message before they accept input.
         await wire.send(Channel.STDOUT if Channel.STDOUT in streams else Channel.ERROR, b"")
         return socket, wire

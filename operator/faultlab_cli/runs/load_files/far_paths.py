@@ -11,10 +11,17 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from faultlab_cli.runs.load_files.folders import TooMany, is_general, is_pattern, matches, normal, start_of
+from faultlab_cli.runs.load_files.folders import (
+    TooManyEntries,
+    fixed_prefix,
+    is_home_or_above,
+    is_pattern,
+    match_files,
+    normalize_path,
+)
 from faultlab_cli.runs.load_files.mentions import UNKNOWN
 
-MOST_ABSOLUTE: Final = 50
+MAX_ABSOLUTE_PATHS: Final = 50
 _SYSTEM_FOLDERS: Final = ("/dev", "/etc", "/proc", "/run", "/sys", "/usr/bin", "/usr/lib", "/var/run")
 """Code that reads these folders inspects the machine on which it runs, so the pod's own are the right ones.
 """
@@ -28,7 +35,7 @@ class FarPaths:
     """The folders that a climbing path or pattern names, except those above the code."""
     reached: set[Path] = field(default_factory=set)
     """The last existing folder along each other climbing path."""
-    ways: set[Path] = field(default_factory=set)
+    climbing_paths: set[Path] = field(default_factory=set)
     """The climbing paths themselves, each up to its last folder and with its `..`."""
     absolute: dict[str, Path] = field(default_factory=dict)
     """The absolute paths and patterns that match something here, by their text in the code, which may have
@@ -36,7 +43,7 @@ class FarPaths:
     """
 
 
-def far_paths(texts: Iterable[str], starts: Sequence[Path]) -> FarPaths:
+def find_far_paths(texts: Iterable[str], starts: Sequence[Path]) -> FarPaths:
     """Resolves the texts that are climbing or absolute paths.
 
     `starts` are the folders where relative paths may start. The first is that of the Locust file.
@@ -49,21 +56,23 @@ def far_paths(texts: Iterable[str], starts: Sequence[Path]) -> FarPaths:
         if ".." in pattern.split("/"):
             for start in starts:
                 _note_climb(far, start / pattern, starts[0])
-        elif pattern.startswith(("/", "~/")) and len(far.absolute) < MOST_ABSOLUTE:
-            path = normal(os.path.expanduser(pattern))
-            if not _is_of_the_system(path) and _finds_something(path):
+        elif pattern.startswith(("/", "~/")) and len(far.absolute) < MAX_ABSOLUTE_PATHS:
+            path = normalize_path(os.path.expanduser(pattern))
+            if not _is_system_path(path) and _has_match(path):
                 far.absolute[os.path.normpath(pattern)] = path
     return far
 
 
-def _note_climb(far: FarPaths, way: Path, code_folder: Path) -> None:
+def _note_climb(far: FarPaths, climbing_path: Path, code_folder: Path) -> None:
     """Records in `far` the folders to which a path with `..` leads."""
-    path = normal(way)
+    path = normalize_path(climbing_path)
     folder = next(ancestor for ancestor in (path, *path.parents) if os.path.isdir(ancestor))
-    if _is_of_the_system(folder):
+    if _is_system_path(folder):
         return
-    far.ways.add(next(prefix for prefix in (way, *way.parents) if normal(prefix) == folder))
-    if os.path.isfile(path) or is_general(folder):
+    far.climbing_paths.add(
+        next(prefix for prefix in (climbing_path, *climbing_path.parents) if normalize_path(prefix) == folder)
+    )
+    if os.path.isfile(path) or is_home_or_above(folder):
         return
     is_named = folder == path or is_pattern(path.relative_to(folder).parts[0])
     if is_named and not code_folder.is_relative_to(folder):
@@ -72,17 +81,17 @@ def _note_climb(far: FarPaths, way: Path, code_folder: Path) -> None:
         far.reached.add(folder)
 
 
-def _is_of_the_system(path: Path) -> bool:
+def _is_system_path(path: Path) -> bool:
     return any(map(path.is_relative_to, _SYSTEM_FOLDERS)) or path == Path("/.dockerenv")
 
 
-def _finds_something(path: Path) -> bool:
+def _has_match(path: Path) -> bool:
     if os.path.exists(path):
-        return not is_general(path)
-    folder = start_of(path)
-    if not is_pattern(str(path)) or (is_general(folder) and not path.suffix):
+        return not is_home_or_above(path)
+    folder = fixed_prefix(path)
+    if not is_pattern(str(path)) or (is_home_or_above(folder) and not path.suffix):
         return False  # Such as the `/*` of a computed URL.
     try:
-        return bool(matches(folder, path.relative_to(folder).parts))
-    except TooMany:
+        return bool(match_files(folder, path.relative_to(folder).parts))
+    except TooManyEntries:
         return False

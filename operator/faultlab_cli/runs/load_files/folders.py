@@ -7,27 +7,27 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
-from faultlab_cli.runs.load_files.withheld import why_not_by_name
+from faultlab_cli.runs.load_files.withheld import find_reason_by_name
 
 MAX_ENTRIES: Final = 20_000
 """How many directory entries may be examined to match one pattern."""
 _PROJECT_MARKS: Final = (".git", "pyproject.toml", "setup.py")
 
 
-class TooMany(Exception):
+class TooManyEntries(Exception):
     """Matching a pattern would examine more than MAX_ENTRIES directory entries."""
 
 
-def is_general(folder: Path) -> bool:
+def is_home_or_above(folder: Path) -> bool:
     """Returns whether the folder is the home folder or above it, and so has unrelated contents."""
     return Path(os.path.realpath(os.path.expanduser("~"))).is_relative_to(folder)
 
 
-def project_of(folder: Path) -> Path | None:
+def find_project_root(folder: Path) -> Path | None:
     """Returns the root of the outermost project around the folder, up to its repository's root; or None."""
     root = None
     for ancestor in (folder, *folder.parents):
-        if is_general(ancestor):
+        if is_home_or_above(ancestor):
             break
         if any(os.path.exists(ancestor / mark) for mark in _PROJECT_MARKS):
             root = ancestor
@@ -36,7 +36,7 @@ def project_of(folder: Path) -> Path | None:
     return root
 
 
-def normal(path: str | Path) -> Path:
+def normalize_path(path: str | Path) -> Path:
     """Resolves `..` in an absolute path, without following symbolic links."""
     return Path("/" + os.path.normpath(path).lstrip("/"))
 
@@ -45,7 +45,7 @@ def is_pattern(text: str) -> bool:
     return any(sign in text for sign in "*?[")
 
 
-def start_of(pattern: Path) -> Path:
+def fixed_prefix(pattern: Path) -> Path:
     """Returns the deepest folder of the pattern that has no wildcard.
 
     A real folder's name may contain `[`.
@@ -54,7 +54,7 @@ def start_of(pattern: Path) -> Path:
     return next(folders, pattern)
 
 
-def matches(folder: Path, pattern: Sequence[str]) -> list[Path]:
+def match_files(folder: Path, pattern: Sequence[str]) -> list[Path]:
     """Returns the files below the folder that match the pattern, which is given as path components.
 
     `**` enters neither symbolic links nor withheld folders. Raises TooManyEntries.
@@ -67,9 +67,9 @@ def matches(folder: Path, pattern: Sequence[str]) -> list[Path]:
             pending.append((folder, tuple(rest or ["*"])))
         for path in _list_entries(folder) if is_pattern(component) else [folder / component]:
             if next(entry_counter) > MAX_ENTRIES:
-                raise TooMany
+                raise TooManyEntries
             if component == "**":
-                if os.path.isdir(path) and not os.path.islink(path) and not why_not_by_name(path, folder):
+                if os.path.isdir(path) and not os.path.islink(path) and not find_reason_by_name(path, folder):
                     pending.append((path, (component, *rest)))
             elif not fnmatchcase(path.name, component):
                 continue

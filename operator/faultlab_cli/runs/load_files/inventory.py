@@ -8,32 +8,34 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.contract.locustfile.left_behind import MAX_NAMES, MAX_PACKED_BYTES, LeftBehind, Reason
-from faultlab_cli.runs.load_files.folders import is_general, normal, project_of
-from faultlab_cli.runs.load_files.parcel import Parcel
-from faultlab_cli.runs.load_files.search import Found
-from faultlab_cli.runs.load_files.withheld import OF_NO_LOAD, why_not_by_name
+from faultlab_cli.runs.load_files.folders import find_project_root, is_home_or_above, normalize_path
+from faultlab_cli.runs.load_files.parcel import Bundle
+from faultlab_cli.runs.load_files.search import SearchResult
+from faultlab_cli.runs.load_files.withheld import UNLISTED_REASONS, find_reason_by_name
 
-MOST_IN_A_FOLDER: Final = 1000
+MAX_ENTRIES_PER_FOLDER: Final = 1000
 """A limit, so that one huge folder leaves room for the others."""
 
 
-def left_behind(parcel: Parcel, found: Found, file: Path, cwd: Path, root: Path) -> str:
+def encode_left_behind(bundle: Bundle, found: SearchResult, file: Path, cwd: Path, root: Path) -> str:
     """Returns the text of `locustfile.leftBehind`, or an empty string if nothing was left behind.
 
     `root` is the folder to which the paths of the sent files are relative.
     """
-    entries = [*parcel.withheld.items(), *_around(parcel, found, file, cwd).items()]
+    entries = [*bundle.withheld.items(), *_list_unsent(bundle, found, file, cwd).items()]
     entries = [(path, reason) for path, reason in entries if str(path).isprintable()][:MAX_NAMES]
     # A path that climbs and then descends can be followed only if the folders along it have names.
-    climbing_paths = [path for path in found.far.ways if not file.is_relative_to(normal(path))]
+    climbing_paths = [
+        path for path in found.far.climbing_paths if not file.is_relative_to(normalize_path(path))
+    ]
     passed_folders: list[Path] = []
     for climbing_path in climbing_paths:
-        passed_folders += [normal(prefix) for prefix in climbing_path.parents if prefix.name == ".."]
+        passed_folders += [normalize_path(prefix) for prefix in climbing_path.parents if prefix.name == ".."]
     base = Path(os.path.commonpath([root, cwd, *passed_folders, *(path.parent for path, _ in entries)]))
     absolute = {
         text: os.fsencode(os.path.relpath(path, base)).decode(errors="replace")
         for text, path in found.far.absolute.items()
-        if not parcel.is_excluded(path)
+        if not bundle.is_excluded(path)
     }
     # Halve the list until it fits the size limit.
     while entries or absolute:
@@ -53,27 +55,27 @@ def left_behind(parcel: Parcel, found: Found, file: Path, cwd: Path, root: Path)
     return ""
 
 
-def _around(parcel: Parcel, found: Found, file: Path, cwd: Path) -> dict[Path, Reason]:
+def _list_unsent(bundle: Bundle, found: SearchResult, file: Path, cwd: Path) -> dict[Path, Reason]:
     """Returns the files that are not sent, nearest first, and the folders whose files are not all listed.
 
     A folder that the code's paths only pass through is listed without its subfolders.
     """
-    whole = _folders_to_list_whole(parcel, found, file, cwd)
+    whole = _folders_to_list_whole(bundle, found, file, cwd)
     flat = [
         folder
         for folder in sorted(found.far.reached)
-        if not any(map(folder.is_relative_to, whole)) and _is_listed(parcel, folder, file)
+        if not any(map(folder.is_relative_to, whole)) and _may_list(bundle, folder, file)
     ]
-    listing = _Listing(parcel, file, whole, flat)
+    listing = _Listing(bundle, file, whole, flat)
     listing.run()
-    unsent = dict(itertools.islice(listing.folders.items(), MOST_IN_A_FOLDER)) | listing.files
+    unsent = dict(itertools.islice(listing.folders.items(), MAX_ENTRIES_PER_FOLDER)) | listing.files
     for path, reason in unsent.items():
         if reason is Reason.UNNAMED and not path.is_relative_to(found.project):
             unsent[path] = Reason.OUTSIDE
     return unsent
 
 
-def _folders_to_list_whole(parcel: Parcel, found: Found, file: Path, cwd: Path) -> list[Path]:
+def _folders_to_list_whole(bundle: Bundle, found: SearchResult, file: Path, cwd: Path) -> list[Path]:
     """Returns the folders that are listed with their subfolders, the Locust file's own first.
 
     A home folder is not among them: the names there are private, and have nothing to do with the load.
@@ -81,17 +83,17 @@ def _folders_to_list_whole(parcel: Parcel, found: Found, file: Path, cwd: Path) 
     folders = [file.parent]
     if file.is_relative_to(cwd):
         folders.append(cwd)
-    if project := project_of(file.parent):
+    if project := find_project_root(file.parent):
         folders.append(project)
-    folders += sorted(folder for folder in found.far.named if _is_listed(parcel, folder, file))
-    return [folder for folder in folders if not is_general(folder)]
+    folders += sorted(folder for folder in found.far.named if _may_list(bundle, folder, file))
+    return [folder for folder in folders if not is_home_or_above(folder)]
 
 
 class _Listing:
     """Lists, breadth first, the folders `whole` with their subfolders and the folders `flat` without."""
 
-    def __init__(self, parcel: Parcel, file: Path, whole: Sequence[Path], flat: Sequence[Path]) -> None:
-        self._parcel = parcel
+    def __init__(self, bundle: Bundle, file: Path, whole: Sequence[Path], flat: Sequence[Path]) -> None:
+        self._bundle = bundle
         self._flat = flat
         self._queue = deque(dict.fromkeys([*whole, *flat]))
         self._seen = set(self._queue)
@@ -112,19 +114,19 @@ class _Listing:
         """Records the unsent files of one folder, and queues its subfolders."""
         is_full = len(self.files) + len(self._seen) > MAX_NAMES
         paths = [] if is_full else _list_entries(folder)
-        is_incomplete = is_full or len(paths) > MOST_IN_A_FOLDER
+        is_incomplete = is_full or len(paths) > MAX_ENTRIES_PER_FOLDER
         if is_incomplete and not (folder in self._flat and folder in self._ancestors):
             self.folders[folder] = Reason.UNNAMED
-        for path in paths[:MOST_IN_A_FOLDER]:
+        for path in paths[:MAX_ENTRIES_PER_FOLDER]:
             if self._is_accounted_for(path):
                 continue
             if os.path.isfile(path):
-                self.files[path] = self._parcel.why_left(path)
+                self.files[path] = self._bundle.explain_unsent(path)
             elif os.path.isdir(path):
                 self._add_subfolder(path, folder)
 
     def _is_accounted_for(self, path: Path) -> bool:
-        bundle = self._parcel
+        bundle = self._bundle
         return (
             path in self._seen
             or path in bundle.contents
@@ -136,23 +138,23 @@ class _Listing:
         self._seen.add(path)
         if parent in self._flat and path in self._ancestors:
             return
-        reason = Reason.LINK if os.path.islink(path) else why_not_by_name(path, parent)
+        reason = Reason.LINK if os.path.islink(path) else find_reason_by_name(path, parent)
         if reason is None and parent in self._flat:
             self.folders[path] = Reason.UNNAMED
         elif reason is None:
             self._queue.append(path)
-        elif reason not in OF_NO_LOAD:
+        elif reason not in UNLISTED_REASONS:
             self.folders[path] = reason
 
 
-def _is_listed(parcel: Parcel, folder: Path, file: Path) -> bool:
+def _may_list(bundle: Bundle, folder: Path, file: Path) -> bool:
     """Returns whether a folder that a path of the code leads to may be listed."""
-    return not parcel.is_excluded(folder) and why_not_by_name(folder, file.parent) not in OF_NO_LOAD
+    return not bundle.is_excluded(folder) and find_reason_by_name(folder, file.parent) not in UNLISTED_REASONS
 
 
 def _list_entries(folder: Path) -> list[Path]:
     try:
         with os.scandir(folder) as entries:
-            return sorted(Path(entry.path) for entry in itertools.islice(entries, MOST_IN_A_FOLDER + 1))
+            return sorted(Path(entry.path) for entry in itertools.islice(entries, MAX_ENTRIES_PER_FOLDER + 1))
     except OSError:
         return []  # The load could not have read it either.

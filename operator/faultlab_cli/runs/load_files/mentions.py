@@ -13,12 +13,12 @@ from typing import Final, TypeGuard
 
 UNKNOWN: Final = "\0"
 """A placeholder for a piece of a path that is only known when the code runs."""
-LONGEST: Final = 1024
-_JOIN: Final = frozenset({"join", "Path", "PurePath", "PosixPath", "joinpath", "glob"})
-_SAME: Final = frozenset(
+MAX_TEXT_LENGTH: Final = 1024
+_JOINING_FUNCTIONS: Final = frozenset({"join", "Path", "PurePath", "PosixPath", "joinpath", "glob"})
+_IDENTITY_FUNCTIONS: Final = frozenset(
     {"str", "fspath", "abspath", "realpath", "normpath", "resolve", "absolute", "expanduser"}
 )
-_OTHER_PATHS: Final = frozenset({"dirname", "getcwd", "cwd", "home", "with_name", "rglob", "format"})
+_OTHER_PATH_FUNCTIONS: Final = frozenset({"dirname", "getcwd", "cwd", "home", "with_name", "rglob", "format"})
 _REQUESTS: Final = frozenset({"get", "post", "put", "patch", "delete", "head"})
 _WRITES: Final = frozenset({"write_text", "write_bytes", "mkdir", "makedirs", "FileHandler", "to_csv"})
 _READS: Final = frozenset({"open", "read_text", "read_bytes", "read_csv", "listdir", "iterdir", "walk"})
@@ -45,21 +45,21 @@ class Mentions:
     """The environment variables that the module reads."""
 
 
-def mentions_in(tree: ast.Module, file: str, env: Mapping[str, str]) -> Mentions:
+def find_mentions(tree: ast.Module, file: str, env: Mapping[str, str]) -> Mentions:
     """Extracts a module's mentions.
 
     `file` is its absolute path, and `env` the environment that it will get.
     """
-    return _Reader(tree, file, env).read()
+    return _MentionReader(tree, file, env).read()
 
 
-class _Reader:
+class _MentionReader:
     def __init__(self, tree: ast.Module, file: str, env: Mapping[str, str]) -> None:
         self._tree, self._env = tree, env
-        self._found = Mentions()
+        self._mentions = Mentions()
         self._values = {"__file__": file, "sep": "/"}
         self._assigned: dict[str, ast.expr] = {}
-        self._parts: set[ast.AST] = set()
+        self._fragments: set[ast.AST] = set()
         """The expressions that are a fragment of a longer text, or are not file names for another reason."""
         self._outputs: set[str] = set()
         self._inputs: set[str] = set()
@@ -67,25 +67,27 @@ class _Reader:
         for node in ast.walk(tree):
             if isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None:
                 for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
-                    self._assigned.setdefault(_name(target), node.value)
+                    self._assigned.setdefault(_last_name(target), node.value)
             elif isinstance(node, ast.FunctionDef):
                 self._functions.append(node)
             elif isinstance(node, ast.Name | ast.Attribute):
-                self._found.identifiers.add(_name(node))
+                self._mentions.identifiers.add(_last_name(node))
                 if isinstance(node, ast.Attribute):
-                    self._found.identifiers.add(f"{_name(node.value)}.{node.attr}")
+                    self._mentions.identifiers.add(f"{_last_name(node.value)}.{node.attr}")
         self._assigned.pop("", None)
-        self._found.variables = [self._part(name) for name in map(_variable, ast.walk(tree)) if name]
+        self._mentions.variables = [
+            self._evaluate_fragment(name) for name in map(_environment_variable, ast.walk(tree)) if name
+        ]
 
     def read(self) -> Mentions:
-        mentions = self._found
+        mentions = self._mentions
         pending: list[ast.AST] = [self._tree]
         while pending:
             pending.extend(self._visit(pending.pop()))
         # What an earlier run wrote is not needed, and may be large or private.
         only_written = self._outputs - self._inputs
         counts = Counter(mentions.texts)
-        values = {self._text(value): name for name, value in self._assigned.items()}
+        values = {self._evaluate_bounded(value): name for name, value in self._assigned.items()}
         mentions.definitions = {text: name for text, name in values.items() if counts[text] == 1}
         mentions.texts = [text for text in counts if text.strip(UNKNOWN) and text not in only_written]
         mentions.identifiers.update(mentions.imports)
@@ -101,45 +103,47 @@ class _Reader:
 
     def _visit(self, node: ast.AST) -> Iterable[ast.AST]:
         """Notes what the node names, and returns the nodes within it that may name more."""
-        self._parts.update(filter(_is_word, _labels(node)))
+        self._fragments.update(filter(_is_word, _keys_and_tags(node)))
         if isinstance(node, ast.Import):
-            self._found.imports += [alias.name for alias in node.names]
+            self._mentions.imports += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
             module = "." * node.level + (node.module or "")
             prefix = f"{module}." if node.module else module
-            self._found.imports += [module, *(prefix + alias.name for alias in node.names)]
+            self._mentions.imports += [module, *(prefix + alias.name for alias in node.names)]
         elif isinstance(node, ast.Call):
             self._note_access(node)
-            if _name(node.func) in _REQUESTS and _name(_owner(node)).endswith(("client", "session")):
+            if _last_name(node.func) in _REQUESTS and _last_name(_receiver(node)).endswith(
+                ("client", "session")
+            ):
                 # The first argument and `name` are URLs.
                 keyword_values = [keyword.value for keyword in node.keywords if keyword.arg != "name"]
                 return [*node.args[1:], *keyword_values]
         elif isinstance(node, ast.Name | ast.Attribute) and isinstance(node.ctx, ast.Load):
-            usage = self._found.joined if node in self._parts else self._found.passed_on
-            usage.add(_name(node))
-        if isinstance(node, ast.expr) and not isinstance(node, ast.Name) and node not in self._parts:
-            self._found.texts.append(self._text(node))
+            usage = self._mentions.joined if node in self._fragments else self._mentions.passed_on
+            usage.add(_last_name(node))
+        if isinstance(node, ast.expr) and not isinstance(node, ast.Name) and node not in self._fragments:
+            self._mentions.texts.append(self._evaluate_bounded(node))
         return ast.iter_child_nodes(node)
 
     def _note_access(self, call: ast.Call) -> None:
         """Records the paths that a call writes to or reads from."""
-        name, paths = _name(call.func), filter(None, (_owner(call), *call.args[:1]))
+        name, paths = _last_name(call.func), filter(None, (_receiver(call), *call.args[:1]))
         if name in _WRITES or (name == "open" and _opens_for_writing(call)):
-            self._outputs.update(map(self._text, paths))
+            self._outputs.update(map(self._evaluate_bounded, paths))
         elif name in _READS:
-            self._inputs.update(map(self._text, paths))
+            self._inputs.update(map(self._evaluate_bounded, paths))
 
-    def _text(self, node: ast.expr) -> str:
+    def _evaluate_bounded(self, node: ast.expr) -> str:
         text = self._evaluate(node)
-        return text if len(text) <= LONGEST else UNKNOWN
+        return text if len(text) <= MAX_TEXT_LENGTH else UNKNOWN
 
-    def _part(self, node: ast.expr) -> str:
+    def _evaluate_fragment(self, node: ast.expr) -> str:
         """Returns the text of a fragment of a longer text, and marks it as such.
 
         The `data` of `data/a.csv` does not name the whole folder.
         """
-        self._parts.add(node)
-        return self._text(node)
+        self._fragments.add(node)
+        return self._evaluate_bounded(node)
 
     def _evaluate(self, node: ast.expr) -> str:
         """Returns the string that an expression gives, with UNKNOWN for what only running the code would
@@ -149,72 +153,78 @@ class _Reader:
             case ast.Constant(value=str() as text):
                 return text
             case ast.JoinedStr(values=parts):
-                return "".join(map(self._part, parts))
+                return "".join(map(self._evaluate_fragment, parts))
             case ast.FormattedValue(value=value) | ast.BoolOp(values=[*_, value]):
-                return self._part(value)
+                return self._evaluate_fragment(value)
             case ast.BinOp(left=left, op=ast.Add(), right=right):
                 calls = [operand for operand in (left, right) if isinstance(operand, ast.Call)]
-                if any(_name(call.func) == "glob" for call in calls):
+                if any(_last_name(call.func) == "glob" for call in calls):
                     return UNKNOWN  # Two lists.
-                return self._part(left) + self._part(right)
+                return self._evaluate_fragment(left) + self._evaluate_fragment(right)
             case ast.BinOp(left=left, op=ast.Div(), right=right):
-                return f"{self._part(left)}/{self._part(right)}"
+                return f"{self._evaluate_fragment(left)}/{self._evaluate_fragment(right)}"
             case ast.BinOp(left=left, op=ast.Mod()):
-                return re.sub(r"%[\w().]*?[sd]", UNKNOWN, self._part(left))
+                return re.sub(r"%[\w().]*?[sd]", UNKNOWN, self._evaluate_fragment(left))
             case ast.Attribute(value=value, attr="parent"):
-                return f"{self._part(value)}/.."
+                return f"{self._evaluate_fragment(value)}/.."
             case ast.Subscript(ast.Attribute(value=value, attr="parents"), ast.Constant(value=int() as up)):
-                return self._part(value) + "/.." * min(up + 1, LONGEST)
+                return self._evaluate_fragment(value) + "/.." * min(up + 1, MAX_TEXT_LENGTH)
             case ast.Name() | ast.Attribute():
-                return self._value_of(_name(node))
+                return self._evaluate_variable(_last_name(node))
             case ast.Call():
-                return self._result(node)
+                return self._evaluate_call(node)
         return UNKNOWN
 
-    def _value_of(self, name: str) -> str:
+    def _evaluate_variable(self, name: str) -> str:
         if name not in self._values and name in self._assigned:
             self._values[name] = UNKNOWN  # Ends the recursion if it is defined in terms of itself.
-            self._values[name] = self._text(self._assigned[name])
+            self._values[name] = self._evaluate_bounded(self._assigned[name])
         return self._values.get(name, UNKNOWN)
 
-    def _result(self, call: ast.Call) -> str:
-        name, owner = _name(call.func), _owner(call)
-        if _variable(call):
-            variable, default, *_ = [*map(self._part, call.args), UNKNOWN, UNKNOWN]
+    def _evaluate_call(self, call: ast.Call) -> str:
+        name, owner = _last_name(call.func), _receiver(call)
+        if _environment_variable(call):
+            variable, default, *_ = [*map(self._evaluate_fragment, call.args), UNKNOWN, UNKNOWN]
             return self._env.get(variable, default)
-        if owner is not None and _name(owner) in ("os", "path", "pathlib", "glob"):
+        if owner is not None and _last_name(owner) in ("os", "path", "pathlib", "glob"):
             owner = None  # A function of a module, not a method.
-        if name not in _JOIN | _SAME | _OTHER_PATHS or (name == "join" and owner is not None):
+        if name not in _JOINING_FUNCTIONS | _IDENTITY_FUNCTIONS | _OTHER_PATH_FUNCTIONS or (
+            name == "join" and owner is not None
+        ):
             return UNKNOWN
         if name in ("getcwd", "cwd"):
             return "."
         if name == "home":
-            return "~" if _name(owner) == "Path" else UNKNOWN
+            return "~" if _last_name(owner) == "Path" else UNKNOWN
         if name == "format":
-            return UNKNOWN if owner is None else re.sub(r"\{[^{}]*\}", UNKNOWN, self._part(owner))
-        parts = [self._part(argument) for argument in (owner, *call.args) if argument is not None] or ["."]
+            return (
+                UNKNOWN if owner is None else re.sub(r"\{[^{}]*\}", UNKNOWN, self._evaluate_fragment(owner))
+            )
+        parts = [
+            self._evaluate_fragment(argument) for argument in (owner, *call.args) if argument is not None
+        ] or ["."]
         if name == "dirname":
             return f"{parts[0]}/.."
         if name == "with_name":
             return f"{parts[0]}/../{parts[-1]}"
         if name == "rglob":
             return f"{parts[0]}/**/{parts[-1]}"
-        return "/".join(parts) if name in _JOIN else parts[0]
+        return "/".join(parts) if name in _JOINING_FUNCTIONS else parts[0]
 
 
-def _name(node: ast.expr | None) -> str:
+def _last_name(node: ast.expr | None) -> str:
     """Returns the last name of `a` or `a.b`, or an empty string for any other expression."""
     if isinstance(node, ast.Name):
         return node.id
     return node.attr if isinstance(node, ast.Attribute) else ""
 
 
-def _owner(call: ast.Call) -> ast.expr | None:
+def _receiver(call: ast.Call) -> ast.expr | None:
     """Returns the `a` of a call `a.b(...)`, or None for a plain function call."""
     return call.func.value if isinstance(call.func, ast.Attribute) else None
 
 
-def _labels(node: ast.AST) -> Iterable[ast.expr | None]:
+def _keys_and_tags(node: ast.AST) -> Iterable[ast.expr | None]:
     """Returns the node's keys and tags: `answer["data"]` does not mean the folder of that name."""
     match node:
         case ast.Subscript(slice=key) | ast.Call(ast.Attribute(attr="get"), [key, *_]):
@@ -223,7 +233,7 @@ def _labels(node: ast.AST) -> Iterable[ast.expr | None]:
             return keys
         case ast.Compare(left=left, comparators=others):
             return [left, *others]
-        case ast.Call(func=function, args=tags) if _name(function) == "tag":
+        case ast.Call(func=function, args=tags) if _last_name(function) == "tag":
             return tags
     return ()
 
@@ -232,13 +242,17 @@ def _is_word(node: ast.expr | None) -> TypeGuard[ast.Constant]:
     return isinstance(node, ast.Constant) and re.fullmatch(r"[\w-]+", str(node.value)) is not None
 
 
-def _variable(node: ast.AST) -> ast.expr | None:
+def _environment_variable(node: ast.AST) -> ast.expr | None:
     """Returns the `name` in `os.getenv(name)`, `os.environ.get(name)` or `os.environ[name]`, or None."""
-    if isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Load) and _name(node.value) == "environ":
+    if (
+        isinstance(node, ast.Subscript)
+        and isinstance(node.ctx, ast.Load)
+        and _last_name(node.value) == "environ"
+    ):
         return node.slice
     if isinstance(node, ast.Call) and node.args:
-        name = _name(node.func)
-        if name == "getenv" or (name == "get" and _name(_owner(node)) == "environ"):
+        name = _last_name(node.func)
+        if name == "getenv" or (name == "get" and _last_name(_receiver(node)) == "environ"):
             return node.args[0]
     return None
 

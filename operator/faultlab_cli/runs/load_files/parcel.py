@@ -18,18 +18,25 @@ from faultlab.contract.locustfile.files import (
 )
 from faultlab.contract.locustfile.left_behind import Reason
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.load_files.folders import TooMany, is_general, is_pattern, matches, normal, start_of
-from faultlab_cli.runs.load_files.search import Found
-from faultlab_cli.runs.load_files.withheld import Gate, Request
+from faultlab_cli.runs.load_files.folders import (
+    TooManyEntries,
+    fixed_prefix,
+    is_home_or_above,
+    is_pattern,
+    match_files,
+    normalize_path,
+)
+from faultlab_cli.runs.load_files.search import SearchResult
+from faultlab_cli.runs.load_files.withheld import Explicitness, SendPolicy
 from faultlab_operator.common.formatting import format_bytes, format_count
 
-READABLE_BYTES: Final = 64 * 1024
+MAX_PLAIN_TEXT_BYTES: Final = 64 * 1024
 """How much is sent as plain text, which a run's manifest and a comparison of two runs can show."""
-MOST_NAMED: Final = 5
-_LARGEST_CREDENTIAL: Final = 32 * 1024
+MAX_NAMED_FILES: Final = 5
+_MAX_CREDENTIAL_BYTES: Final = 32 * 1024
 
 
-class Parcel:
+class Bundle:
     """The files that are sent with one Locust file or client. All paths are absolute."""
 
     def __init__(self, file: Path, cwd: Path, include: Sequence[str], exclude: Sequence[str]) -> None:
@@ -43,7 +50,7 @@ class Parcel:
         self.withheld: dict[Path, Reason] = {}
         """The single files that were found but are not sent, with the reason."""
         self._packed: dict[Path, str] = {}
-        self._gate = Gate(file.parent)
+        self._gate = SendPolicy(file.parent)
         self.included: dict[Path, Path] = {}
         """Maps each included file to the file or folder that the user named.
 
@@ -57,15 +64,15 @@ class Parcel:
 
         Raises CliError if there are none, or too many.
         """
-        path = normal(self._cwd / os.path.expanduser(pattern))
+        path = normalize_path(self._cwd / os.path.expanduser(pattern))
         if os.path.isfile(path):
             self.included[path] = path
             return
         full_pattern = path / "**" if os.path.isdir(path) else path
-        prefix = start_of(full_pattern)
+        prefix = fixed_prefix(full_pattern)
         try:
-            files = matches(prefix, full_pattern.relative_to(prefix).parts)
-        except TooMany:
+            files = match_files(prefix, full_pattern.relative_to(prefix).parts)
+        except TooManyEntries:
             raise CliError(f"--include {pattern} has too many files: a load may have {LIMITS}") from None
         if not files:
             raise CliError(f"--include {pattern}: there is no such file")
@@ -81,7 +88,7 @@ class Parcel:
             names = [
                 candidate.name,
                 str(candidate),
-                self.shown(candidate),
+                self.format_path(candidate),
                 os.path.relpath(candidate, self._file.parent),
             ]
             for name in names:
@@ -89,30 +96,35 @@ class Parcel:
                     return True
         return False
 
-    def may_send(self, path: Path, request: Request) -> bool:
-        return not self.is_excluded(path) and not self._why_not(path, request, _content(path))
+    def may_send(self, path: Path, request: Explicitness) -> bool:
+        return not self.is_excluded(path) and not self._find_withholding_reason(
+            path, request, _read_content(path)
+        )
 
-    def why_left(self, path: Path) -> Reason:
+    def explain_unsent(self, path: Path) -> Reason:
         """Returns why a file that the search did not find is not sent. A credential is reported as such."""
         # This is called for thousands of files, so read few: credentials are small, and are not modules.
-        is_read = path.suffix != ".py" and _size(path) <= _LARGEST_CREDENTIAL
-        content = _content(path) if is_read else b""
-        return self._gate.why_withheld(path, Request.NAMED, path.parent, content) or Reason.UNNAMED
+        is_read = path.suffix != ".py" and _size(path) <= _MAX_CREDENTIAL_BYTES
+        content = _read_content(path) if is_read else b""
+        return (
+            self._gate.find_reason_to_withhold(path, Explicitness.NAMED, path.parent, content)
+            or Reason.UNNAMED
+        )
 
-    def _why_not(self, path: Path, request: Request, content: bytes) -> Reason | None:
+    def _find_withholding_reason(self, path: Path, request: Explicitness, content: bytes) -> Reason | None:
         below = self.included.get(path, self._file.parent)
-        request = Request.INCLUDED if path in (self._file, below) else request
-        return self._gate.why_withheld(path, request, below, content)
+        request = Explicitness.INCLUDED if path in (self._file, below) else request
+        return self._gate.find_reason_to_withhold(path, request, below, content)
 
-    def fill(self, found: Found) -> None:
+    def fill(self, found: SearchResult) -> None:
         """Adds all files that the code names in full, and then each further group that fits.
 
         Raises CliError.
         """
-        needed = self._allowed(found.named, Request.NAMED)
-        needed += self._allowed(found.matched - found.named, Request.BROUGHT)
-        if not self._add(needed):
-            raise CliError(self._too_large(needed))
+        needed = self._filter_allowed(found.named, Explicitness.NAMED)
+        needed += self._filter_allowed(found.matched - found.named, Explicitness.BROUGHT)
+        if not self._add_if_fits(needed):
+            raise CliError(self._describe_too_large(needed))
         self._add_markers(found.markers)
         self._add_groups(found.likely)
         self._add_groups(found.folders)
@@ -136,14 +148,17 @@ class Parcel:
             if path not in self.contents and not self.is_excluded(marker):
                 self.contents[path], self._packed[path] = b"", pack(b"")
 
-    def _add_groups(self, found: Mapping[Path, list[Path] | None]) -> None:
+    def _add_groups(self, candidates: Mapping[Path, list[Path] | None]) -> None:
         """Adds the groups of files that fit, the smallest first. A group is sent whole or not at all."""
-        groups = {name: self._allowed(files or (), Request.BROUGHT) for name, files in found.items()}
+        groups = {
+            name: self._filter_allowed(files or (), Explicitness.BROUGHT)
+            for name, files in candidates.items()
+        }
         for name in sorted(groups, key=lambda name: (sum(map(_size, groups[name])), name)):
-            if is_pattern(name.name) and is_general(name.parent):
+            if is_pattern(name.name) and is_home_or_above(name.parent):
                 self.not_sent[name] = Reason.HOME_FOLDER
                 self.withheld |= dict.fromkeys(groups[name], Reason.HOME_FOLDER)
-            elif found[name] is None or not self._add(groups[name]):
+            elif candidates[name] is None or not self._add_if_fits(groups[name]):
                 self.not_sent[name] = Reason.TOO_LARGE
                 self.withheld |= dict.fromkeys(groups[name], Reason.TOO_LARGE)
         self.withheld = {path: reason for path, reason in self.withheld.items() if path not in self.contents}
@@ -152,22 +167,22 @@ class Parcel:
         if not self.is_excluded(path):
             self.not_sent[path] = self.withheld[path] = reason
 
-    def _allowed(self, paths: Iterable[Path], request: Request) -> list[Path]:
+    def _filter_allowed(self, paths: Iterable[Path], request: Explicitness) -> list[Path]:
         """Returns the new paths that may be sent, and records the others as withheld."""
         allowed, size = [], 0
         for path in sorted(set(paths) - self.contents.keys() - self.not_sent.keys()):
             if self.is_excluded(path):
                 continue
             # Beyond the limit the group will not be sent, whatever its files contain.
-            content = _content(path) if size <= MAX_UNPACKED_BYTES else b""
-            if reason := self._why_not(path, request, content):
+            content = _read_content(path) if size <= MAX_UNPACKED_BYTES else b""
+            if reason := self._find_withholding_reason(path, request, content):
                 self._withhold(path, reason)
             else:
                 allowed.append(path)
                 size += _size(path)
         return allowed
 
-    def _add(self, paths: list[Path]) -> bool:
+    def _add_if_fits(self, paths: list[Path]) -> bool:
         """Adds all the files, or none if they do not fit. Returns whether they fit."""
         paths = [path for path in paths if path not in self.contents]
         unpacked = sum(map(len, self.contents.values())) + sum(map(_size, paths))
@@ -188,27 +203,30 @@ class Parcel:
         self.contents, self._packed = contents, packed
         return True
 
-    def _too_large(self, paths: list[Path]) -> str:
-        largest = sorted(paths, key=_size, reverse=True)[:MOST_NAMED]
+    def _describe_too_large(self, paths: list[Path]) -> str:
+        largest = sorted(paths, key=_size, reverse=True)[:MAX_NAMED_FILES]
         return (
-            f"{self.shown(self._file)} needs {format_count(len(paths), 'file')} of "
+            f"{self.format_path(self._file)} needs {format_count(len(paths), 'file')} of "
             f"{format_bytes(sum(map(_size, paths)))}, and a load may have {LIMITS}. The largest: "
-            f"{', '.join(f'{self.shown(path)} ({format_bytes(_size(path))})' for path in largest)}. Leave files "
+            f"{', '.join(f'{self.format_path(path)} ({format_bytes(_size(path))})' for path in largest)}. Leave files "
             "out with --exclude PATTERN, shorten them, or build them into locustfile.image"
         )
 
-    def files(self, root: Path, inline: Path | None) -> Files:
+    def to_files(self, root: Path, inline: Path | None) -> Files:
         """Returns the contents by their paths within `root`, without the file `inline`.
 
         The smallest files are kept as plain text, and the rest are packed.
         """
         text, packed = {}, {}
         sent = sum(sent_bytes(str(path), packed_text) for path, packed_text in self._packed.items())
-        room = min(READABLE_BYTES, MAX_SENT_BYTES - sent)
+        room = min(MAX_PLAIN_TEXT_BYTES, MAX_SENT_BYTES - sent)
         for path in sorted(
             self.contents.keys() - {inline}, key=lambda path: (len(self.contents[path]), path)
         ):
-            name, plain = str(path.relative_to(root)), _as_text(self.contents[path][: READABLE_BYTES + 1])
+            name, plain = (
+                str(path.relative_to(root)),
+                _as_text(self.contents[path][: MAX_PLAIN_TEXT_BYTES + 1]),
+            )
             if len(os.fsencode(name)) > MAX_PATH_BYTES or not name.isprintable():
                 raise CliError(f"a load's paths have up to {MAX_PATH_BYTES} bytes of UTF-8: rename {name!r}")
             if plain is not None and sent_bytes(name, plain) <= room:
@@ -218,12 +236,12 @@ class Parcel:
                 packed[name] = self._packed[path]
         return Files(dict(sorted(text.items())), dict(sorted(packed.items())))
 
-    def shown(self, path: Path) -> str:
+    def format_path(self, path: Path) -> str:
         """Returns the path as the user would type it: relative or absolute, whichever is shorter."""
         return min(os.path.relpath(path, self._cwd), str(path), key=len)
 
 
-def _content(path: Path) -> bytes:
+def _read_content(path: Path) -> bytes:
     """Returns the file's content, or empty bytes if it is unreadable or too large to be sent."""
     try:
         return path.read_bytes() if _size(path) <= MAX_UNPACKED_BYTES else b""

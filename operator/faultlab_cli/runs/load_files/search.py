@@ -12,23 +12,23 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.contract.locustfile.files import MAX_FILES
-from faultlab_cli.runs.load_files.far_paths import FarPaths, far_paths
+from faultlab_cli.runs.load_files.far_paths import FarPaths, find_far_paths
 from faultlab_cli.runs.load_files.folders import (
-    TooMany,
-    is_general,
+    TooManyEntries,
+    find_project_root,
+    fixed_prefix,
+    is_home_or_above,
     is_pattern,
-    matches,
-    normal,
-    project_of,
-    start_of,
+    match_files,
+    normalize_path,
 )
-from faultlab_cli.runs.load_files.mentions import UNKNOWN, Mentions, mentions_in
-from faultlab_cli.runs.load_files.withheld import OF_NO_LOAD, Request, why_not_by_name
+from faultlab_cli.runs.load_files.mentions import UNKNOWN, Mentions, find_mentions
+from faultlab_cli.runs.load_files.withheld import UNLISTED_REASONS, Explicitness, find_reason_by_name
 
-LARGEST_READ: Final = 1024**2
+MAX_SEARCHED_BYTES: Final = 1024**2
 """Larger files are sent, but not searched for further names."""
-MOST_FOLDERS: Final = 64
-MOST_NAMES_IN_DATA: Final = 2000
+MAX_FOLDERS: Final = 64
+MAX_NAMES_IN_DATA: Final = 2000
 _CONFIGURATIONS: Final = (".yaml", ".yml", ".json", ".toml", ".ini", ".cfg", ".conf")
 _TABLES: Final = (".txt", ".csv")
 _VALUE: Final = re.compile(r"""([\w./-]+)(["']?[ \t]*[:=])?""")
@@ -41,7 +41,7 @@ _IMPORTS_BY_NAME: Final = _READS_PACKAGES | {
     "import_module", "__import__", "spec_from_file_location", "runpy", "exec",
 }  # fmt: skip
 _CHANGES_IMPORT_PATH: Final = frozenset({"sys.path", "addsitedir"})
-_LISTS: Final = frozenset({"listdir", "scandir", "iterdir", "walk"})
+_LISTING_FUNCTIONS: Final = frozenset({"listdir", "scandir", "iterdir", "walk"})
 _READS_DOTENV: Final = frozenset({"load_dotenv", "dotenv_values", "find_dotenv"})
 _HIDDEN_MARKERS: Final = frozenset({".git", ".hg", ".svn", ".project-root", ".projectroot", ".root", ".here"})
 _MARKERS: Final = _HIDDEN_MARKERS | {"pyproject.toml", "setup.py", "setup.cfg"}
@@ -49,7 +49,7 @@ _MARKERS: Final = _HIDDEN_MARKERS | {"pyproject.toml", "setup.py", "setup.cfg"}
 
 
 @dataclass
-class Found:
+class SearchResult:
     """The files and folders that a Locust file refers to. All paths are absolute."""
 
     project: Path
@@ -67,36 +67,36 @@ class Found:
     far: FarPaths = field(default_factory=FarPaths)
     markers: set[Path] = field(default_factory=set)
     """The hidden files and folders by which the code finds its project's root. Only their names matter."""
-    passed: set[Path] = field(default_factory=set)
+    traversed_folders: set[Path] = field(default_factory=set)
     """The folders that the code's paths lead through, whose names must be kept."""
     import_folders: list[Path] = field(default_factory=list)
     """The folders in which modules were found."""
-    runs_beside: bool = False
+    runs_in_own_folder: bool = False
     """Whether relative paths start at the Locust file's folder, and not at the command's."""
     variables: set[str] = field(default_factory=set)
     """The environment variables that the code reads."""
 
 
-class Search:
+class FileSearch:
     """Finds the files that a Locust file needs.
 
     `may_read` says whether a file may be sent, and so whether the names in it matter.
     """
 
     def __init__(
-        self, file: Path, cwd: Path, env: Mapping[str, str], may_read: Callable[[Path, Request], bool]
+        self, file: Path, cwd: Path, env: Mapping[str, str], may_read: Callable[[Path, Explicitness], bool]
     ) -> None:
         self._file, self._cwd, self._env, self._may_read = file, cwd, env, may_read
-        folder, project = file.parent, project_of(file.parent)
-        self._top = Path(os.path.commonpath([folder, project or folder]))
-        if not is_general(folder.parent) and folder.parent != Path(folder.anchor):
-            self._top = Path(os.path.commonpath([self._top, folder.parent]))
+        folder, project = file.parent, find_project_root(file.parent)
+        self._root = Path(os.path.commonpath([folder, project or folder]))
+        if not is_home_or_above(folder.parent) and folder.parent != Path(folder.anchor):
+            self._root = Path(os.path.commonpath([self._root, folder.parent]))
         if file.is_relative_to(cwd):
-            self._top = Path(os.path.commonpath([self._top, cwd]))
-        self._starts = [folder, *([cwd] if cwd.is_relative_to(self._top) and cwd != folder else [])]
+            self._root = Path(os.path.commonpath([self._root, cwd]))
+        self._starts = [folder, *([cwd] if cwd.is_relative_to(self._root) and cwd != folder else [])]
         self._search_path = list(self._starts)
         for entry in filter(None, f"{env.get('PYTHONPATH', '')}:{os.getenv('PYTHONPATH', '')}".split(":")):
-            self._search_path += self._folders_called(entry, self._starts)
+            self._search_path += self._find_folders(entry, self._starts)
         # Where an installed project's own packages are.
         self._last_resorts = [project, project / "src"] if project else []
         self._modules: dict[Path, Mentions] = {}
@@ -106,9 +106,9 @@ class Search:
         """The folders of the imported packages."""
         self._only_at: dict[Path, set[str]] = {start: set() for start in self._starts}
         """Maps each folder where relative paths may start to the names that exist only there."""
-        self._found = Found(self._top)
+        self._found = SearchResult(self._root)
 
-    def run(self, names: Iterable[str], included: Collection[Path]) -> Found:
+    def run(self, names: Iterable[str], included: Collection[Path]) -> SearchResult:
         """Searches until no new file turns up, and returns the result.
 
         `names` are further texts that may name files, such as the values of settings. `included` are the
@@ -117,14 +117,14 @@ class Search:
         found, given_texts = self._found, [(name, self._file.parent) for name in names]
         found.named.update([self._file, *included])
         while len(found.named | found.matched) <= MAX_FILES:
-            count_before = self._progress()
+            count_before = self._count_found()
             self._read_new_modules()
             texts: list[tuple[str, Path]] = []
             for module, mentions in self._modules.items():
                 texts += [(text, module.parent) for text in mentions.texts]
             self._find_files([*given_texts, *texts])
             self._find_modules([text for text, _ in (*given_texts, *texts)])
-            if count_before == self._progress():
+            if count_before == self._count_found():
                 break
         self._find_far_paths([text for text, _ in given_texts], included)
         for module, mentions in self._modules.items():
@@ -134,22 +134,22 @@ class Search:
         for file in sorted(found.named | found.matched):
             self._find_files_named_in(file)
         for folder in self._whole_folders():
-            self._find_whole(folder)
+            self._add_whole_folder(folder)
         # Guess the working directory that the code expects, from where more of its relative paths exist.
         hits_beside_file, *hits_in_cwd = (len(self._only_at[start]) for start in self._starts)
-        found.runs_beside = (
+        found.runs_in_own_folder = (
             not hits_in_cwd
             or hits_beside_file > hits_in_cwd[0]
             or (not hits_in_cwd[0] and not self._is_below_cwd)
         )
         return found
 
-    def _progress(self) -> int:
+    def _count_found(self) -> int:
         return sum(map(len, (self._found.named, self._found.matched, self._folders, self._packages)))
 
     @property
     def _is_below_cwd(self) -> bool:
-        return self._file.is_relative_to(self._cwd) and not is_general(self._cwd)
+        return self._file.is_relative_to(self._cwd) and not is_home_or_above(self._cwd)
 
     def _uses(self, identifiers: Iterable[str]) -> bool:
         """Returns whether any module found so far uses one of these identifiers."""
@@ -161,14 +161,16 @@ class Search:
                 continue
             try:
                 with warnings.catch_warnings(action="ignore"):
-                    self._modules[file] = mentions_in(ast.parse(self._content(file)), str(file), self._env)
+                    self._modules[file] = find_mentions(
+                        ast.parse(self._read_content(file)), str(file), self._env
+                    )
             except (SyntaxError, ValueError, RecursionError, MemoryError):
                 self._modules[file] = Mentions()  # If it is ever imported, the load names the line.
 
-    def _content(self, file: Path) -> bytes:
-        request = Request.NAMED if file in self._found.named else Request.BROUGHT
+    def _read_content(self, file: Path) -> bytes:
+        request = Explicitness.NAMED if file in self._found.named else Explicitness.BROUGHT
         try:
-            is_searched = file.stat().st_size <= LARGEST_READ and self._may_read(file, request)
+            is_searched = file.stat().st_size <= MAX_SEARCHED_BYTES and self._may_read(file, request)
             return file.read_bytes() if is_searched else b""
         except OSError:
             return b""  # Packing it reports the error.
@@ -183,15 +185,15 @@ class Search:
             if mentions.identifiers & {"iter_modules", "walk_packages"}:
                 names += [".*", *(f"{name}.*" for name in names if not is_pattern(name))]
             for name in names:
-                self._import(name, module)
+                self._resolve_import(name, module)
 
-    def _import(self, name: str, importer: Path) -> None:
+    def _resolve_import(self, name: str, importer: Path) -> None:
         """Finds the files that an import of this dotted name in the module `importer` would run."""
         dots = len(name) - len(name.lstrip("."))
         parts = [part for part in name[dots:].split(".") if part]
         if dots:
-            package = normal(importer.joinpath(*[".."] * dots))
-            if package.is_relative_to(self._top):
+            package = normalize_path(importer.joinpath(*[".."] * dots))
+            if package.is_relative_to(self._root):
                 self._add_modules(package, parts)
             return
         if parts[:1] == ["locust"]:  # Many projects have a locust.py, or a folder of this name.
@@ -199,7 +201,7 @@ class Search:
         # Code that changes `sys.path` may add any of the folders that it names.
         named_folders = self._folders if self._uses(_CHANGES_IMPORT_PATH) else ()
         added = [folder for folder in named_folders if self._add_modules(folder, parts)]
-        self._found.passed.update(added)
+        self._found.traversed_folders.update(added)
         if not sys.stdlib_module_names.isdisjoint(parts[:1]):
             fallbacks = []
         elif len(added) == 1 and not os.path.exists(added[0] / "__init__.py"):
@@ -230,7 +232,7 @@ class Search:
         for text, module_folder in dict.fromkeys(texts):
             if not _may_be_a_path(text):
                 continue
-            name = _without_unknown_start(text)
+            name = _strip_unknown_start(text)
             if name in _MARKERS:
                 self._find_marker(name, module_folder)
             if name not in _HIDDEN_MARKERS:
@@ -246,8 +248,8 @@ class Search:
         for name, text, module_folder in names:
             has_unknown_start = name != text
             if UNKNOWN not in name and (
-                self._find_file(name, self._starts, counts=not has_unknown_start)
-                or self._find_file(name, [module_folder, *known_folders], counts=False)
+                self._find_file(name, self._starts, is_evidence=not has_unknown_start)
+                or self._find_file(name, [module_folder, *known_folders], is_evidence=False)
             ):
                 continue
             if pattern := self._as_pattern(name):
@@ -256,82 +258,88 @@ class Search:
 
     def _as_pattern(self, name: str) -> str | None:
         """Returns the pattern of the files that a name stands for; None if it names a single file."""
-        if re.fullmatch(r"\.\w+", name) and self._uses(_LISTS):
+        if re.fullmatch(r"\.\w+", name) and self._uses(_LISTING_FUNCTIONS):
             # Code that lists its own folder picks its files by their ending.
             return f"**/{UNKNOWN}{name}" if self._uses({"walk"}) else UNKNOWN + name
         return name if UNKNOWN in name or is_pattern(name) else None
 
-    def _find_marker(self, name: str, at: Path) -> None:
+    def _find_marker(self, name: str, module_folder: Path) -> None:
         """Finds the nearest root marker of this name above a module.
 
         The code may join any name to its folder.
         """
-        for folder in (at, *at.parents):
-            if folder.is_relative_to(self._top) and os.path.exists(folder / name):
+        for folder in (module_folder, *module_folder.parents):
+            if folder.is_relative_to(self._root) and os.path.exists(folder / name):
                 self._folders.setdefault(folder, set())
                 if name in _HIDDEN_MARKERS:
                     self._found.markers.add(folder / name)
                 return
 
-    def _find_far_paths(self, given: list[str], included: Collection[Path]) -> None:
+    def _find_far_paths(self, given_texts: list[str], included: Collection[Path]) -> None:
         own_paths = set(map(str, self._modules))  # The values of `__file__`, which are right in the pod too.
         texts: list[str] = []
         for mentions in self._modules.values():
             texts += [text for text in mentions.texts if text not in own_paths]
-        self._found.far = far_paths([*given, *texts], self._starts)
+        self._found.far = find_far_paths([*given_texts, *texts], self._starts)
         included_folders: set[Path] = set()
         for file in included:
             included_folders.update(file.parents)
-        for path in self._found.far.ways:
+        for path in self._found.far.climbing_paths:
             # An included file outside the project is of use only if the code's path still leads to it.
-            if normal(path) in included_folders and not normal(path).is_relative_to(self._top):
+            if normalize_path(path) in included_folders and not normalize_path(path).is_relative_to(
+                self._root
+            ):
                 prefixes = (path, *path.parents)
-                self._found.passed.update(normal(prefix) for prefix in prefixes if prefix.name == "..")
+                self._found.traversed_folders.update(
+                    normalize_path(prefix) for prefix in prefixes if prefix.name == ".."
+                )
 
     def _packages_with_data(self) -> list[Path]:
         return sorted(self._packages) if self._uses(_READS_PACKAGES) else []
 
-    def _note_folders(self, name: str, text: str, at: Path) -> None:
+    def _note_folders(self, name: str, text: str, module_folder: Path) -> None:
         """Records the folders that a name refers to.
 
         `text` is the string in the code that the name came from.
         """
         if UNKNOWN in name:
             return
-        nearby = self._folders_called(name, [*self._starts, at])
-        for folder in nearby or self._folders_called(name, [*self._folders, *self._packages_with_data()]):
-            if folder in self._folders or len(self._folders) < MOST_FOLDERS:
+        nearby = self._find_folders(name, [*self._starts, module_folder])
+        for folder in nearby or self._find_folders(name, [*self._folders, *self._packages_with_data()]):
+            if folder in self._folders or len(self._folders) < MAX_FOLDERS:
                 self._folders.setdefault(folder, set()).add(text)
         if len(nearby) == 1 and not name.startswith(("/", ".")):
             for start in self._starts:
-                if normal(start / name) == nearby[0] and not os.path.exists(nearby[0] / "__init__.py"):
+                if normalize_path(start / name) == nearby[0] and not os.path.exists(
+                    nearby[0] / "__init__.py"
+                ):
                     self._only_at[start].add(name)
 
-    def _folders_called(self, name: str, starts: Iterable[Path]) -> list[Path]:
-        folders = dict.fromkeys(normal(start / name) for start in starts)
-        return [folder for folder in folders if folder.is_relative_to(self._top) and os.path.isdir(folder)]
+    def _find_folders(self, name: str, starts: Iterable[Path]) -> list[Path]:
+        folders = dict.fromkeys(normalize_path(start / name) for start in starts)
+        return [folder for folder in folders if folder.is_relative_to(self._root) and os.path.isdir(folder)]
 
-    def _find_file(self, text: str, starts: list[Path], *, counts: bool) -> bool:
+    def _find_file(self, text: str, starts: list[Path], *, is_evidence: bool) -> bool:
         """Looks for the file in each of `starts`, and returns whether any has it.
 
         With `is_evidence`, a file that only one of them has is evidence for the code's working directory.
         """
         is_relative = not text.startswith("/")
-        hits = [start for start in starts if os.path.isfile(normal(start / text))]
+        hits = [start for start in starts if os.path.isfile(normalize_path(start / text))]
         for start in hits:
-            file = normal(start / text)
-            if file.is_relative_to(self._top):
+            file = normalize_path(start / text)
+            if file.is_relative_to(self._root):
                 self._found.named.add(file)
-                self._keep_way(start / text)
+                self._keep_traversed_folders(start / text)
             elif is_relative or "/../" in text:
                 self._found.outside.add(file)
-        if counts and is_relative and len(hits) == 1:
+        if is_evidence and is_relative and len(hits) == 1:
             self._only_at[hits[0]].add(text)
         return bool(hits)
 
     def _find_dotenv(self, module: Path) -> None:
         for folder in (*module.parents, *self._starts):
-            if folder.is_relative_to(self._top) and os.path.isfile(folder / ".env"):
+            if folder.is_relative_to(self._root) and os.path.isfile(folder / ".env"):
                 self._found.named.add(folder / ".env")
                 return
 
@@ -341,23 +349,27 @@ class Search:
         has_suffix = re.search(r"\.\w+$", pattern) is not None
         hits = []
         for start in dict.fromkeys(starts):
-            full_pattern = normal(start / pattern)
-            prefix = start_of(full_pattern)
+            full_pattern = normalize_path(start / pattern)
+            prefix = fixed_prefix(full_pattern)
             parts = full_pattern.relative_to(prefix).parts
             # Next to the code, only a pattern with a suffix, such as `*.csv`, is meaningful; `*` could be any
             # text.
-            is_vague = not has_suffix and self._holds_the_code(prefix)
-            if is_vague or not parts or not prefix.is_relative_to(self._top) or not os.path.isdir(prefix):
+            is_vague = not has_suffix and self._contains_code(prefix)
+            if is_vague or not parts or not prefix.is_relative_to(self._root) or not os.path.isdir(prefix):
                 continue
             try:
-                files = matches(prefix, parts) if has_suffix else self._data(matches(prefix, parts))
-            except TooMany:
+                files = (
+                    match_files(prefix, parts)
+                    if has_suffix
+                    else self._keep_data_files(match_files(prefix, parts))
+                )
+            except TooManyEntries:
                 self._found.likely[full_pattern] = None
                 continue
             if not files:
                 continue
             hits.append(start)
-            self._keep_way(start / pattern)
+            self._keep_traversed_folders(start / pattern)
             if UNKNOWN not in text and has_suffix:
                 self._found.matched.update(files)
             else:
@@ -381,42 +393,42 @@ class Search:
             starts.difference_update(text for text in mentions.texts if text not in mentions.definitions)
         named = [folder for folder, texts in self._folders.items() if texts - starts]
         packages = self._packages_with_data()
-        if self._uses(_LISTS):
+        if self._uses(_LISTING_FUNCTIONS):
             return [*named, *packages]
         return [folder for folder in named if folder not in packages]
 
-    def _find_whole(self, folder: Path) -> None:
-        if self._holds_the_code(folder) or why_not_by_name(folder, self._file.parent) in OF_NO_LOAD:
+    def _add_whole_folder(self, folder: Path) -> None:
+        if self._contains_code(folder) or find_reason_by_name(folder, self._file.parent) in UNLISTED_REASONS:
             return
         try:
-            files = matches(folder, ["**"])
-        except TooMany:
+            files = match_files(folder, ["**"])
+        except TooManyEntries:
             self._found.folders[folder] = None
             return
-        self._found.folders[folder] = self._data(files)
+        self._found.folders[folder] = self._keep_data_files(files)
         for start, text in itertools.product(self._starts, self._folders.get(folder, ())):
-            if files and normal(start / text) == folder:
-                self._keep_way(start / text / "*")
+            if files and normalize_path(start / text) == folder:
+                self._keep_traversed_folders(start / text / "*")
 
-    def _data(self, files: list[Path]) -> list[Path]:
+    def _keep_data_files(self, files: list[Path]) -> list[Path]:
         """Drops modules from the files, since imports find them, unless the code computes its imports."""
         return files if self._uses(_IMPORTS_BY_NAME) else [file for file in files if file.suffix != ".py"]
 
-    def _holds_the_code(self, folder: Path) -> bool:
+    def _contains_code(self, folder: Path) -> bool:
         """Returns whether imports start in or below the folder, which then has a whole project and not just
         data.
         """
         import_roots = (*self._search_path, *self._found.import_folders)
         return any(root.is_relative_to(folder) for root in import_roots)
 
-    def _keep_way(self, path: Path) -> None:
+    def _keep_traversed_folders(self, path: Path) -> None:
         """Records the folders to which the path climbs, because their layout must be kept.
 
         `../load/users.csv` finds its file only if the folder is still called `load`.
         """
         for prefix in path.parents:
-            if prefix.name == ".." and normal(prefix).is_relative_to(self._top):
-                self._found.passed.add(normal(prefix))
+            if prefix.name == ".." and normalize_path(prefix).is_relative_to(self._root):
+                self._found.traversed_folders.add(normalize_path(prefix))
 
     def _find_files_named_in(self, file: Path) -> None:
         """Finds the files and folders that a data file names.
@@ -425,17 +437,17 @@ class Search:
         """
         if file.suffix not in (*_CONFIGURATIONS, *_TABLES):
             return
-        text = self._content(file).decode(errors="replace")
+        text = self._read_content(file).decode(errors="replace")
         words = dict.fromkeys(word for word, sign in _VALUE.findall(text) if "." in word or not sign)
         values = [word for word in words if word[0] != "/"]
         if file in self._found.named and file.suffix in _CONFIGURATIONS:
-            for value in values[:MOST_NAMES_IN_DATA]:
+            for value in values[:MAX_NAMES_IN_DATA]:
                 self._note_folders(value, value, file.parent)
-        for word in [candidate for candidate in values if "." in candidate][:MOST_NAMES_IN_DATA]:
+        for word in [candidate for candidate in values if "." in candidate][:MAX_NAMES_IN_DATA]:
             for start in (*self._starts, file.parent, *self._folders):
                 if not os.path.isfile(f"{start}/{word}"):
                     continue
-                if (named_file := normal(start / word)).is_relative_to(self._top):
+                if (named_file := normalize_path(start / word)).is_relative_to(self._root):
                     self._found.likely[named_file] = [named_file]
                     if start in self._only_at and start != file.parent:
                         self._only_at[start].add(word)
@@ -445,7 +457,7 @@ def _may_be_a_path(text: str) -> bool:
     return bool(text.strip()) and "\n" not in text and "://" not in text
 
 
-def _without_unknown_start(text: str) -> str:
+def _strip_unknown_start(text: str) -> str:
     """Removes an unknown start: `UNKNOWN/../data/a.csv` is a `data/a.csv` in some folder."""
     return re.sub(f"^(?:{UNKNOWN}+/+(?:\\.\\./+)*)+", "", text)
 
@@ -456,8 +468,12 @@ def _module_files(folder: Path, parts: list[str]) -> list[Path]:
     for part in parts:
         if is_pattern(part):
             try:
-                return [*files, *matches(folder, [f"{part}.py"]), *matches(folder, [part, "__init__.py"])]
-            except TooMany:
+                return [
+                    *files,
+                    *match_files(folder, [f"{part}.py"]),
+                    *match_files(folder, [part, "__init__.py"]),
+                ]
+            except TooManyEntries:
                 return files
         if os.path.isfile(folder / part / "__init__.py"):
             files.append(folder / part / "__init__.py")

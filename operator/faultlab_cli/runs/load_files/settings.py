@@ -17,13 +17,13 @@ from faultlab.contract.locustfile.settings import (
 from faultlab.masking import PLACEHOLDER
 from faultlab_cli.errors import CliError
 
-CHOOSE_TASKS: Final = ("LOCUST_TAGS", "LOCUST_EXCLUDE_TAGS", "LOCUST_USER_CLASSES")
+TASK_SELECTION_VARIABLES: Final = ("LOCUST_TAGS", "LOCUST_EXCLUDE_TAGS", "LOCUST_USER_CLASSES")
 """The only variables that are taken from the shell. Without them, tasks would run that the user excluded."""
-_OF_THE_MACHINE: Final = frozenset({"HOME", "HOSTNAME", "LANG", "PATH", "PWD", "PYTHONPATH", "TMPDIR"})
+_MACHINE_VARIABLES: Final = frozenset({"HOME", "HOSTNAME", "LANG", "PATH", "PWD", "PYTHONPATH", "TMPDIR"})
 
 
 @dataclass
-class Settings:
+class LocustSettings:
     """The Locust settings found on this machine.
 
     Only their values are sent, and not their files, because a pyproject.toml contains much else.
@@ -37,23 +37,23 @@ class Settings:
     other_variables: list[str] = field(default_factory=list)
     """The shell's variables that are not sent, although Locust or the code would read them."""
 
-    def below(self, written: dict[str, Any]) -> dict[str, Any]:
+    def merge_with(self, manifest_settings: dict[str, Any]) -> dict[str, Any]:
         """Returns these settings merged with those of a manifest, which win unless they were masked."""
-        unmasked = {name: value for name, value in written.items() if PLACEHOLDER not in str(value)}
-        return written | self.values | unmasked
+        unmasked = {name: value for name, value in manifest_settings.items() if PLACEHOLDER not in str(value)}
+        return manifest_settings | self.values | unmasked
 
-    def note_variables(self, read: set[str]) -> None:
+    def note_variables(self, read_by_code: set[str]) -> None:
         """Records which of the variables that the code reads are set in the shell but not sent."""
-        set_in_shell = (read & set(os.environ)) - _OF_THE_MACHINE
+        set_in_shell = (read_by_code & set(os.environ)) - _MACHINE_VARIABLES
         self.other_variables += sorted(name for name in set_in_shell if not name.startswith("LOCUST_"))
 
 
-def settings_for(file: Path, cwd: Path, is_excluded: Callable[[Path], bool]) -> Settings:
+def collect_settings(file: Path, cwd: Path, is_excluded: Callable[[Path], bool]) -> LocustSettings:
     """Reads Locust's configuration files and variables. Raises CliError.
 
     The files are read in Locust's order, those beside the Locust file before those in `cwd`.
     """
-    settings = Settings()
+    settings = LocustSettings()
     sources: list[Path] = []
     for folder in dict.fromkeys([file.parent, cwd]):
         sources += [folder / file_name for file_name in CONFIG_FILES]
@@ -64,7 +64,7 @@ def settings_for(file: Path, cwd: Path, is_excluded: Callable[[Path], bool]) -> 
     settings.set_aside = [name for name in settings.values if name in LAB_SETTINGS]
     settings.values = {name: value for name, value in settings.values.items() if name not in LAB_SETTINGS}
     for name in sorted(name for name in os.environ if name.startswith("LOCUST_")):
-        if name in CHOOSE_TASKS:
+        if name in TASK_SELECTION_VARIABLES:
             settings.env[name] = os.environ[name]
         elif name in LAB_VARIABLES:
             settings.set_aside.append(name)

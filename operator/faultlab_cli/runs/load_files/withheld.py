@@ -20,11 +20,11 @@ from faultlab.contract.locustfile.left_behind import Reason
 _GIT_TIMEOUT_S: Final = 60
 _CACHES: Final = frozenset({".git", "__pycache__", "node_modules", "site-packages"})
 _ENVIRONMENT_MARKS: Final = ("pyvenv.cfg", "conda-meta")
-OF_NO_LOAD: Final = (Reason.ENVIRONMENT, Reason.EARLIER_RUN)
+UNLISTED_REASONS: Final = (Reason.ENVIRONMENT, Reason.EARLIER_RUN)
 """A folder that is withheld for such a reason is not even listed."""
 
 
-class Request(Enum):
+class Explicitness(Enum):
     """How explicitly a file was requested. The more explicit, the fewer reasons can withhold it."""
 
     INCLUDED = auto()
@@ -35,19 +35,21 @@ class Request(Enum):
     """The file was only matched by a pattern or a folder in the code, or named in a data file."""
 
 
-class Gate:
+class SendPolicy:
     """Decides which files may be sent with the Locust file in `folder`."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._ignored: dict[Path, set[Path] | None] = {}
 
-    def why_withheld(self, path: Path, request: Request, below: Path, content: bytes) -> Reason | None:
+    def find_reason_to_withhold(
+        self, path: Path, request: Explicitness, below: Path, content: bytes
+    ) -> Reason | None:
         """Returns why the file must not be sent, or None if it may.
 
         The names of the folder `below` and of its parents are not judged.
         """
-        if request is Request.INCLUDED:
+        if request is Explicitness.INCLUDED:
             return None
         real = Path(os.path.realpath(path))
         if real != path and not real.is_relative_to(os.path.realpath(below)):
@@ -56,24 +58,24 @@ class Gate:
                 return Reason.LINK
         if not str(path).isprintable():
             return Reason.BAD_NAME
-        if reason := why_not_by_name(path, below):
+        if reason := find_reason_by_name(path, below):
             return reason
-        if real != path and (reason := why_not_by_name(real, Path(os.path.realpath(below)))):
+        if real != path and (reason := find_reason_by_name(real, Path(os.path.realpath(below)))):
             return reason
         if contains_credential(path.name, content):
             return Reason.CREDENTIAL
-        if request is Request.NAMED:
+        if request is Explicitness.NAMED:
             return None
         # The folders around the code say nothing about one file.
-        own_paths = [*_own_parts(path, self._folder), *_own_parts(real, self._folder)]
+        own_paths = [*_paths_below(path, self._folder), *_paths_below(real, self._folder)]
         if any(has_suspicious_name(own_path.name) for own_path in own_paths) or contains_login(content):
             return Reason.SUSPECT
-        ignored = self._ignored_around(path)
+        ignored = self._find_ignored(path)
         if ignored is None:
             return Reason.GIT_FAILED
         return None if ignored.isdisjoint(own_paths) else Reason.IGNORED
 
-    def _ignored_around(self, path: Path) -> set[Path] | None:
+    def _find_ignored(self, path: Path) -> set[Path] | None:
         """Returns the paths that git ignores in the file's repository.
 
         Returns None if git fails and a .gitignore may apply to the file.
@@ -82,7 +84,7 @@ class Gate:
         if repository is None:
             return set()
         if repository not in self._ignored:
-            self._ignored[repository] = _ignored_in(repository)
+            self._ignored[repository] = _list_ignored(repository)
         ignored = self._ignored[repository]
         if ignored is None:
             folders = (folder for folder in path.parents if folder.is_relative_to(repository))
@@ -90,9 +92,9 @@ class Gate:
         return ignored
 
 
-def why_not_by_name(path: Path, below: Path) -> Reason | None:
+def find_reason_by_name(path: Path, below: Path) -> Reason | None:
     """Returns why a path is withheld for its name or that of a folder within `below`; None if it is not."""
-    for own_path in _own_parts(path, below):
+    for own_path in _paths_below(path, below):
         name = own_path.name.lower()
         is_folder = os.path.isdir(own_path)
         is_code = os.path.isfile(own_path / "__init__.py") if is_folder else name.endswith(".py")
@@ -109,7 +111,7 @@ def why_not_by_name(path: Path, below: Path) -> Reason | None:
     return None
 
 
-def _own_parts(path: Path, below: Path) -> list[Path]:
+def _paths_below(path: Path, below: Path) -> list[Path]:
     """Returns the path and its folders, without `below` and the folders above that."""
     paths = []
     while path.parts != below.parts[: len(path.parts)]:
@@ -118,7 +120,7 @@ def _own_parts(path: Path, below: Path) -> list[Path]:
     return paths
 
 
-def _ignored_in(repository: Path) -> set[Path] | None:
+def _list_ignored(repository: Path) -> set[Path] | None:
     """Returns the files and whole folders that git ignores; None if git is missing or refuses."""
     command = ["git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
     try:

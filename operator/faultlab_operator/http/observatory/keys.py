@@ -196,4 +196,4 @@ KEY_CLIENTS: Final[Mapping[str, KeyClient]] = {
     "redis-cluster": KeyClient(_send_to_redis, _build_redis_cli_command),
     "etcd": KeyClient(_send_to_etcd, _build_etcdctl_command),
 }
-"""The clients by the protocol in `System.speaks`. Systems with other protocols store no keys."""
+"""The clients by the protocol in `System.protocol`. Systems with other protocols store no keys."""

@@ -15,7 +15,7 @@ from rich.console import Console
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.remote import Forwarder
 from faultlab_cli.errors import CliError
-from faultlab_cli.prompt import Store, converse, shown
+from faultlab_cli.prompt import StoreConnection, format_reply, run_prompt
 from faultlab_kube.remote.client import ApiServer
 
 PODS = "/api/v1/namespaces/shop/pods"
@@ -125,8 +125,8 @@ async def talk(
     def run() -> int:
         server = ApiServer(members.url, dict)
         with httpx.Client(base_url=members.url) as client, Forwarder(server) as forwarder:
-            store = Store(Kube(client, "shop"), forwarder, "shop", "demo", member)
-            return converse(store, command, Console(file=out, width=80), lines=iter(lines))
+            store = StoreConnection(Kube(client, "shop"), forwarder, "shop", "demo", member)
+            return run_prompt(store, command, Console(file=out, width=80), lines=iter(lines))
 
     return await asyncio.to_thread(run), out.getvalue()
 
@@ -170,11 +170,16 @@ async def test_who_is_asked_for_must_be_there(members: Members) -> None:
 
 
 def test_replies_read_as_in_redis_cli() -> None:
-    assert shown(b"hello") == ['"hello"']
-    assert shown(7) == ["(integer) 7"]
-    assert shown(None) == ["(nil)"]
-    assert shown(hiredis.ReplyError("ERR no")) == ["(error) ERR no"]
-    assert shown([b"a", [1, None], []]) == ['1) "a"', "2) 1) (integer) 1", "   2) (nil)", "3) (empty array)"]
+    assert format_reply(b"hello") == ['"hello"']
+    assert format_reply(7) == ["(integer) 7"]
+    assert format_reply(None) == ["(nil)"]
+    assert format_reply(hiredis.ReplyError("ERR no")) == ["(error) ERR no"]
+    assert format_reply([b"a", [1, None], []]) == [
+        '1) "a"',
+        "2) 1) (integer) 1",
+        "   2) (nil)",
+        "3) (empty array)",
+    ]
 
 
 @pytest.mark.parametrize("line", ["help", "HELP set", "?"])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab_cli.cluster.fields import with_fields
+from faultlab_cli.cluster.fields import add_field_hints
 
 
 @pytest.mark.parametrize(
@@ -26,12 +26,12 @@ from faultlab_cli.cluster.fields import with_fields
     ],
 )
 def test_an_unknown_field_is_reported_with_what_may_have_been_meant(message: str, instead: str) -> None:
-    assert with_fields(message) == f"{message}; {instead}"
+    assert add_field_hints(message) == f"{message}; {instead}"
 
 
 def test_messages_about_other_things_and_other_kinds_stay_as_they_are() -> None:
     for message in ("no", 'Pod in version "v1" cannot be handled as a Pod: unknown field "spec.x"'):
-        assert with_fields(message) == message
+        assert add_field_hints(message) == message
 
 
 def test_what_a_server_could_not_check_besides_is_left_out() -> None:
@@ -42,7 +42,7 @@ def test_what_a_server_could_not_check_besides_is_left_out() -> None:
     message = (
         'x is invalid: [spec.speaks: Unsupported value: "postgres": supported values: "redis", "etcd"%s]'
     )
-    assert with_fields(message % noise) == message % ""
+    assert add_field_hints(message % noise) == message % ""
 
 
 @pytest.mark.parametrize(
@@ -69,7 +69,7 @@ def test_what_a_server_could_not_check_besides_is_left_out() -> None:
 )
 def test_a_value_of_the_wrong_type_is_reported_with_what_to_write(error: str, says: str) -> None:
     message = f"failed to create typed patch object (s/bad; faultlab.dev/v1alpha1, Kind=HttpFault): {error}"
-    assert with_fields(message) == f'HttpFault "bad" is invalid: {says}'
+    assert add_field_hints(message) == f'HttpFault "bad" is invalid: {says}'
 
 
 def test_a_refusal_has_one_error_on_each_line_and_no_long_list_of_values() -> None:
@@ -80,7 +80,7 @@ def test_a_refusal_has_one_error_on_each_line_and_no_long_list_of_values() -> No
         f'spec.expect[1].check: Unsupported value: "zzz": supported values: {supported}, '
         "spec.timeline[0].at: Required value]"
     )
-    assert with_fields(message).splitlines() == [
+    assert add_field_hints(message).splitlines() == [
         'Scenario "a" is invalid:',
         '  spec.expect[0].check: Unsupported value: "linearisable": did you mean linearizable?',
         '  spec.expect[1].check: Unsupported value: "zzz": `faultlab explain` lists the 91 choices',

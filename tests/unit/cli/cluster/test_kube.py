@@ -7,11 +7,11 @@ from typing import Any
 import httpx
 import pytest
 
-from faultlab_cli.cluster.kube import ApiError, Kube, pod_proxy
+from faultlab_cli.cluster.kube import ApiError, Kube, pod_proxy_path
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.resources import objects
-from faultlab_cli.terminal.plain import Plain
+from faultlab_cli.terminal.plain import PlainPrinter
 
 DISCOVERY: dict[str, Any] = {
     "/api/v1": {"resources": [{"name": "pods", "singularName": "pod", "kind": "Pod", "namespaced": True}]},
@@ -98,7 +98,7 @@ def test_what_was_applied_is_given_back_as_the_server_has_it(kube: Kube, tmp_pat
     file.write_text(
         "{apiVersion: faultlab.dev/v1alpha1, kind: RaftCluster, metadata: {name: demo}, spec: {}}"
     )
-    found = objects.apply(kube, Plain(), list(read_manifests(str(file))), namespace="ns")
+    found = objects.apply(kube, PlainPrinter(), list(read_manifests(str(file))), namespace="ns")
     assert found["kind"] == "List"
     assert [each["metadata"]["resourceVersion"] for each in found["items"]] == ["1"]
 
@@ -131,4 +131,6 @@ def test_json_that_is_no_list_of_objects_is_a_sentence_too(answer: object) -> No
 
 
 def test_a_pods_port_is_reached_through_the_api_server() -> None:
-    assert pod_proxy("ns", "demo-load", 8089, "/x") == "/api/v1/namespaces/ns/pods/demo-load:8089/proxy/x"
+    assert (
+        pod_proxy_path("ns", "demo-load", 8089, "/x") == "/api/v1/namespaces/ns/pods/demo-load:8089/proxy/x"
+    )

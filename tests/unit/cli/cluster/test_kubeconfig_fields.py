@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from faultlab_cli.cluster.kube import Kube, connect
-from faultlab_cli.cluster.remote import api_server
+from faultlab_cli.cluster.remote import build_api_server
 from faultlab_cli.errors import CliError
 from faultlab_kube.remote.client import RemoteError
 from faultlab_operator.core import Cache
@@ -97,7 +97,7 @@ async def test_requests_and_websockets_impersonate(server: Server, tmp_path: Pat
     kube = client(tmp_path, server.cluster, user)
     await asyncio.to_thread(kube.get, "/version")
     with pytest.raises(RemoteError, match="exec is forbidden"):
-        await api_server(kube).socket("/exec", (), ()).__aenter__()
+        await build_api_server(kube).open_websocket("/exec", (), ()).__aenter__()
     assert len(server.requests) == 3
     for request in server.requests:
         sent = [
@@ -149,7 +149,7 @@ async def test_a_plugin_gets_the_cluster_if_it_asks(server: Server, tmp_path: Pa
         user = plugin(tmp_path, 'echo "$KUBERNETES_EXEC_INFO" >> info', provideClusterInfo=asks)
         kube = client(tmp_path, {**server.cluster, "extensions": [extension]}, user)
         await asyncio.to_thread(kube.get, "/version")
-        api_server(kube)
+        build_api_server(kube)
     specs = [json.loads(line)["spec"] for line in (tmp_path / "info").read_text().splitlines()]
     assert [spec.get("cluster") for spec in specs] == [expected, expected, None, None]
 
@@ -159,7 +159,7 @@ async def test_a_plugin_prompt_appears_while_the_plugin_waits(
 ) -> None:
     user = plugin(tmp_path, "until [ -e answered ]; do printf 'Code: ' >&2; sleep 0.02; done")
     with ThreadPoolExecutor() as pool:
-        login = pool.submit(api_server, client(tmp_path, UNUSED, user))
+        login = pool.submit(build_api_server, client(tmp_path, UNUSED, user))
         try:
             await until(lambda: "Code: " in capfd.readouterr().err)
         finally:
@@ -188,4 +188,4 @@ async def test_a_plugin_prompt_appears_while_the_plugin_waits(
 )
 def test_a_mistake_is_named(tmp_path: Path, cluster: Document, user: Document, expected: str) -> None:
     with pytest.raises(CliError, match=expected):
-        api_server(client(tmp_path, {**UNUSED, **cluster}, user))
+        build_api_server(client(tmp_path, {**UNUSED, **cluster}, user))

@@ -9,7 +9,7 @@ import pytest
 
 from faultlab_cli.cluster import operator_pod
 from faultlab_cli.cluster.kube import ApiError, Unreachable
-from faultlab_cli.cluster.operator_pod import OperatorAway, OperatorPod
+from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
 from faultlab_cli.errors import CliError
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
@@ -46,7 +46,7 @@ def test_after_a_failure_the_pod_is_searched_for_again(
 ) -> None:
     cluster.has_pods(operator())
     cluster.answers[proxied("live")] = failure
-    with pytest.raises((OperatorAway, Unreachable)):
+    with pytest.raises((OperatorUnavailable, Unreachable)):
         pod.get("/live")
     cluster.has_pods(operator("op-2"))
     cluster.answers[proxied("live", "op-2")] = {"phase": "Fault"}
@@ -83,7 +83,7 @@ def test_a_gateways_refusal_names_the_cluster(cluster: Cluster, pod: OperatorPod
 def test_a_deployment_without_a_spec_is_no_traceback(cluster: Cluster, pod: OperatorPod) -> None:
     cluster.has_pods()
     cluster.answers["/apis/apps/v1/namespaces/faultlab-system/deployments/faultlab-operator"] = {"items": []}
-    with pytest.raises(OperatorAway, match="no operator runs"):
+    with pytest.raises(OperatorUnavailable, match="no operator runs"):
         pod.get("/live")
 
 
@@ -113,7 +113,7 @@ def test_the_state_of_a_pod_that_is_not_ready_is_reported(
     cluster: Cluster, pod: OperatorPod, found: dict[str, Any], expected: str
 ) -> None:
     cluster.has_pods(found)
-    with pytest.raises(OperatorAway, match=expected):
+    with pytest.raises(OperatorUnavailable, match=expected):
         pod.get("/live")
 
 
@@ -142,7 +142,7 @@ def test_a_deployment_that_makes_no_pod_says_why(cluster: Cluster, pod: Operator
         {"spec": {"replicas": 1}, "status": {"conditions": [condition]}},
         {"spec": {"replicas": 0}},
     ]
-    with pytest.raises(OperatorAway, match="violates PodSecurity"):
+    with pytest.raises(OperatorUnavailable, match="violates PodSecurity"):
         pod.get("/live")
     with pytest.raises(CliError, match="scaled to 0; `kubectl scale"):
         pod.await_ready(pytest.fail)

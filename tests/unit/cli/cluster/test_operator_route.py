@@ -12,7 +12,7 @@ from aiohttp import web
 
 from faultlab_cli.cluster import operator_route
 from faultlab_cli.cluster.kube import ApiError, connect
-from faultlab_cli.cluster.operator_pod import OperatorAway, OperatorPod
+from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
 from faultlab_kube.remote.channels import V4
 
 from tests.unit.cli.cli_cluster import SYSTEM_PODS, operator
@@ -133,7 +133,7 @@ def test_the_port_forward_follows_a_new_operator_pod(server: ApiServer, pod: Ope
     server.proxy_status = 503
     pod.get("/v1/runs")
     server.pod = "op-2"
-    with pytest.raises(OperatorAway, match="the port-forward to pod op-1 failed"):
+    with pytest.raises(OperatorUnavailable, match="the port-forward to pod op-1 failed"):
         pod.get("/v1/runs")
     assert pod.get("/v1/runs").text == "op-2 /v1/runs"
 
@@ -142,7 +142,9 @@ def test_if_both_routes_fail_the_firewall_and_the_right_are_named(
     server: ApiServer, pod: OperatorPod
 ) -> None:
     server.proxy_status, server.allows_port_forward = 503, False
-    with pytest.raises(OperatorAway, match=r"jane cannot get pods/portforward.*firewall.*TCP port 8080"):
+    with pytest.raises(
+        OperatorUnavailable, match=r"jane cannot get pods/portforward.*firewall.*TCP port 8080"
+    ):
         pod.get("/v1/runs")
     server.proxy_status = 200
     assert pod.get("/v1/runs").text == "op-1 /v1/runs"
@@ -150,7 +152,7 @@ def test_if_both_routes_fail_the_firewall_and_the_right_are_named(
 
 def test_a_port_forward_that_failed_once_is_tried_again(server: ApiServer, pod: OperatorPod) -> None:
     server.proxy_status, server.allows_port_forward = 503, False
-    with pytest.raises(OperatorAway):
+    with pytest.raises(OperatorUnavailable):
         pod.get("/v1/runs")
     server.allows_port_forward = True
     assert pod.get("/v1/runs").text == "op-1 /v1/runs"

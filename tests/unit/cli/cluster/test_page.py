@@ -6,7 +6,7 @@ import pytest
 
 from faultlab.contract.observatory import derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
-from faultlab_cli.cluster.page import page_of
+from faultlab_cli.cluster.page import get_page_url
 from faultlab_operator.kube.shared_key import extract_key_text, new_secret
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
@@ -24,7 +24,7 @@ def cluster() -> Cluster:
 
 def page(cluster: Cluster) -> str | None:
     kube = cluster.kube()
-    return page_of(OperatorPod(kube))
+    return get_page_url(OperatorPod(kube))
 
 
 def test_it_has_the_token_that_the_operator_expects(cluster: Cluster) -> None:

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from faultlab_cli.cluster.kube import connect
-from faultlab_cli.cluster.remote import api_server
+from faultlab_cli.cluster.remote import build_api_server
 from faultlab_cli.errors import CliError
 from faultlab_embedded.apiserver.credentials import make_certificates
 from faultlab_kube.remote.client import RemoteError
@@ -111,8 +111,8 @@ async def ask(request: pytest.FixtureRequest, cluster: Cluster) -> AsyncIterator
 
     async def open_socket() -> None:
         nonlocal server
-        server = server or api_server(kube)
-        async with server.socket("/exec", (), ()):
+        server = server or build_api_server(kube)
+        async with server.open_websocket("/exec", (), ()):
             pass
 
     yield open_socket if request.param == "exec" else lambda: asyncio.to_thread(kube.get, "/version")

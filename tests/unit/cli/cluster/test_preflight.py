@@ -8,7 +8,7 @@ import pytest
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.run import namespace_for
+from faultlab_cli.runs.run import choose_namespace
 
 from tests.unit.cli.cli_cluster import Cluster, operator, refusal
 
@@ -123,9 +123,9 @@ def test_a_cluster_that_is_not_reached_is_a_sentence(ready: Cluster, cause: str,
 )
 def test_a_scenario_runs_where_it_is_asked_to(own: str | None, given: str | None, place: str) -> None:
     metadata = {"name": "s"} | ({"namespace": own} if own else {})
-    assert namespace_for({"metadata": metadata}, given, "faultlab") == place
+    assert choose_namespace({"metadata": metadata}, given, "faultlab") == place
 
 
 def test_a_scenario_for_another_namespace_is_refused() -> None:
     with pytest.raises(CliError, match="for namespace a by its own metadata"):
-        namespace_for({"metadata": {"name": "s", "namespace": "a"}}, "b", "faultlab")
+        choose_namespace({"metadata": {"name": "s", "namespace": "a"}}, "b", "faultlab")

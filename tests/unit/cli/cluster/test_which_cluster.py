@@ -18,13 +18,13 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from faultlab_cli import lab
 from faultlab_cli.cluster import contexts as where
 from faultlab_cli.cluster.kube import Kube, connect
-from faultlab_cli.cluster.refusals import refused
-from faultlab_cli.cluster.transport import http_client
+from faultlab_cli.cluster.refusals import explain_refusal
+from faultlab_cli.cluster.transport import create_http_client
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import World
 from faultlab_embedded.apiserver.credentials import make_certificates
-from faultlab_kube.credentials import authorization, encryption
-from faultlab_kube.kubeconfig import Configured
+from faultlab_kube.credentials import create_credential_provider, create_ssl_context
+from faultlab_kube.kubeconfig import KubeconfigFiles
 
 PLUGIN = """#!/bin/sh
 echo "$KUBERNETES_EXEC_INFO" > "$0.asked"
@@ -58,20 +58,20 @@ def write(file: Path, *contexts: str, current: str = "", user: dict[str, Any] | 
 def test_a_named_cluster_is_meant_and_else_the_embedded_world(
     world: World | None, kubeconfig: Path | None, context: str | None, meant: World
 ) -> None:
-    assert where.chosen(world, kubeconfig, context) is meant
+    assert where.choose_world(world, kubeconfig, context) is meant
 
 
 def test_two_worlds_at_once_are_refused() -> None:
     with pytest.raises(CliError, match="--world embedded and --kubeconfig and --context"):
-        where.chosen(World.embedded, Path("f"), "c")
+        where.choose_world(World.embedded, Path("f"), "c")
 
 
 def test_a_command_that_finds_no_embedded_world_says_how_to_mean_the_cluster(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(lab, "running", lambda: None)
+    monkeypatch.setattr(lab, "find_running", lambda: None)
     with pytest.raises(CliError, match=r"faultlab up.*--world kubernetes") as refused:
-        where.existing(None, None, None)
+        where.connect_existing(None, None, None)
     assert refused.value.code == 1
 
 
@@ -102,15 +102,15 @@ def test_a_file_that_is_no_kubeconfig_is_refused_with_its_name(tmp_path: Path, t
 def test_several_files_are_one_and_the_first_wins(tmp_path: Path) -> None:
     first = write(tmp_path / "a", "one", current="one", user={"token": "first"})
     second = write(tmp_path / "b", "one", "two", current="two", user={"token": "second"})
-    configured = Configured(environ={"KUBECONFIG": f"{first}:{tmp_path / 'missing'}:{second}"})
-    assert configured.context(None).name == "one"
-    users = [configured.context(name).user for name in ("one", "two")]
+    configured = KubeconfigFiles(environ={"KUBECONFIG": f"{first}:{tmp_path / 'missing'}:{second}"})
+    assert configured.select_context(None).name == "one"
+    users = [configured.select_context(name).user for name in ("one", "two")]
     assert [user["token"] for user in users] == ["first", "second"]
 
 
 def test_paths_in_a_kubeconfig_are_relative_to_it(tmp_path: Path) -> None:
     file = write(tmp_path / "config", "one", current="one", user={"tokenFile": "keys/token"})
-    user = Configured(file).context(None).user
+    user = KubeconfigFiles(file).select_context(None).user
     assert user["tokenFile"] == str(tmp_path / "keys" / "token")
 
 
@@ -123,15 +123,15 @@ def test_commands_that_messages_advise_mean_the_same_cluster(
     assert kube.options == f" --kubeconfig {file} --context two"
     monkeypatch.setenv("KUBECONFIG", str(file))
     assert (connect(None, None).kubectl, connect(None, None).options) == ("kubectl", " --world kubernetes")
-    monkeypatch.setattr(lab, "running", lambda: SimpleNamespace(kubeconfig=str(file)))
-    embedded = where.existing(None, None, None)
+    monkeypatch.setattr(lab, "find_running", lambda: SimpleNamespace(kubeconfig=str(file)))
+    embedded = where.connect_existing(None, None, None)
     assert (embedded.kubectl, embedded.options) == (f"kubectl --kubeconfig {file}", "")
 
 
 def test_credentials_of_a_kind_cluster_are_renewed_by_a_command_that_names_it() -> None:
     """Without the name, kind looks for a cluster called kind."""
-    assert "`kind export kubeconfig --name faultlab`" in refused(401, {}, "context kind-faultlab")
-    assert "kind" not in refused(401, {}, "context prod")
+    assert "`kind export kubeconfig --name faultlab`" in explain_refusal(401, {}, "context kind-faultlab")
+    assert "kind" not in explain_refusal(401, {}, "context prod")
 
 
 def test_the_contexts_namespace_is_the_default_and_else_faultlab(tmp_path: Path) -> None:
@@ -148,8 +148,8 @@ def _plugin(tmp_path: Path, version: str, script: str) -> Kube:
     (tmp_path / "plugin").write_text(script)
     (tmp_path / "plugin").chmod(0o755)
     user = {"exec": {"apiVersion": f"client.authentication.k8s.io/{version}", "command": "./plugin"}}
-    client = http_client(
-        Configured(write(tmp_path / "config", "one", current="one", user=user)).context(None)
+    client = create_http_client(
+        KubeconfigFiles(write(tmp_path / "config", "one", current="one", user=user)).select_context(None)
     )
     client._transport = httpx.MockTransport(
         lambda request: httpx.Response(200, json={"token": request.headers["Authorization"]})
@@ -195,8 +195,8 @@ def test_an_exec_plugin_may_give_a_certificate_instead(tmp_path: Path) -> None:
     status = {"clientCertificateData": own.public_bytes(pem).decode(), "clientKeyData": secret.decode()}
     (tmp_path / "said").write_text(json.dumps({"kind": "ExecCredential", "status": status}))
     plugin = {"exec": {"command": "sh", "args": ["-c", f"cd {tmp_path}; echo asked >> log; cat said"]}}
-    context = encryption({"certificate-authority": str(tmp_path / "ca.crt")}, plugin)
-    credential = authorization(plugin, dict, context)
+    context = create_ssl_context({"certificate-authority": str(tmp_path / "ca.crt")}, plugin)
+    credential = create_credential_provider(plugin, dict, context)
     assert (credential().header, credential().header) == (None, None)
     assert (tmp_path / "log").read_text().split() == ["asked"]
     server = made.make_server_context(tmp_path)
@@ -234,7 +234,7 @@ def test_credentials_that_ran_out_are_had_anew(tmp_path: Path) -> None:
             return httpx.Response(200 if right else 401, json={})
 
         renew("first")
-        client = http_client(Configured(tmp_path / "config").context(None))
+        client = create_http_client(KubeconfigFiles(tmp_path / "config").select_context(None))
         client._transport, client._mounts = httpx.MockTransport(answer), {}
         assert client.get("/x").status_code == 200
         valid = "second"

@@ -12,7 +12,7 @@ from faultlab_cli.convert.draft import NoEquivalent
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.witness.claims import LinkClaim
-from faultlab_cli.witness.run import Request
+from faultlab_cli.witness.run import WitnessRequest
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.resource import Scenario
 
@@ -210,14 +210,14 @@ def test_witness_measures_one_step(tmp_path: Path) -> None:
     file = tmp_path / "drill.json"
     file.write_text(json.dumps(serial(slow("a", "5s"), every("@every 5s", "1m", KILL))))
     for name, action in (("a", "delay"), ("often", "pod-kill")):
-        (experiment,) = Request.of([str(file)], LinkClaim(), None, (), step=name).manifests
+        (experiment,) = WitnessRequest.from_arguments([str(file)], LinkClaim(), None, (), step=name).manifests
         assert (experiment.name, experiment.metadata.namespace, experiment.spec.action) == (
             name,
             "shop",
             action,
         )
     with pytest.raises(CliError, match="step all is a Serial"):
-        Request.of([str(file)], LinkClaim(), None, (), step="all")
+        WitnessRequest.from_arguments([str(file)], LinkClaim(), None, (), step="all")
 
 
 def containers(count: int) -> Step:

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from faultlab_cli.doctor import Check, checks, embedded_world_can_run, render, run_doctor
-from faultlab_cli.doctor.check import Answer, Machine
+from faultlab_cli.doctor import Check, embedded_world_can_run, render, run_checks, run_doctor
+from faultlab_cli.doctor.check import CommandResult, Machine
 from faultlab_cli.doctor.namespaces import find_obstacle
 
 GIB = 1 << 30
@@ -38,7 +38,7 @@ MINT = 'ID=linuxmint\nID_LIKE="ubuntu debian"\n'
 FEDORA = "ID=fedora\n"
 LOAD_SHAPING = "sudo modprobe -a veth nf_tables nft_fwd_netdev"
 APPARMOR = {"kernel__apparmor_restrict_unprivileged_userns": "1"}
-REFUSED = Answer(1, "", "unshare: write failed /proc/self/uid_map: Operation not permitted")
+REFUSED = CommandResult(1, "", "unshare: write failed /proc/self/uid_map: Operation not permitted")
 
 
 class FakeMachine(Machine):
@@ -52,10 +52,10 @@ class FakeMachine(Machine):
             "/etc/os-release": UBUNTU,
             "/proc/meminfo": "MemAvailable: 8388608 kB",
         }
-        self.namespaces = Answer(0, "", "")
+        self.namespaces = CommandResult(0, "", "")
         self.inside: Mapping[str, str] | str = INSIDE
         self.lacks: frozenset[str] = frozenset()
-        self.engine = Answer(0, "28.1.0", "")
+        self.engine = CommandResult(0, "28.1.0", "")
         self.kubectl = "v1.34.1"
         self.kind = "v0.32.0"
         self.etcd = "3.6.17"
@@ -89,7 +89,7 @@ class FakeMachine(Machine):
     def find_program(self, name: str) -> str | None:
         return None if name in self.lacks else f"/usr/bin/{name}"
 
-    def image(self, name: str) -> str | None:
+    def describe_image(self, name: str) -> str | None:
         return f"etcd {self.etcd} from /usr/bin" if "etcd" in name else None
 
     def cores(self) -> int:
@@ -98,24 +98,24 @@ class FakeMachine(Machine):
     def free_disk_bytes(self) -> int:
         return self.disk
 
-    def run(self, command: Sequence[str]) -> Answer:
+    def run(self, command: Sequence[str]) -> CommandResult:
         self.commands.append(command)
         if command[0] == "unshare":
             if command[-1] == "true":
                 return self.namespaces
             text = self.inside if isinstance(self.inside, str) else json.dumps(self.inside)
-            return Answer(0, text, "")
+            return CommandResult(0, text, "")
         if command[:2] == ["docker", "version"]:
             return self.engine
         if command[0] == "kind":
-            return Answer(0, f"kind {self.kind} go1.25.1 linux/amd64", "")
+            return CommandResult(0, f"kind {self.kind} go1.25.1 linux/amd64", "")
         if command[0] == "kubectl":
-            return Answer(0, json.dumps({"clientVersion": {"gitVersion": self.kubectl}}), "")
-        return Answer(0, "version 7.2.4", "")
+            return CommandResult(0, json.dumps({"clientVersion": {"gitVersion": self.kubectl}}), "")
+        return CommandResult(0, "version 7.2.4", "")
 
 
 def found(machine: Machine) -> dict[str, Check]:
-    return {check.name: check for check in checks(machine)}
+    return {check.name: check for check in run_checks(machine)}
 
 
 def sysctl_files(**settings: str) -> dict[str, str]:
@@ -124,7 +124,7 @@ def sysctl_files(**settings: str) -> dict[str, str]:
 
 
 def test_a_machine_that_has_everything_is_told_to_do_nothing() -> None:
-    all_checks = checks(FakeMachine())
+    all_checks = run_checks(FakeMachine())
     assert {check.status for check in all_checks} == {"ok"}
     assert [check.fix for check in all_checks if check.fix] == []
     assert embedded_world_can_run(all_checks)
@@ -132,7 +132,7 @@ def test_a_machine_that_has_everything_is_told_to_do_nothing() -> None:
 
 def test_every_check_says_what_it_is_for_and_what_was_found() -> None:
     for machine in (FakeMachine(), FakeMachine(name="Darwin"), FakeMachine(namespaces=REFUSED)):
-        assert all(check.what_for and check.found for check in checks(machine))
+        assert all(check.what_for and check.found for check in run_checks(machine))
 
 
 def test_the_issue_names_are_all_checked() -> None:
@@ -162,7 +162,7 @@ def test_forbidden_user_namespaces_are_traced_to_the_setting_and_one_line_enable
     assert "Operation not permitted" in check.found
     file = "/etc/sysctl.d/60-faultlab.conf"
     assert check.fix == f"echo {setting} | sudo tee {file} && sudo sysctl -p {file}"
-    assert not embedded_world_can_run(checks(machine))
+    assert not embedded_world_can_run(run_checks(machine))
 
 
 def test_a_restriction_that_does_not_hinder_is_not_complained_of() -> None:
@@ -175,7 +175,7 @@ def test_root_is_tried_without_a_user_namespace_and_needs_no_user_setting() -> N
     assert found(machine)["namespaces"].status == "ok"
     assert not any("--user" in command for command in machine.commands)
     ordinary = FakeMachine()
-    checks(ordinary)
+    run_checks(ordinary)
     assert all("--user" in command for command in ordinary.commands if command[0] == "unshare")
 
 
@@ -225,7 +225,7 @@ def test_shaping_may_be_missing_and_the_command_fits_the_distribution(release: s
     )
     check = found(machine)["shaping"]
     assert (check.status, check.fix) == ("missing", fix)
-    assert embedded_world_can_run(checks(machine))
+    assert embedded_world_can_run(run_checks(machine))
 
 
 def test_no_package_is_advised_for_a_module_that_the_kernel_is_built_without() -> None:
@@ -249,7 +249,7 @@ def test_older_connections_that_cannot_be_ended_do_not_rule_out_http_faults() ->
 @pytest.mark.parametrize("name", ["nftables", "bridge", "veth"])
 def test_without_what_partitions_are_made_of_the_world_cannot_run(name: str) -> None:
     machine = FakeMachine(inside=INSIDE | {name: "not in this kernel"})
-    assert not embedded_world_can_run(checks(machine))
+    assert not embedded_world_can_run(run_checks(machine))
 
 
 def test_a_clock_that_cannot_be_shifted_is_reported_although_ptrace_works() -> None:
@@ -283,7 +283,7 @@ def test_a_probe_that_breaks_is_shown_not_taken_for_success() -> None:
     check = found(machine)["nftables"]
     assert check.status == "missing"
     assert "pyroute2" in check.found
-    assert not embedded_world_can_run(checks(machine))
+    assert not embedded_world_can_run(run_checks(machine))
 
 
 @pytest.mark.parametrize(("name", "shown"), [("Darwin", "macOS"), ("Windows", "Windows")])
@@ -293,7 +293,7 @@ def test_elsewhere_than_on_linux_it_points_to_kind(name: str, shown: str) -> Non
     assert shown in system.found
     assert "make kind-up" in system.fix
     assert not any(command[0] == "unshare" for command in machine.commands)
-    text = rendered(checks(machine))
+    text = rendered(run_checks(machine))
     assert "needs Linux" in text
     assert "make kind-up" in text
 
@@ -313,11 +313,11 @@ def test_kubectl_is_for_1_27_and_later(version: str, status: str) -> None:
 @pytest.mark.parametrize(
     ("engine", "fix"),
     [
-        (Answer(1, "", "permission denied while trying to connect"), "sudo usermod -aG docker $USER"),
-        (Answer(1, "", "Cannot connect to the Docker daemon"), "sudo systemctl enable --now docker"),
+        (CommandResult(1, "", "permission denied while trying to connect"), "sudo usermod -aG docker $USER"),
+        (CommandResult(1, "", "Cannot connect to the Docker daemon"), "sudo systemctl enable --now docker"),
     ],
 )
-def test_a_client_without_its_engine_is_told_apart(engine: Answer, fix: str) -> None:
+def test_a_client_without_its_engine_is_told_apart(engine: CommandResult, fix: str) -> None:
     after = found(FakeMachine(engine=engine))
     assert after["docker client"].status == "ok"
     assert after["docker engine"].status == "missing"
@@ -330,7 +330,7 @@ def test_missing_programs_come_with_a_command_and_do_not_hinder_the_embedded_wor
     for name in ("docker client", "kind", "kubectl", "helm"):
         assert after[name].status == "missing"
         assert after[name].fix.startswith(("sudo ", "curl "))
-    assert embedded_world_can_run(checks(machine))
+    assert embedded_world_can_run(run_checks(machine))
 
 
 @pytest.mark.parametrize(("system", "fix"), [("Linux", "curl "), ("Darwin", "brew upgrade kind")])
@@ -345,13 +345,13 @@ def test_a_small_machine_is_limited_not_refused() -> None:
     machine = FakeMachine(files=files, disk=GIB, core_count=1)
     after = found(machine)
     assert [after[name].status for name in ("memory", "disk", "cores")] == ["limited"] * 3
-    assert embedded_world_can_run(checks(machine))
+    assert embedded_world_can_run(run_checks(machine))
 
 
 def test_a_command_is_printed_on_one_line_however_narrow_the_terminal() -> None:
     machine = FakeMachine(namespaces=REFUSED, files=sysctl_files(**APPARMOR))
     fix = found(machine)["user namespaces"].fix
-    assert fix in rendered(checks(machine), width=50)
+    assert fix in rendered(run_checks(machine), width=50)
 
 
 @pytest.mark.slow

@@ -26,7 +26,7 @@ def _own_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def in_this_process(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(answer, "check_apart", check)
+    monkeypatch.setattr(answer, "check_in_subprocess", check)
 
 
 def exercise(*arguments: str) -> Result:
@@ -48,7 +48,7 @@ def test_the_file_is_created_once_and_never_overwritten() -> None:
     assert (second.exit_code, FILE.read_text()) == (1, mine)
     assert "Broken: clock condition" in second.output
     assert "[4/4]" in second.output
-    assert progress.done("exercises") == set()
+    assert progress.read_done("exercises") == set()
 
 
 def test_a_right_answer_passes_in_another_process_and_counts_as_done() -> None:
@@ -56,12 +56,12 @@ def test_a_right_answer_passes_in_another_process_and_counts_as_done() -> None:
     Path("mine.py").write_text("import os\nos.write(1, b'noise')\n" + LAMPORT.solution, encoding="utf-16")
     result = exercise("lamport-clock", "--file", "mine.py")
     assert result.exit_code == 0, result.output
-    assert progress.done("exercises") == {"lamport-clock"}
+    assert progress.read_done("exercises") == {"lamport-clock"}
 
 
 def test_what_the_check_cannot_stop_by_itself_is_ended_from_outside() -> None:
-    assert "exit code 3" in answer.check_apart("lamport-clock", "import os\nos._exit(3)").message
-    asleep = answer.check_apart("lamport-clock", "import time\ntime.sleep(3600)", limit_s=0.1)
+    assert "exit code 3" in answer.check_in_subprocess("lamport-clock", "import os\nos._exit(3)").message
+    asleep = answer.check_in_subprocess("lamport-clock", "import time\ntime.sleep(3600)", timeout_s=0.1)
     assert (asleep.outcome, "stopped after 0.1 s" in asleep.message) == ("error", True)
 
 
@@ -100,7 +100,7 @@ def test_it_runs_again_on_saving_and_gives_one_hint_at_a_time(
 
     monkeypatch.setattr(exercising, "_is_typed_within", is_typed)
     monkeypatch.setattr("sys.stdin", Keyboard("h\ns\nn\ns\nq\n"))
-    exercising.Session(LAMPORT, FILE).work(once=False)
+    exercising.ExerciseSession(LAMPORT, FILE).run(once=False)
 
     output = words(capsys.readouterr().out)
     in_order = [

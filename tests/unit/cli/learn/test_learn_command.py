@@ -19,7 +19,7 @@ from faultlab.course.run import Series
 from faultlab_cli import lab
 from faultlab_cli.errors import CliError
 from faultlab_cli.learn import listing, pictures, progress, runs, sitting, stepper
-from faultlab_cli.learn.dialogue import Dialogue, Left
+from faultlab_cli.learn.dialogue import Dialogue, StudentQuit
 from faultlab_cli.main import app
 from faultlab_embedded.world.home import WorldHome
 
@@ -32,7 +32,7 @@ def one_lesson(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None
     monkeypatch.setenv("COLUMNS", "100")
     monkeypatch.delenv("FORCE_COLOR", raising=False)
     monkeypatch.setattr(catalogue, "FOLDER", written(tmp_path).parent)
-    monkeypatch.setattr(runs, "run_of", lambda _lesson, settings, *_, **__: run_with(settings))
+    monkeypatch.setattr(runs, "run_lesson", lambda _lesson, settings, *_, **__: run_with(settings))
     yield
     catalogue.load.cache_clear()
 
@@ -44,7 +44,7 @@ def learn(*arguments: str, answers: str = "") -> str:
 def person(monkeypatch: pytest.MonkeyPatch, *lines: str) -> Dialogue:
     monkeypatch.setattr(sys, "stdin", io.StringIO("".join(f"{line}\n" for line in lines)))
     dialogue = Dialogue()
-    dialogue.paced = True
+    dialogue.is_interactive = True
     return dialogue
 
 
@@ -65,7 +65,7 @@ def test_the_seven_steps_come_in_order_and_explain_the_chosen_answer() -> None:
 
 def test_a_recording_names_its_servers_and_the_live_command(monkeypatch: pytest.MonkeyPatch) -> None:
     run = msgspec.structs.replace(run_with({"wait": 1}), origin="recorded", programs={"demo": "redis 7"})
-    monkeypatch.setattr(runs, "run_of", lambda *_, **__: run)
+    monkeypatch.setattr(runs, "run_lesson", lambda *_, **__: run)
     text = learn("example", answers="a\n")
     assert "a recording of real servers (redis 7)." in text
     assert "faultlab learn example --live" in text
@@ -77,7 +77,7 @@ def test_progress_is_kept_listed_and_reset() -> None:
     progress.mark_done("exercises", "vote")
     assert "[x] example" in learn()
     learn("--reset")
-    assert progress.done("lessons") == progress.done("exercises") == set()
+    assert progress.read_done("lessons") == progress.read_done("exercises") == set()
 
 
 def test_programs_get_the_list_and_what_is_done() -> None:
@@ -92,7 +92,7 @@ def test_programs_get_the_list_and_what_is_done() -> None:
 def test_progress_outlasts_the_temporary_world_of_a_run() -> None:
     learn("example", answers="a\na\n")
     WorldHome(lab.home()).purge()
-    assert progress.done("lessons") == {"example"}
+    assert progress.read_done("lessons") == {"example"}
 
 
 @pytest.mark.parametrize("answers", ["", "a\n", "q\n"])
@@ -100,18 +100,18 @@ def test_a_lesson_that_was_left_is_not_done(answers: str) -> None:
     text = learn("example", answers=answers)
     assert "You left before the end" in text
     assert "Because." not in text
-    assert not progress.done("lessons")
+    assert not progress.read_done("lessons")
 
 
 def test_damaged_progress_loses_nothing_else_and_stops_no_lesson() -> None:
     progress.mark_done("exercises", "vote")
-    (progress.folder() / "exercises" / "vote").write_bytes(b"\xff\0")
-    (progress.folder() / "lessons").write_text("a file where a folder belongs")
+    (progress.progress_folder() / "exercises" / "vote").write_bytes(b"\xff\0")
+    (progress.progress_folder() / "lessons").write_text("a file where a folder belongs")
     assert "It depends." in learn("example", answers="a\na\n")
-    assert (progress.done("lessons"), progress.done("exercises")) == (set(), {"vote"})
+    assert (progress.read_done("lessons"), progress.read_done("exercises")) == (set(), {"vote"})
     learn("--reset")
     learn("example", answers="a\na\n")
-    assert progress.done("lessons") == {"example"}
+    assert progress.read_done("lessons") == {"example"}
 
 
 @pytest.mark.parametrize(
@@ -153,8 +153,8 @@ def test_a_run_plays_until_it_is_paused(
     paused: bool, shown: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     dialogue = person(monkeypatch, "p", "b")
-    monkeypatch.setattr(dialogue, "interrupted_within", lambda _seconds: paused)
-    with pytest.raises(Left):
+    monkeypatch.setattr(dialogue, "is_interrupted_within", lambda _seconds: paused)
+    with pytest.raises(StudentQuit):
         stepper.step_through(run_with({"wait": 1}), dialogue)
     assert moments(capsys.readouterr().out) == shown
 
@@ -163,7 +163,7 @@ def test_a_person_is_asked_again_looks_again_and_chooses_the_other_value(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     dialogue = person(monkeypatch, "", "x", "a", "e", "", "b", "r", "e", "", "", "b", "", "")
-    sitting.take(catalogue.load("example"), {}, run_with, dialogue)
+    sitting.take_lesson(catalogue.load("example"), {}, run_with, dialogue)
     text = capsys.readouterr().out
     assert "Type a, b or c" in text
     assert moments(text) == "1313"
@@ -172,14 +172,14 @@ def test_a_person_is_asked_again_looks_again_and_chooses_the_other_value(
 
 def test_a_partition_is_one_line_and_a_link_cut_one_way_says_so() -> None:
     both = [("a", "b"), ("b", "a"), ("a", "c"), ("c", "a")]
-    assert list(pictures._cuts(both)) == ["cut: a <-/-> b, c"]
-    assert list(pictures._cuts([("a", "b")])) == ["cut one way: a -/-> b"]
+    assert list(pictures._describe_cuts(both)) == ["cut: a <-/-> b, c"]
+    assert list(pictures._describe_cuts([("a", "b")])) == ["cut one way: a -/-> b"]
 
 
 def test_only_zero_is_drawn_as_nothing() -> None:
     series = Series(title="", points=((0, 100), (1, 0), (2, 1)))
-    assert pictures.bars(series, 80, top=100, ascii_only=False) == "█ ▁"
-    assert pictures.bars(series, 1, top=100, ascii_only=True) == "-"
+    assert pictures.draw_bars(series, 80, top=100, ascii_only=False) == "█ ▁"
+    assert pictures.draw_bars(series, 1, top=100, ascii_only=True) == "-"
 
 
 def test_the_next_lesson_is_on_the_path_that_the_student_is_on() -> None:

@@ -30,7 +30,7 @@ from faultlab.course.mechanism import (
 from faultlab.course.run import Member, Message, Run, Step
 from faultlab_cli.learn import stepper
 from faultlab_cli.learn.dialogue import Dialogue
-from faultlab_cli.learn.mechanism import as_table, state_tables
+from faultlab_cli.learn.mechanism import render_state, to_table
 
 HEARTBEAT = (Message(source="a", target="b", label="heartbeat"),)
 
@@ -92,17 +92,17 @@ def test_a_log_that_is_only_folded_anew_is_not_starred(settled: bool, stars: int
         for entries in (apart, (Entry(first=1, last=2, settled=True),))
     )
     output = io.StringIO()
-    Console(file=output).print(state_tables(now, before))
+    Console(file=output).print(render_state(now, before))
     assert output.getvalue().count("*") == stars
 
 
 def test_routine_steps_and_those_that_show_nothing_new_take_one_line(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert stepper.folded_steps(RUN.steps) == {1, 2}
+    assert stepper.find_folded_steps(RUN.steps) == {1, 2}
     monkeypatch.setattr(sys, "stdin", io.StringIO("\nb\n2\n\n\n\n"))
     dialogue = Dialogue()
-    dialogue.paced = True
+    dialogue.is_interactive = True
     stepper.step_through(RUN, dialogue)
     shown = re.findall(r"\[(\d)/5\]|(Terms)", capsys.readouterr().out)
     # A folded step has its tables only if it is asked for by its number.
@@ -114,18 +114,18 @@ def test_transactions_their_cycle_and_a_time_line_are_tables_too() -> None:
         Statement(transaction="T2", sql="BEGIN"),
         Statement(transaction="T1", text="reads", result="7"),
     )
-    schedule = as_table(Schedule(title="", transactions=("T1", "T2"), statements=statements))
+    schedule = to_table(Schedule(title="", transactions=("T1", "T2"), statements=statements))
     assert [[cell.text for cell in each.cells] for each in schedule.rows] == [
         ["", "BEGIN"],
         ["reads\n→ 7", ""],
     ]
 
     cycle = Cycle(title="", dependencies=(Dependency(name="T1", why="rw"), Dependency(name="T2", why="wr")))
-    assert [(each.name, each.cells[0].text) for each in as_table(cycle).rows] == [
+    assert [(each.name, each.cells[0].text) for each in to_table(cycle).rows] == [
         ("T1 → T2", "rw"),
         ("T2 → T1", "wr"),
     ]
 
     lane = Lane(name="lease", text="token 7", spans=(Span(start=2, end=4),))
-    (drawn,) = as_table(Timeline(title="", seconds=24, now=7, lanes=(lane,))).rows
+    (drawn,) = to_table(Timeline(title="", seconds=24, now=7, lanes=(lane,))).rows
     assert [cell.text for cell in drawn.cells] == ["··███···", "token 7"]

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli.reference.fields import documents, kinds
-from faultlab_cli.reference.schemas import json_schema
+from faultlab_cli.reference.fields import load_kinds, parse_documents
+from faultlab_cli.reference.schemas import build_json_schema
 
 from tests.support import ROOT
 
@@ -30,11 +30,11 @@ spec:
 
 @pytest.fixture(scope="module")
 def validator() -> Any:
-    return jsonschema.Draft7Validator(json_schema(list(kinds().values())))
+    return jsonschema.Draft7Validator(build_json_schema(list(load_kinds().values())))
 
 
 def test_the_schema_of_one_kind_is_valid_and_complete_in_itself() -> None:
-    schema = json_schema([kinds()["Scenario"]])
+    schema = build_json_schema([load_kinds()["Scenario"]])
     jsonschema.Draft7Validator.check_schema(schema)
     jsonschema.Draft7Validator(schema).validate(yaml.safe_load(SCENARIO))
 
@@ -46,7 +46,7 @@ def test_every_manifest_of_the_library_and_the_examples_is_valid(validator: Any)
     errors = [
         f"{file.name}: {error.json_path}: {error.message}"
         for file in files
-        for document in filter(None, documents(file.read_text()))
+        for document in filter(None, parse_documents(file.read_text()))
         for error in validator.iter_errors(document)
     ]
     assert errors == []

@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
-from faultlab_cli.reference.checks import explained
+from faultlab_cli.reference.checks import explain_checks
 from faultlab_cli.reference.paths import complete, resolve
 
 
@@ -85,10 +85,10 @@ def test_checks_and_anomalies_are_found_by_name() -> None:
 def test_a_check_says_what_it_measures_and_against_which_bound() -> None:
     assert "a new leader's first is at most atMost Fails if: it exceeds atMost" in explain("failover")
     assert "write skew; the order in real time counts" in explain("strictSerializable")
-    for name, found in explained().items():
-        assert "<function" not in str(found.facts()), name
-        if found.needs:
-            assert all("`atMost`" in text or "`atLeast`" in text for text in found.outcomes()), name
+    for name, found in explain_checks().items():
+        assert "<function" not in str(found.list_facts()), name
+        if found.required_fields:
+            assert all("`atMost`" in text or "`atLeast`" in text for text in found.describe_outcomes()), name
 
 
 def test_without_a_name_the_kinds_are_listed() -> None:

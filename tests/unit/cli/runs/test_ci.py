@@ -10,7 +10,7 @@ import pytest
 from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, VerdictDocument
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs import job_summary, junit
-from faultlab_cli.runs.ci import JOB_SUMMARY, Papers
+from faultlab_cli.runs.ci import JOB_SUMMARY_VARIABLE, CiReports
 from faultlab_operator.judge.lesson.stored import get_summary
 
 HELD = CheckRecord("leaderChanged", "pass", 2, 1500.0, "demo-1 took over")
@@ -56,9 +56,9 @@ def suite(content: bytes) -> ElementTree.Element:
 
 
 def test_each_expectation_is_a_test_case_with_the_reason_of_its_failure() -> None:
-    found = suite(junit.of_verdict(verdict()))
+    found = suite(junit.render_verdict(verdict()))
     cases = {case.get("name"): case for case in found.iter("testcase")}
-    assert list(cases) == [junit.COUNTS, "leaderChanged", "linearizable", "failover"]
+    assert list(cases) == [junit.VALIDITY_CASE, "leaderChanged", "linearizable", "failover"]
     assert cases["leaderChanged"].find("failure") is None
     assert cases["leaderChanged"].get("time") == "1.500"
     failure = cases["linearizable"].find("failure")
@@ -66,7 +66,7 @@ def test_each_expectation_is_a_test_case_with_the_reason_of_its_failure() -> Non
     assert failure.get("message") == "no order | <for> x"
     assert '"key"' in (failure.text or "")
     assert cases["failover"].find("error") is not None, "undecided must not be green"
-    missing = cases[junit.COUNTS].find("error")
+    missing = cases[junit.VALIDITY_CASE].find("error")
     assert missing is not None
     assert missing.get("message") == "the cut never stood"
     assert (found.get("tests"), found.get("failures"), found.get("errors")) == ("4", "1", "2")
@@ -74,24 +74,24 @@ def test_each_expectation_is_a_test_case_with_the_reason_of_its_failure() -> Non
 
 
 def test_two_bounds_of_one_measure_are_two_test_cases() -> None:
-    found = suite(junit.of_verdict(verdict(checks=(UNDECIDED, UNDECIDED))))
+    found = suite(junit.render_verdict(verdict(checks=(UNDECIDED, UNDECIDED))))
     assert [case.get("name") for case in found.iter("testcase")][1:] == ["failover", "failover (2)"]
 
 
 def test_a_pass_is_green_throughout() -> None:
-    found = suite(junit.of_verdict(verdict(verdict="Pass", reasons=(), checks=(HELD,))))
+    found = suite(junit.render_verdict(verdict(verdict="Pass", reasons=(), checks=(HELD,))))
     assert [child.tag for case in found.iter("testcase") for child in case] == ["system-out"]
     assert (found.get("failures"), found.get("errors")) == ("0", "0")
 
 
 def test_a_simulation_did_not_last_from_its_virtual_beginning_until_today() -> None:
-    assert suite(junit.of_verdict(verdict(world="simulation"))).get("time") == "0.000"
+    assert suite(junit.render_verdict(verdict(world="simulation"))).get("time") == "0.000"
 
 
 def test_long_evidence_is_cut_and_says_where_the_rest_is() -> None:
     long = msgspec.structs.replace(BROKEN, evidence=["x" * 100] * 1000)
-    text = junit.of_verdict(verdict(checks=(long,))).decode()
-    assert len(text) < 2 * junit.MAX_EVIDENCE
+    text = junit.render_verdict(verdict(checks=(long,))).decode()
+    assert len(text) < 2 * junit.MAX_EVIDENCE_LENGTH
     assert "verdict.json" in text
 
 
@@ -104,7 +104,7 @@ def test_a_verdict_without_a_headline_is_summed_up_by_the_start_of_its_story() -
 
 
 def test_the_summary_has_verdict_checks_and_what_kept_the_run_from_counting() -> None:
-    lines = job_summary.of_verdict(verdict(), OUT, None, {}).splitlines()
+    lines = job_summary.render_verdict(verdict(), OUT, None, {}).splitlines()
     assert lines[0] == "## ❌ Fail: s"
     assert "- the cut never stood" in lines
     assert r"| linearizable | ❌ broken | no order \| \<for\> x |" in lines, "a bar would open a column"
@@ -133,12 +133,12 @@ def test_the_summary_has_verdict_checks_and_what_kept_the_run_from_counting() ->
     ],
 )
 def test_the_link_leads_where_others_can_follow(page: str | None, environ: dict[str, str], link: str) -> None:
-    assert f"Report: {link}\n" in job_summary.of_verdict(verdict(), OUT, page, environ)
+    assert f"Report: {link}\n" in job_summary.render_verdict(verdict(), OUT, page, environ)
 
 
 def test_a_run_without_a_verdict_leaves_files_that_are_no_success(tmp_path: Path) -> None:
-    papers = Papers(tmp_path / "new" / "junit.xml", tmp_path / "summary.md")
-    with pytest.raises(CliError), papers.of("s"):
+    papers = CiReports(tmp_path / "new" / "junit.xml", tmp_path / "summary.md")
+    with pytest.raises(CliError), papers.reporting_errors("s"):
         raise CliError("no operator runs")
     found = suite((tmp_path / "new" / "junit.xml").read_bytes())
     assert found.get("errors") == "1"
@@ -146,13 +146,13 @@ def test_a_run_without_a_verdict_leaves_files_that_are_no_success(tmp_path: Path
 
 
 def test_files_that_cannot_be_written_are_refused_before_the_run(tmp_path: Path) -> None:
-    with pytest.raises(CliError, match="is a folder"), Papers(junit=tmp_path).of("s"):
+    with pytest.raises(CliError, match="is a folder"), CiReports(junit=tmp_path).reporting_errors("s"):
         pytest.fail("it ran")
 
 
 def test_only_githubs_own_file_is_added_to(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     job, other = tmp_path / "job", tmp_path / "other"
-    monkeypatch.setenv(JOB_SUMMARY, str(job))
+    monkeypatch.setenv(JOB_SUMMARY_VARIABLE, str(job))
     for path in (job, job, other, other):
-        Papers(summary=path).write(verdict(), OUT)
+        CiReports(summary=path).write(verdict(), OUT)
     assert (job.read_text().count("## "), other.read_text().count("## ")) == (2, 1)

@@ -11,7 +11,7 @@ from rich.console import Console
 from faultlab.contract.facts.common import LoadAdjustment
 from faultlab.contract.member import Weight
 from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
-from faultlab_cli.runs.event_log import HOLD_S, EventLog
+from faultlab_cli.runs.event_log import REORDER_DELAY_S, EventLog
 from faultlab_operator.runs.record import read_run_events
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_fault
@@ -67,10 +67,10 @@ def test_late_events_are_sorted_in_and_times_never_run_backwards() -> None:
     out = io.StringIO()
     log = EventLog(Console(file=out))
     log.add([event(3, "member", "third")], 0)
-    log.add([event(2, "member", "second")], HOLD_S / 2)
+    log.add([event(2, "member", "second")], REORDER_DELAY_S / 2)
     assert not out.getvalue()
-    log.add([], 2 * HOLD_S)
-    log.add([event(1, "member", "first")], 3 * HOLD_S)
+    log.add([], 2 * REORDER_DELAY_S)
+    log.add([event(1, "member", "first")], 3 * REORDER_DELAY_S)
     log.flush()
     second, third, first = out.getvalue().splitlines()
     assert second.endswith(":02.000  second")

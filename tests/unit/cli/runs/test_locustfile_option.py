@@ -57,7 +57,7 @@ class Sent:
 
 def send(file: str = "locustfile.py", own: Any = None, **options: Any) -> Sent:
     lines: list[str] = []
-    document = with_locustfile(scenario(locustfile=own), Path(file), tell=lines.append, **options)
+    document = with_locustfile(scenario(locustfile=own), Path(file), notify=lines.append, **options)
     spec = Locustfile.model_validate(document["spec"]["load"]["locustfile"])
     left = read_left_behind(spec.left_behind) if spec.left_behind else LeftBehind()
     spec = spec.model_copy(update={"left_behind": None})

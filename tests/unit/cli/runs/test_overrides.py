@@ -11,8 +11,8 @@ from rich.console import Console
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
-from faultlab_cli.runs.comparison import compare, earlier_run
-from faultlab_cli.runs.overrides import vary
+from faultlab_cli.runs.comparison import compare, find_earlier_run
+from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_scenario
 from faultlab_operator.overrides import SCENARIO_FIELDS
 from faultlab_operator.scenario.resource import ScenarioSpec
@@ -28,9 +28,9 @@ def scenario() -> dict[str, Any]:
 
 def test_a_field_is_of_the_scenario_or_else_of_the_system_under_load() -> None:
     before = scenario()
-    varied = vary(before, ["preVote=false", "load.users=50", "timeline.0.at=4s", "resources.limits.cpu=1"])[
-        "spec"
-    ]
+    varied = apply_settings(
+        before, ["preVote=false", "load.users=50", "timeline.0.at=4s", "resources.limits.cpu=1"]
+    )["spec"]
     assert varied["systems"][0]["spec"] == {"preVote": False, "resources": {"limits": {"cpu": 1}}}
     assert varied["load"]["users"] == 50
     assert varied["timeline"] == [{"at": "4s"}]
@@ -45,7 +45,7 @@ def test_a_variable_is_set_as_text_in_every_container_that_has_it() -> None:
     pod = {"initContainers": [container("SYNC")], "containers": [container("SYNC"), container("LOG")]}
     before["spec"]["systems"] += [{"kind": "Deployment", "spec": {"template": {"spec": pod}}}]
 
-    after = vary(before, ["env.SYNC=on"])["spec"]["systems"][1]["spec"]["template"]["spec"]
+    after = apply_settings(before, ["env.SYNC=on"])["spec"]["systems"][1]["spec"]["template"]["spec"]
 
     containers = after["initContainers"] + after["containers"]
     assert [each["env"][0]["value"] for each in containers] == ["on", "on", "off"]
@@ -53,16 +53,16 @@ def test_a_variable_is_set_as_text_in_every_container_that_has_it() -> None:
         with pytest.raises(
             CliError, match=r"no container in systems has this variable; they have LOG, SYNC$"
         ):
-            vary(before, [setting])
+            apply_settings(before, [setting])
 
 
 def test_a_string_is_replaced_by_another_string() -> None:
     before = scenario()
     before["spec"] |= {"expect": [{"check": "balanced", "atMost": "1.25"}], "changes": [{"at": "1s"}]}
     before["spec"]["systems"][0]["spec"] = {"mitigator": {"mode": "act"}, "preVote": True}
-    varied = vary(before, ["mitigator.mode=off", "preVote=off", "expect.0.atMost=1.5", "changes=null"])[
-        "spec"
-    ]
+    varied = apply_settings(
+        before, ["mitigator.mode=off", "preVote=off", "expect.0.atMost=1.5", "changes=null"]
+    )["spec"]
     assert varied["systems"][0]["spec"] == {"mitigator": {"mode": "off"}, "preVote": False}
     assert varied["expect"] == [{"check": "balanced", "atMost": "1.5"}]
     assert varied["changes"] is None
@@ -81,7 +81,7 @@ def test_a_string_is_replaced_by_another_string() -> None:
 )
 def test_a_path_that_leads_nowhere_is_refused_with_an_example(setting: str, expected: str) -> None:
     with pytest.raises(CliError, match=expected):
-        vary(scenario(), [setting])
+        apply_settings(scenario(), [setting])
 
 
 def kept(folder: Path, scenario: str, age_s: int) -> Path:
@@ -97,16 +97,16 @@ def test_the_last_run_is_the_latest_of_the_same_scenario(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     with pytest.raises(CliError, match="no earlier run of s"):
-        earlier_run("last", "s")
+        find_earlier_run("last", "s")
     kept(Path("results/old"), "s", 20)
     wanted = kept(Path("results/new"), "s", 10)
     kept(Path("results/other"), "another", 0)
     (Path("results/spoilt")).mkdir()
     Path("results/spoilt/verdict.json").write_text("{")
-    assert earlier_run("last", "s") == wanted
-    assert earlier_run("results/old", "s") == Path("results/old")
+    assert find_earlier_run("last", "s") == wanted
+    assert find_earlier_run("results/old", "s") == Path("results/old")
     with pytest.raises(CliError, match=r"has no verdict\.json"):
-        earlier_run("results", "s")
+        find_earlier_run("results", "s")
 
 
 def test_a_folder_that_is_no_whole_run_is_named(tmp_path: Path) -> None:
@@ -117,15 +117,15 @@ def test_a_folder_that_is_no_whole_run_is_named(tmp_path: Path) -> None:
 
 
 def locks() -> dict[str, Any]:
-    return load_scenario(SCENARIOS.file(Path("lock-holder-pauses")))
+    return load_scenario(SCENARIOS.resolve_file(Path("lock-holder-pauses")))
 
 
 def test_without_a_load_a_field_belongs_to_the_only_system() -> None:
     document = locks()
-    assert vary(document, ["lease=8s"])["spec"]["systems"][0]["spec"]["lease"] == "8s"
+    assert apply_settings(document, ["lease=8s"])["spec"]["systems"][0]["spec"]["lease"] == "8s"
     document["spec"]["systems"] *= 2
     with pytest.raises(CliError, match=r"several systems.*systems\.0\.spec\.lease=8s"):
-        vary(document, ["lease=8s"])
+        apply_settings(document, ["lease=8s"])
 
 
 @pytest.mark.parametrize(
@@ -138,7 +138,7 @@ def test_without_a_load_a_field_belongs_to_the_only_system() -> None:
     ],
 )
 def test_only_a_setting_that_changes_the_run_can_prevent_its_anomalies(settings, causes) -> None:
-    expect = vary(locks(), settings)["spec"]["expect"]
+    expect = apply_settings(locks(), settings)["spec"]["expect"]
     assert [entry["preventedBy"] for entry in expect if "preventedBy" in entry] == causes
 
 

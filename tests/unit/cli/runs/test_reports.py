@@ -11,7 +11,7 @@ from rich.console import Console
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs import comparison, reports
-from faultlab_cli.terminal.browser import browser_at_hand
+from faultlab_cli.terminal.browser import can_open_browser
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied
 
@@ -71,7 +71,7 @@ def fetch(
     text = io.StringIO()
     console = Console(file=text, width=140)
     pod = OperatorPod(cluster.kube())
-    code = reports.fetch(
+    code = reports.fetch_report(
         pod, console, "s", namespace="ns", uid=uid, out=out, open_page=False, compare_with=compare_with
     )
     return code, text.getvalue()
@@ -151,7 +151,9 @@ def test_without_a_folder_the_files_go_where_a_second_fetch_finds_them(
     monkeypatch.chdir(tmp_path)
     pod = OperatorPod(lab.kube())
     for _ in range(2):
-        reports.fetch(pod, Console(quiet=True), "s", namespace="ns", uid=None, out=None, open_page=False)
+        reports.fetch_report(
+            pod, Console(quiet=True), "s", namespace="ns", uid=None, out=None, open_page=False
+        )
     (folder,) = (tmp_path / "results").iterdir()
     assert folder.name.startswith("s-20260101-") or folder.name.startswith("s-20251231-")
 
@@ -172,7 +174,7 @@ def test_a_browser_is_opened_for_a_person_before_a_screen_only(
 ) -> None:
     monkeypatch.setattr(sys, "platform", "linux")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal)
-    assert browser_at_hand(environ) is expected
+    assert can_open_browser(environ) is expected
 
 
 def test_a_refused_attempt_does_not_hide_the_last_real_run(lab: Cluster, tmp_path: Path) -> None:
@@ -183,6 +185,8 @@ def test_a_refused_attempt_does_not_hide_the_last_real_run(lab: Cluster, tmp_pat
     assert "(--run dddd4444 shows why). Showing run aaaa2222" in output
     assert "unknown field" in fetch(lab, tmp_path / "named", uid="dddd")[1]
     gate: dict[str, Any] = {"uid": None, "out": tmp_path / "gate", "open_page": False, "skip_refused": False}
-    assert reports.fetch(OperatorPod(lab.kube()), Console(quiet=True), "s", namespace="ns", **gate) == 2
+    assert (
+        reports.fetch_report(OperatorPod(lab.kube()), Console(quiet=True), "s", namespace="ns", **gate) == 2
+    )
     lab.answers[proxied("v1/runs")] = {"runs": [mistyped]}
     assert "unknown field" in fetch(lab, tmp_path / "only")[1]

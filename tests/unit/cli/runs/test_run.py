@@ -15,7 +15,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.runs import run as module
 from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.run import run_scenario
-from faultlab_cli.terminal.browser import open_beside
+from faultlab_cli.terminal.browser import open_lab_page
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
@@ -136,7 +136,7 @@ def test_a_run_begins_with_the_page_and_ends_with_no_address_that_goes_with_it(
     lab.lives(view("Done", artifacts=["verdict.json"], verdict="Fail"))
     lab.has_verdict()
     kube = lab.cluster.kube()
-    kube.ends_with_us = lambda: True
+    kube.is_temporary = lambda: True
     lab.run(tmp_path, kube)
     assert lab.screen.getvalue().startswith("Watch it live: http://here/\n")
     assert "http://page/u1" not in lab.screen.getvalue()
@@ -162,13 +162,13 @@ def test_the_page_is_opened_where_nobody_can_have_it_open_yet(
     opened: bool,
 ) -> None:
     pages: list[str] = []
-    monkeypatch.setattr(module, "open_beside", pages.append)
-    monkeypatch.setattr(module, "browser_at_hand", lambda: screen)
+    monkeypatch.setattr(module, "open_lab_page", pages.append)
+    monkeypatch.setattr(module, "can_open_browser", lambda: screen)
     lab.cluster.answers[proxied("v1/lab")] = {"type": "lab", "atMs": 1, "page": "http://here/"}
     lab.lives(view("Done", artifacts=["verdict.json"], verdict="Pass"))
     lab.has_verdict()
     kube = lab.cluster.kube()
-    kube.ends_with_us = lambda: own_world
+    kube.is_temporary = lambda: own_world
     lab.run(tmp_path, kube, open_page=asked)
     assert pages == (["http://here/"] if opened else [])
 
@@ -179,7 +179,7 @@ def test_a_browser_is_not_given_the_token(tmp_path: Path, monkeypatch: pytest.Mo
     browser.write_text(f'#!/bin/sh\necho "$@" > {opened_url}.new && mv {opened_url}.new {opened_url}\n')
     browser.chmod(0o755)
     monkeypatch.setenv("BROWSER", f"{browser} %s")
-    open_beside("http://127.0.0.1:8088/#token=secret")
+    open_lab_page("http://127.0.0.1:8088/#token=secret")
     deadline = time.monotonic() + 20
     while not opened_url.exists() and time.monotonic() < deadline:
         time.sleep(0.02)
@@ -287,7 +287,7 @@ def test_a_scenario_that_was_refused_leaves_no_files_and_says_why_once(lab: Lab,
 
 
 def test_the_token_is_not_printed_into_a_log(lab, tmp_path, monkeypatch):
-    monkeypatch.setattr(module, "page_of", lambda _operator: "http://here/#token=secret")
+    monkeypatch.setattr(module, "get_page_url", lambda _operator: "http://here/#token=secret")
     lab.lives(view("Done", artifacts=["verdict.json"], verdict="Fail"))
     lab.has_verdict()
     lab.run(tmp_path)

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli.alternatives.variants import Request, as_requested
+from faultlab_cli.alternatives.variants import RunRequest, apply_request
 from faultlab_cli.errors import CliError
 
 
@@ -15,10 +15,10 @@ def scenario(**load: Any) -> dict[str, Any]:
 
 
 def test_the_options_follow_the_secrets_of_the_manifest() -> None:
-    request = Request(Path("drill.yaml"), secrets=("all", "api/TOKEN", "DB_PASSWORD=db/password"))
+    request = RunRequest(Path("drill.yaml"), secrets=("all", "api/TOKEN", "DB_PASSWORD=db/password"))
     written = scenario(locustfile={"inline": "code", "secrets": [{"name": "first"}]})
     for _ in range(2):  # As for each alternative of a scenario.
-        assert as_requested(written, request).document["spec"]["load"]["locustfile"]["secrets"] == [
+        assert apply_request(written, request).document["spec"]["load"]["locustfile"]["secrets"] == [
             {"name": "first"},
             {"name": "all"},
             {"name": "api", "key": "TOKEN"},
@@ -30,8 +30,8 @@ def test_the_options_follow_the_secrets_of_the_manifest() -> None:
 def test_a_file_of_the_command_line_gets_them(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("locustfile.py").write_text("import locust\n")
-    request = Request(Path("drill.yaml"), locustfile=Path("locustfile.py"), secrets=("all",))
-    own = as_requested(scenario(), request).document["spec"]["load"]["locustfile"]
+    request = RunRequest(Path("drill.yaml"), locustfile=Path("locustfile.py"), secrets=("all",))
+    own = apply_request(scenario(), request).document["spec"]["load"]["locustfile"]
     assert (own["inline"], own["secrets"]) == ("import locust\n", [{"name": "all"}])
 
 
@@ -43,18 +43,20 @@ def test_a_variable_from_a_secret_is_not_reported_as_missing(
     monkeypatch.setenv("SHOP_KEY", "b")
     Path("load.py").write_text("import os\nprint(os.environ['SHOP_TOKEN'], os.environ['SHOP_KEY'])\n")
     lines: list[str] = []
-    request = Request(Path("a"), locustfile=Path("load.py"), secrets=("SHOP_TOKEN=a/b",), tell=lines.append)
-    as_requested(scenario(), request)
+    request = RunRequest(
+        Path("a"), locustfile=Path("load.py"), secrets=("SHOP_TOKEN=a/b",), notify=lines.append
+    )
+    apply_request(scenario(), request)
     assert [line.partition(".")[0] for line in lines if "Not sent" in line] == ["Not sent: SHOP_KEY"]
 
 
 @pytest.mark.parametrize("option", ["", "TOKEN=marker", "Marker!", "a/", "=a/b", "a/b/marker", "1=a/marker"])
 def test_a_malformed_option_is_refused_and_not_repeated(option: str) -> None:
     with pytest.raises(CliError, match="VARIABLE=SECRET/KEY") as error:
-        as_requested(scenario(locustfile={"inline": "code"}), Request(Path("a"), secrets=(option,)))
+        apply_request(scenario(locustfile={"inline": "code"}), RunRequest(Path("a"), secrets=(option,)))
     assert "marker" not in str(error.value).lower()
 
 
 def test_a_load_without_a_locust_file_takes_none() -> None:
     with pytest.raises(CliError, match="add --locustfile FILE"):
-        as_requested(scenario(), Request(Path("a"), secrets=("all",)))
+        apply_request(scenario(), RunRequest(Path("a"), secrets=("all",)))

@@ -7,9 +7,9 @@ from xml.etree import ElementTree
 import pytest
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.ci import JOB_SUMMARY, NOT_RUN, Papers, SeriesPapers
+from faultlab_cli.runs.ci import JOB_SUMMARY_VARIABLE, NOT_RUN_REASON, CiReports, SeriesCiReports
 from faultlab_cli.runs.series import run_series
-from faultlab_cli.terminal.plain import Plain
+from faultlab_cli.terminal.plain import PlainPrinter
 
 from tests.unit.cli.runs.test_ci import HELD, verdict
 from tests.unit.cli.test_alternatives import _elsewhere, simulate, written  # noqa: F401 - the first is a fixture
@@ -36,7 +36,7 @@ def test_every_scenario_runs_and_the_worst_is_the_exit_code(
         folders.append(str(out))
         return codes["abc".index(name)]
 
-    assert run_series(SeriesPapers(scenarios=("a", "b", "c")), run_one, Path("r"), Plain()) == worst
+    assert run_series(SeriesCiReports(scenarios=("a", "b", "c")), run_one, Path("r"), PlainPrinter()) == worst
     assert folders == ["r/a", "r/b", "r/c"]
     assert capsys.readouterr().out.endswith(f"Pass          c\n\n{last_line}\n")
 
@@ -66,9 +66,9 @@ def test_junit_summary_and_json_have_all_scenarios() -> None:
 
 
 def test_a_series_that_ends_early_is_no_success(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(JOB_SUMMARY, "s.md")
+    monkeypatch.setenv(JOB_SUMMARY_VARIABLE, "s.md")
     Path("j.xml").write_text("of an earlier job")
-    papers = SeriesPapers(Path("j.xml"), Path("s.md"), scenarios=("a", "b", "c"))
+    papers = SeriesCiReports(Path("j.xml"), Path("s.md"), scenarios=("a", "b", "c"))
     if_killed = []
 
     def run_one(name: str, _out: None) -> int:
@@ -79,10 +79,10 @@ def test_a_series_that_ends_early_is_no_success(monkeypatch: pytest.MonkeyPatch)
         return 0
 
     with pytest.raises(CliError, match="no operator runs"):
-        run_series(papers, run_one, None, Plain())
+        run_series(papers, run_one, None, PlainPrinter())
     assert if_killed == [{"a": "1", "b": "1", "c": "1"}, {"a": "0", "b": "1", "c": "1"}]
     messages = [error.get("message") for error in ElementTree.parse("j.xml").iter("error")]
-    assert messages == ["no operator runs", NOT_RUN]
+    assert messages == ["no operator runs", NOT_RUN_REASON]
     assert Path("s.md").read_text().count("Report: ") == 1
 
 
@@ -111,5 +111,5 @@ def test_no_earlier_file_survives_a_command_that_runs_nothing(arguments: list[st
 
 def test_no_earlier_file_survives_a_run_that_is_killed() -> None:
     Path("j.xml").write_text("of an earlier job")
-    with Papers(Path("j.xml")).of("a"):
+    with CiReports(Path("j.xml")).reporting_errors("a"):
         assert errors_by_suite("j.xml") == {"a": "1"}

@@ -17,7 +17,7 @@ from faultlab_cli.main import main
 from faultlab_cli.runs.judging import judge_folder
 from faultlab_cli.runs.scenario_file import load_scenario
 from faultlab_cli.simulated.run import simulate_scenario
-from faultlab_cli.simulated.world import SimulatedWorld
+from faultlab_cli.simulated.world import SimulatedEnvironment
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.judge_run import judge_directory
 
@@ -234,11 +234,11 @@ def test_what_cannot_be_simulated_is_refused_in_a_line(
 def test_ctrl_c_is_handled_while_it_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     steps = []
 
-    def interrupted(_: SimulatedWorld, duration_s: float) -> None:
+    def interrupted(_: SimulatedEnvironment, duration_s: float) -> None:
         steps.append(duration_s)
         signal.raise_signal(signal.SIGINT)
 
-    monkeypatch.setattr(SimulatedWorld, "advance", interrupted)
+    monkeypatch.setattr(SimulatedEnvironment, "advance", interrupted)
     document = load_scenario(_file(tmp_path))
 
     with pytest.raises(KeyboardInterrupt):
@@ -250,7 +250,7 @@ def test_ctrl_c_is_handled_while_it_runs(tmp_path: Path, monkeypatch: pytest.Mon
 def test_the_simulator_keeps_only_a_window_of_the_log(tmp_path, monkeypatch):
     monkeypatch.setattr("faultlab_cli.simulated.world.MAX_LOG_BYTES", 20 * 1024)
     monkeypatch.setattr("faultlab.systems.raft.simulation.checks.safety.WINDOW", 20)
-    advance, kept, commits = SimulatedWorld.advance, [], []
+    advance, kept, commits = SimulatedEnvironment.advance, [], []
 
     def measured(world, duration_s):
         advance(world, duration_s)
@@ -259,7 +259,7 @@ def test_the_simulator_keeps_only_a_window_of_the_log(tmp_path, monkeypatch):
         kept.extend(map(len, [safety._entries, safety._durable, safety._committed, *logs]))
         commits.append(safety.commit)
 
-    monkeypatch.setattr(SimulatedWorld, "advance", measured)
+    monkeypatch.setattr(SimulatedEnvironment, "advance", measured)
     assert _simulate(_file(tmp_path), tmp_path / "out") == 0
     assert max(kept) < commits[-1] / 2
 

@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Any
 
 from faultlab.contract.labels import SYSTEM_KIND
-from faultlab_cli.survey.inventory import Inventory, inventory_of
-from faultlab_cli.survey.output import describe
-from faultlab_cli.survey.proposals import Plan, plan_for
+from faultlab_cli.survey.inventory import Inventory, build_inventory
+from faultlab_cli.survey.output import describe_plan
+from faultlab_cli.survey.proposals import Plan, build_plan
 from faultlab_embedded.schema.cel import CelRules
 from faultlab_embedded.schema.structural import prune, set_defaults
 from faultlab_embedded.schema.validation import validate
@@ -85,17 +85,17 @@ def app(name: str, port: int = 8080, called: str = "", replicas: int = 1, **env:
 
 
 def inventory(*objects: Object) -> Inventory:
-    return inventory_of({"metadata": {"name": "ns"}}, objects)
+    return build_inventory({"metadata": {"name": "ns"}}, objects)
 
 
 def said(*objects: Object, service: str | None = None) -> str:
     found = inventory(*objects)
-    return "\n".join(describe(found, plan_for(found, service), Path("plan.yaml"), ""))
+    return "\n".join(describe_plan(found, build_plan(found, service), Path("plan.yaml"), ""))
 
 
 def proposed(*objects: Object, service: str | None = None, logins: tuple[str, ...] = ()) -> dict[str, Object]:
     """The spec of each scenario, once it has proven valid."""
-    return validated(plan_for(inventory(*objects), service, logins))
+    return validated(build_plan(inventory(*objects), service, logins))
 
 
 def validated(plan: Plan, *, with_rules: bool = False) -> dict[str, Object]:

@@ -9,7 +9,7 @@ import pytest
 from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
 from faultlab_cli.survey.inventory import read_inventory
-from faultlab_cli.survey.proposals import plan_for
+from faultlab_cli.survey.proposals import build_plan
 from faultlab_operator.judge.steady.catalog import POD_CHECKS
 
 from tests.unit.cli.survey.objects import (
@@ -31,7 +31,7 @@ WEB = container("web", "example.org/web:1", port=8080)
 
 
 def entrance(*objects: Object) -> str:
-    found = plan_for(inventory(*objects)).entrance
+    found = build_plan(inventory(*objects)).service_port
     assert found is not None
     return found.service
 
@@ -103,7 +103,7 @@ def test_a_host_in_another_namespace_is_not_a_call() -> None:
 def test_one_service_that_the_front_calls_gets_an_http_fault() -> None:
     front, stock = app("web", A="stock:80", B="cart:8080"), app("stock", 9000, "grpc", C="prices:8080")
     stock[1]["spec"]["ports"] = [{"name": "grpc", "port": 80, "targetPort": 9000}]
-    found = validated(plan_for(inventory(*front, *stock, *app("prices"))), with_rules=True)
+    found = validated(build_plan(inventory(*front, *stock, *app("prices"))), with_rules=True)
     (name,) = (each for each in found if each.startswith("fail-"))
     fault = fault_of(found[name])
     assert (name, fault["port"], fault["grpcStatus"]) == ("fail-stock", 9000, "UNAVAILABLE")
@@ -195,7 +195,7 @@ def test_every_kind_of_proposal_passes_the_rules_of_its_resources() -> None:
     web = app("web", replicas=40, DB_HOST="db")
     login = container("db", "postgres:18", port=5433, POSTGRES_PASSWORD="x", POSTGRES_DB="shop")
     database = workload("db", "db=db", login), service("db", "db=db", 5433)
-    plans = plan_for(inventory(*web, *database)), plan_for(inventory(*database), logins=["db=login"])
+    plans = build_plan(inventory(*web, *database)), build_plan(inventory(*database), logins=["db=login"])
     assert [" ".join(validated(plan, with_rules=True)) for plan in plans] == [
         "slow-db starve-web cut-zone restart-web evict-web kill-web kill-db",
         "kill-db",
@@ -326,7 +326,9 @@ def test_it_asks_for_the_consent_to_replace_pods_where_that_is_needed(
     checks_authors: bool | None, consents: bool, step: str | None
 ) -> None:
     labels = {"faultlab.dev/pod-faults": "enabled"} if consents else {}
-    needs = plan_for(replace(inventory(*app("web")), checks_authors=checks_authors, labels=labels)).needs
+    needs = build_plan(
+        replace(inventory(*app("web")), checks_authors=checks_authors, labels=labels)
+    ).prerequisites
     assert next((each.split()[0] for each in needs if "pod-faults=enabled" in each), None) == step
 
 

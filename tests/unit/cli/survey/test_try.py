@@ -9,9 +9,9 @@ import yaml
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.scenario_file import load_series
-from faultlab_cli.survey.inventory import Inventory, inventory_of
-from faultlab_cli.survey.output import describe, write_plan
-from faultlab_cli.survey.proposals import plan_for
+from faultlab_cli.survey.inventory import Inventory, build_inventory
+from faultlab_cli.survey.output import describe_plan, write_plan
+from faultlab_cli.survey.proposals import build_plan
 
 from tests.support import ROOT
 from tests.unit.cli.survey.objects import fault_of, validated
@@ -20,7 +20,7 @@ SHOP = list(yaml.safe_load_all((ROOT / "examples/shop/shop.yaml").read_text()))
 
 
 def inventory(documents: list[Any]) -> Inventory:
-    return inventory_of(SHOP[0], documents)
+    return build_inventory(SHOP[0], documents)
 
 
 def changed(name: str) -> tuple[list[Any], dict[str, Any]]:
@@ -32,7 +32,7 @@ def changed(name: str) -> tuple[list[Any], dict[str, Any]]:
 
 def faults(found: Inventory) -> dict[str, Any]:
     """The fault of each proposed scenario, once all its parts have proven valid."""
-    return {name: fault_of(spec) for name, spec in validated(plan_for(found)).items()}
+    return {name: fault_of(spec) for name, spec in validated(build_plan(found)).items()}
 
 
 def test_the_shop_gets_a_scenario_for_each_of_its_parts_and_the_kills_come_last() -> None:
@@ -63,7 +63,7 @@ def test_it_says_what_it_leaves_out_and_what_is_still_needed() -> None:
     documents, template = changed("cache")
     template["spec"]["hostNetwork"] = True
     found = inventory(documents)
-    text = "\n".join(describe(found, plan_for(found), Path("f.yaml"), " --context c"))
+    text = "\n".join(describe_plan(found, build_plan(found), Path("f.yaml"), " --context c"))
     assert "Left out: Deployment cache is in its node's own network" in text
     assert "cut-cache" not in text
     assert "kubectl label namespace shop faultlab.dev/chaos=enabled" in text
@@ -72,13 +72,13 @@ def test_it_says_what_it_leaves_out_and_what_is_still_needed() -> None:
 
 def test_an_empty_namespace_and_an_unknown_service_are_errors() -> None:
     with pytest.raises(CliError, match="found nothing to test in namespace shop"):
-        plan_for(inventory([]))
+        build_plan(inventory([]))
     with pytest.raises(CliError, match="shop:80, database:5432, cache:6379"):
-        plan_for(inventory(SHOP), "shop:81")
+        build_plan(inventory(SHOP), "shop:81")
 
 
 def test_a_file_is_replaced_only_on_request(tmp_path: Path) -> None:
-    plan, file = plan_for(inventory(SHOP)), tmp_path / "mine.yaml"
+    plan, file = build_plan(inventory(SHOP)), tmp_path / "mine.yaml"
     file.write_text("mine")
     with pytest.raises(CliError, match="--force"):
         write_plan(plan, file, overwrite=False)

@@ -15,8 +15,8 @@ from faultlab_cli import lab
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.manifest_files import read_documents
-from faultlab_cli.reference.fields import kinds
-from faultlab_cli.validation.applying import read_checked
+from faultlab_cli.reference.fields import load_kinds
+from faultlab_cli.validation.applying import read_and_check
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.mistakes import MAX_MISTAKES
 
@@ -215,11 +215,13 @@ def destination(cluster: Cluster) -> Destination:
     for name in ("RaftCluster", "Scenario", "NetworkPartition"):
         identity = [{"group": "faultlab.dev", "kind": name}]
         schemas[name] = {
-            **copy.deepcopy(kinds()[name].root.schema),
+            **copy.deepcopy(load_kinds()[name].root.schema),
             "x-kubernetes-group-version-kind": identity,
         }
     cluster.answers[API] = {
-        "resources": [{"name": kinds()[name].plural, "kind": name, "namespaced": True} for name in schemas]
+        "resources": [
+            {"name": load_kinds()[name].plural, "kind": name, "namespaced": True} for name in schemas
+        ]
     }
     schemas["RaftCluster"]["properties"]["spec"]["properties"]["witnesses"] = {"type": "integer"}
     cluster.answers[OPENAPI] = {"components": {"schemas": schemas}}
@@ -228,7 +230,7 @@ def destination(cluster: Cluster) -> Destination:
 
 def apply(text: str, destination: Destination) -> list[dict[str, Any]]:
     Path("s.yaml").write_text(text)
-    return read_checked(["s.yaml"], destination, warn=print)
+    return read_and_check(["s.yaml"], destination, warn=print)
 
 
 def test_the_crds_of_a_newer_cluster_decide(destination: Destination) -> None:

@@ -13,7 +13,7 @@ import yaml
 
 from faultlab_cli.cluster.kube import connect
 from faultlab_cli.resources import objects
-from faultlab_cli.terminal.plain import Plain
+from faultlab_cli.terminal.plain import PlainPrinter
 
 KUBECTL = shutil.which("kubectl")
 pytestmark = pytest.mark.skipif(KUBECTL is None, reason="kubectl is not on the PATH")
@@ -325,7 +325,7 @@ async def test_output_with_a_pod_ip_says_how_to_reach_the_pod(
     assert "port-forward" not in await kubectl.run("get", "pods")
     assert "port-forward" in await kubectl.run("get", "pods", "-o", "wide")
     assert "port-forward" in await kubectl.run("describe", "pod", "p")
-    await asyncio.to_thread(objects.get, kube, Plain(), ["pods"], namespace="default", output="wide")
+    await asyncio.to_thread(objects.get, kube, PlainPrinter(), ["pods"], namespace="default", output="wide")
     assert "port-forward" in capsys.readouterr().out
-    await asyncio.to_thread(objects.describe, kube, Plain(), ["pod/p"], namespace="default")
+    await asyncio.to_thread(objects.describe, kube, PlainPrinter(), ["pod/p"], namespace="default")
     assert "port-forward" in capsys.readouterr().out

@@ -15,7 +15,7 @@ import pytest
 from typer.testing import CliRunner
 
 from faultlab_cli.commands.images import app
-from faultlab_cli.images import images_of, library_images
+from faultlab_cli.images import list_library_images, list_scenario_images
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.images.versions import find_nearest, get_tag, parse
@@ -260,11 +260,11 @@ def test_a_pull_without_names_leaves_out_the_published_findings(monkeypatch: pyt
 
 
 def test_the_library_pins_exact_versions() -> None:
-    names = library_images(with_findings=True)
+    names = list_library_images(with_findings=True)
     assert {REDIS, ETCD} <= set(names)
     for name in names:
         assert len(parse(get_tag(name))) == (2 if name.startswith("postgres:") else 3), name
-    assert images_of({"spec": {"systems": [{"kind": "LockComparison"}, {"kind": "Service"}]}}) == [
+    assert list_scenario_images({"spec": {"systems": [{"kind": "LockComparison"}, {"kind": "Service"}]}}) == [
         ETCD,
         REDIS,
     ]

@@ -15,8 +15,8 @@ import pytest
 from typer.testing import CliRunner
 
 from faultlab_cli.commands.images import app
-from faultlab_cli.doctor.programs import KAFKA
-from faultlab_cli.images import library_images
+from faultlab_cli.doctor.programs import KAFKA_IMAGE
+from faultlab_cli.images import list_library_images
 from faultlab_embedded.images import maven
 from faultlab_embedded.images.cache import lock_in_use
 from faultlab_embedded.images.errors import ImageError
@@ -279,9 +279,9 @@ def test_the_command_pulls_lists_and_prunes_jars() -> None:
 
 @pytest.mark.slow
 def test_the_librarys_kafka_is_pinned_and_waits_for_its_first_use() -> None:
-    (name,) = (each for each in library_images(with_findings=True) if "kafka" in each)
-    assert name == KAFKA
-    assert name not in library_images()
+    (name,) = (each for each in list_library_images(with_findings=True) if "kafka" in each)
+    assert name == KAFKA_IMAGE
+    assert name not in list_library_images()
     pins = Resolver().find_program(name).maven
     assert pins is not None
     jars = [jar.name for jar in read_jars(pins.listings[parse(get_tag(name))])]

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli.cluster.transport import http_client
-from faultlab_kube.kubeconfig import Configured
+from faultlab_cli.cluster.transport import create_http_client
+from faultlab_kube.kubeconfig import KubeconfigFiles
 
 from tests.parity.kubelet import assert_as_recorded
 
@@ -14,5 +14,5 @@ pytestmark = pytest.mark.e2e
 
 
 def test_pods_are_reported_as_a_kubelet_reported_them(api: Any) -> None:
-    with http_client(Configured(Path(api.info.kubeconfig)).context(None)) as http:
+    with create_http_client(KubeconfigFiles(Path(api.info.kubeconfig)).select_context(None)) as http:
         assert_as_recorded(http)

@@ -162,7 +162,7 @@ def test_a_static_pod_that_calls_the_api_at_once_finds_the_defined_kinds(
 ) -> None:
     container = {**SLEEPER["spec"]["containers"][0], "command": ["python", "-c", CALLER]}  # type: ignore[index]
     caller = {**SLEEPER, "spec": {"containers": [container], "terminationGracePeriodSeconds": 0}}
-    api = start_world(home, static_pods=[caller], definitions=lab_manifests.definitions())
+    api = start_world(home, static_pods=[caller], definitions=lab_manifests.read_crds())
     assert api.find("/apis/faultlab.dev/v1alpha1/stressfaults")
     wait_until(lambda: any("StressFaultList" in log.read_text() for log in home.glob("logs/*/c/0.log")))
     assert api.container("static")["restartCount"] == 0

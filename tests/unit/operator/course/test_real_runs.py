@@ -168,7 +168,7 @@ def test_the_terminal_runs_a_lesson_without_giving_the_answer_away(
 
     monkeypatch.setattr(live, "RunningScenario", running)
     monkeypatch.setattr(live, "prefetch", lambda *_: None)
-    monkeypatch.setattr(contexts, "held", lambda *_: nullcontext(SimpleNamespace(namespace="lab")))
+    monkeypatch.setattr(contexts, "use_cluster", lambda *_: nullcontext(SimpleNamespace(namespace="lab")))
     run = live.run_live(catalogue.load(LESSON), {})
     assert (run.origin, run.settings) == ("live", {"replication": "async"})
     assert run.command == "faultlab run postgres-async-failover"

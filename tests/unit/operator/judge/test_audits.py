@@ -51,7 +51,7 @@ def audited(
 
 
 def cases(verdict: Any) -> dict[str, list[tuple[str, str | None]]]:
-    found = ElementTree.fromstring(junit.of_verdict(verdict)).iter("testcase")
+    found = ElementTree.fromstring(junit.render_verdict(verdict)).iter("testcase")
     return {
         case.attrib["name"]: [(each.tag, each.get("message")) for each in case if each.tag != "system-out"]
         for case in found
@@ -64,7 +64,7 @@ def test_a_failed_audit_is_a_fail_with_its_message_first_and_a_case_of_its_own(t
     assert verdict.headline[0] == verdict.lesson.happened == f"Not as expected: {TWICE}."
     assert verdict.reasons == (f"audit charges: {TWICE} ({PLACE})",)
     assert cases(verdict) == {
-        junit.COUNTS: [],
+        junit.VALIDITY_CASE: [],
         "errorRate during fault": [],
         "audit charges": [("failure", f"{TWICE} ({PLACE})")],
         "audit stock": [],

@@ -24,13 +24,13 @@ class Lacking(importlib.abc.MetaPathFinder):
 
 sys.meta_path.insert(0, Lacking())
 import faultlab_operator.process
-from faultlab_kube.kubeconfig import Chosen
+from faultlab_kube.kubeconfig import KubeContext
 from faultlab_operator.core import Cache
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import KubeConnection
 
 async def main(address, token, name):
-    chosen = Chosen("tests", "", {"server": address}, {"token": token}, dict)
+    chosen = KubeContext("tests", "", {"server": address}, {"token": token}, dict)
     async with KubeClient(KubeConnection(chosen), Cache()) as kube:
         await kube.patch("Namespace", "", name, {"metadata": {"labels": {"seen": "yes"}}})
         print((await kube.get("Namespace", "", name))["metadata"]["labels"]["seen"])

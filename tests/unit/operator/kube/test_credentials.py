@@ -13,7 +13,7 @@ from aiohttp import web
 
 from faultlab_embedded.apiserver.credentials import make_certificates
 from faultlab_kube.credentials import Credential
-from faultlab_kube.kubeconfig import Chosen, service_account
+from faultlab_kube.kubeconfig import KubeContext, service_account_context
 from faultlab_operator import watch
 from faultlab_operator.core import Cache
 from faultlab_operator.errors import LeadershipLost, Unavailable
@@ -92,7 +92,7 @@ async def test_watches_and_requests_go_on_with_the_newer_token(api: ApiServer, t
     file = tmp_path / "token"
     file.write_text("first")
     user = {"tokenFile": str(file), "as": "ann", "as-groups": ["dev", "ops"]}
-    connection = KubeConnection(Chosen("tests", "", {"server": api.address}, user, lambda: user))
+    connection = KubeConnection(KubeContext("tests", "", {"server": api.address}, user, lambda: user))
     registry = kopf.OperatorRegistry()
     watch.register_login(connection, registry)
     watch.register(registry, Cache(), ())
@@ -135,7 +135,7 @@ async def test_a_write_whose_token_was_refused_is_not_sent_again_without_the_lea
     file = tmp_path / "token"
     file.write_text("old")
     user = {"tokenFile": str(file)}
-    connection = KubeConnection(Chosen("tests", "", {"server": api.address}, user, lambda: user))
+    connection = KubeConnection(KubeContext("tests", "", {"server": api.address}, user, lambda: user))
     assert connection.authorization().header == "Bearer old"
     file.write_text("first")
     held = iter([True, False])
@@ -178,10 +178,10 @@ def test_without_a_service_account_and_a_kubeconfig_it_is_reported_what_was_sear
 @pytest.mark.parametrize(("host", "server"), [("10.0.0.1", "10.0.0.1"), ("fd00::1", "[fd00::1]")])
 def test_a_pod_asks_as_its_service_account(tmp_path: Path, host: str, server: str) -> None:
     environ = {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": "6443"}
-    assert service_account(environ, tmp_path) is None
+    assert service_account_context(environ, tmp_path) is None
     (tmp_path / "token").write_text("mounted\n")
     (tmp_path / "ca.crt").write_bytes(make_certificates([]).ca)
-    found = service_account(environ, tmp_path)
+    found = service_account_context(environ, tmp_path)
     assert found is not None
     connection = KubeConnection(found)
     assert connection.server == f"https://{server}:6443"

@@ -12,7 +12,7 @@ from faultlab.contract.load import LoadConfig, LoadStatus, LoadWindow
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import find_leader
 from faultlab_cli.errors import CliError
-from faultlab_cli.own_client.new import starter_files
+from faultlab_cli.own_client.new import render_starter_files
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.api import Scenario
 from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
@@ -103,7 +103,9 @@ async def test_a_restarted_leader_does_not_lead_again_before_it_is_ready(
         ("2", True),
         ("2", False),
     ]:
-        reader.pods = {FIRST: cast("Any", SimpleNamespace(ready=ready, started_at=started_at, image="db"))}
+        reader.pods = {
+            FIRST: cast("Any", SimpleNamespace(ready=ready, started_at=started_at, describe_image="db"))
+        }
         roles.append((await reader.fetch_status(FIRST, "")).role)
     assert roles == ["leader", "leader", None, None, "leader", "leader"]
 
@@ -131,7 +133,7 @@ def test_a_workload_has_its_own_mix_whose_weights_can_be_changed(
 
 
 def _scenario(workload: str = "set", **load: Any) -> dict[str, Any]:
-    document: dict[str, Any] = yaml.safe_load(starter_files(workload)["scenario.yaml"])
+    document: dict[str, Any] = yaml.safe_load(render_starter_files(workload)["scenario.yaml"])
     document["spec"]["load"] |= {"client": {"inline": "code"}, **load}
     return document
 

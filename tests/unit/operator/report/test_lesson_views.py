@@ -73,11 +73,11 @@ def report(run: RecordedRun, verdict: VerdictDocument) -> str:
 
 
 def junit_output(_run: RecordedRun, verdict: VerdictDocument) -> str:
-    return ElementTree.fromstring(junit.of_verdict(verdict)).findtext("testsuite/system-out") or ""
+    return ElementTree.fromstring(junit.render_verdict(verdict)).findtext("testsuite/system-out") or ""
 
 
 def summary(_run: RecordedRun, verdict: VerdictDocument) -> str:
-    return job_summary.of_verdict(verdict, Path("results"), None, {})
+    return job_summary.render_verdict(verdict, Path("results"), None, {})
 
 
 every_view = pytest.mark.parametrize("view", [terminal, report, junit_output, summary])
@@ -144,7 +144,7 @@ def test_an_intended_anomaly_is_amber_and_a_prevented_one_green(
         assert_in_order(render_report(run, each), f'"verdict Pass {tone}">Pass<', f'<li class="{tone}"')
     assert_in_order(summary(run, verdict), "## 🟠 Pass: ", "| 🟠 **68** | \\$0 |", "| lossy | 🟠 shown |")
     assert_in_order(summary(run, prevented), "## ✅ Pass: ", "| lossy | ✅ prevented |")
-    assert b'failures="0" errors="0"' in junit.of_verdict(verdict)
+    assert b'failures="0" errors="0"' in junit.render_verdict(verdict)
 
 
 @pytest.mark.parametrize(
@@ -172,7 +172,7 @@ def test_the_proof_below_the_tiles_is_that_of_a_failed_check_first(
 
 def test_a_red_test_case_begins_with_the_lesson(verdict: VerdictDocument) -> None:
     failed = replace(verdict, verdict="Fail", reasons=("linearizable: no order",), checks=(FAILED,))
-    text = ElementTree.fromstring(junit.of_verdict(failed)).findtext(".//failure") or ""
+    text = ElementTree.fromstring(junit.render_verdict(failed)).findtext(".//failure") or ""
     assert text.startswith(f"Fail: {LESSON.title}\n{LESSON.happened}\n")
     assert text.count("no order") == 1
 

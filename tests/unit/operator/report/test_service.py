@@ -54,7 +54,7 @@ def test_the_terminal_shows_the_requests_and_nothing_of_a_store(failed: tuple[Pa
 
 
 def test_junit_lists_the_requests(failed: tuple[Path, VerdictDocument]) -> None:
-    assert re.search(rb"10\.\d+ s \| GET /cart \| .* \| shop-fault-1", junit.of_verdict(failed[1]))
+    assert re.search(rb"10\.\d+ s \| GET /cart \| .* \| shop-fault-1", junit.render_verdict(failed[1]))
 
 
 def test_the_labs_page_gets_the_requests_as_proof(failed: tuple[Path, VerdictDocument]) -> None:

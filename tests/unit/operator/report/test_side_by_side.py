@@ -14,7 +14,7 @@ from rich.console import Console
 
 from faultlab.contract.lesson import Figure, Summary
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.comparison import compare, compare_lessons
+from faultlab_cli.runs.comparison import compare, compare_summaries
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.judge_run import judge_directory
 
@@ -57,7 +57,7 @@ def printed(command: Any, *arguments: Any, width: int = 120) -> list[list[str]]:
 
 
 def test_the_table_has_a_column_for_each_run_and_matches_figures_by_name(runs: Runs, tmp_path: Path) -> None:
-    assert printed(compare_lessons, runs, tmp_path / "page.html") == [
+    assert printed(compare_summaries, runs, tmp_path / "page.html") == [
         list(LESSONS),
         ["Verdict", "PASS", "PASS", "PASS"],
         ["What happened", "Reads were stale.", "None was.", "All was well."],
@@ -69,12 +69,14 @@ def test_the_table_has_a_column_for_each_run_and_matches_figures_by_name(runs: R
 
 
 def test_sentences_are_printed_below_columns_that_are_too_narrow_for_them(runs: Runs, tmp_path: Path) -> None:
-    assert ["as it is: Reads were stale."] in printed(compare_lessons, runs, tmp_path / "page.html", width=60)
+    assert ["as it is: Reads were stale."] in printed(
+        compare_summaries, runs, tmp_path / "page.html", width=60
+    )
 
 
 def test_the_page_has_the_same_table_a_chart_of_each_run_and_links_to_their_reports(runs: Runs) -> None:
     file = runs[0][1].parent / "comparison.html"
-    printed(compare_lessons, runs, file)
+    printed(compare_summaries, runs, file)
     page = file.read_text()
     assert 'Stale reads</th><td class="shown">597</td><td class="">0</td><td class="">-</td>' in page
     assert page.count("<title>Operations per second over time") == len(runs)
@@ -103,7 +105,7 @@ def test_two_scenarios_are_told_apart_by_name_and_not_by_all_their_settings(
 
 
 def test_programs_get_the_lessons(runs: Runs, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    compare_lessons(runs, tmp_path / "page.html", Console(), output=Output.json)
+    compare_summaries(runs, tmp_path / "page.html", Console(), output=Output.json)
     document = json.loads(capsys.readouterr().out)
     assert [each["lesson"]["figures"][0]["value"] for each in document["runs"]] == [597, 85, 1200]
     assert document["settings"] == [{"name": "load.users", "values": ["10", "11", "12"]}]
@@ -111,9 +113,9 @@ def test_programs_get_the_lessons(runs: Runs, tmp_path: Path, capsys: pytest.Cap
 
 def test_what_cannot_be_compared_or_written_is_named(runs: Runs, tmp_path: Path) -> None:
     with pytest.raises(CliError, match=r"has no verdict\.json"):
-        printed(compare_lessons, [("empty", tmp_path)], tmp_path / "page.html")
+        printed(compare_summaries, [("empty", tmp_path)], tmp_path / "page.html")
     with pytest.raises(CliError, match="cannot be written"):
-        printed(compare_lessons, runs[:1], tmp_path)
+        printed(compare_summaries, runs[:1], tmp_path)
 
 
 @pytest.mark.parametrize("count", [2, 3, 4])
@@ -128,7 +130,7 @@ def test_no_word_is_cut_in_two_at_80_columns(runs: Runs, tmp_path: Path, count: 
         document["lesson"]["happened"] = "Prevented by replication=quorum: nothing was lost."
         (folder / "verdict.json").write_text(json.dumps(document))
         varied.append(("Wait for two copies each time", folder))
-    lines = printed(compare_lessons, varied, tmp_path / "page.html", width=80)
+    lines = printed(compare_summaries, varied, tmp_path / "page.html", width=80)
     words = re.findall(r"\w+", " ".join(cell for line in lines for cell in line))
     assert {setting, *path.split(".")} <= set(words)
     assert words.count("replication") == words.count("quorum") == count

@@ -12,8 +12,8 @@ from faultlab.contract.locustfile.files import pack
 from faultlab.masking import PLACEHOLDER
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.locustfile import with_locustfile
-from faultlab_cli.runs.overrides import vary
-from faultlab_cli.runs.runner import Place, world_for
+from faultlab_cli.runs.overrides import apply_settings
+from faultlab_cli.runs.runner import RunTarget, open_world
 from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.report.side_by_side import build_setting_rows
@@ -66,7 +66,7 @@ def test_a_secret_becomes_a_placeholder_that_is_refused_by_name(field: str) -> N
     assert markers_in(json.dumps(stored)) == set()
     assert mask_manifest(stored) == stored
     scenario = {"metadata": {"name": "again"}, "spec": stored}
-    with pytest.raises(CliError) as refused, world_for([scenario], Place(), Console()):
+    with pytest.raises(CliError) as refused, open_world([scenario], RunTarget(), Console()):
         pass
     assert f"in {field}. Give a value with --set FIELD=VALUE" in str(refused.value)
     assert "--secret NAME" in str(refused.value)
@@ -92,7 +92,10 @@ def test_repetitions_are_masked_and_need_no_value() -> None:
     stored = mask_manifest({"metadata": {"name": "a", "annotations": applied}, "spec": spec})
     assert markers_in(json.dumps(stored)) == set()
     assert stored["spec"]["invocation"]["source"] == ["--secret=login"]
-    assert describe_placeholder_problem(vary(stored, ["load.locustfile.env.API_TOKEN=new"])["spec"]) == ""
+    assert (
+        describe_placeholder_problem(apply_settings(stored, ["load.locustfile.env.API_TOKEN=new"])["spec"])
+        == ""
+    )
 
 
 def test_locust_conf_supplies_a_masked_setting(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -147,7 +150,7 @@ def test_a_crashed_containers_last_line_is_masked() -> None:
 
 def test_an_error_does_not_repeat_the_secret_of_a_mistyped_option() -> None:
     with pytest.raises(CliError, match=f"env.DB_PASWORD_TOKEN={PLACEHOLDER}'"):
-        vary({"spec": {}}, ["env.DB_PASWORD_TOKEN=Mk7Here"])
+        apply_settings({"spec": {}}, ["env.DB_PASWORD_TOKEN=Mk7Here"])
 
 
 def test_an_earlier_releases_run_keeps_its_verdict_and_loses_its_secret(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from faultlab.contract.run import PhaseRecord
 from faultlab_chaos.contract.resource_usage import NodeUsage, Usage
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
-from faultlab_cli.simulated.world import only_cluster
+from faultlab_cli.simulated.world import get_simulated_cluster
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.collection import usage_sampler
@@ -170,7 +170,7 @@ def test_the_check_is_refused_without_samples(of_requests: bool) -> None:
 
 
 def test_the_simulation_refuses_the_check() -> None:
-    document = yaml.safe_load(SCENARIOS.text("raft-leader-partition"))
+    document = yaml.safe_load(SCENARIOS.read_text("raft-leader-partition"))
     document["spec"]["expect"] = [NO_LEAKS]
     with pytest.raises(CliError, match="no containers for noLeaks"):
-        only_cluster(Scenario.parse(document))
+        get_simulated_cluster(Scenario.parse(document))

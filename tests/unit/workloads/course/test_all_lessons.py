@@ -15,11 +15,11 @@ from faultlab.course import catalogue, facts, play
 from faultlab.course.documents import LessonOutcome
 from faultlab.course.lesson import Lesson
 from faultlab.course.run import Run, Value
-from faultlab_cli.alternatives.variants import Request, as_requested
+from faultlab_cli.alternatives.variants import RunRequest, apply_request
 from faultlab_cli.learn import sitting
 from faultlab_cli.learn.dialogue import Dialogue
-from faultlab_cli.learn.mechanism import as_table
-from faultlab_cli.learn.runs import run_of
+from faultlab_cli.learn.mechanism import to_table
+from faultlab_cli.learn.runs import run_lesson
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.resource import Scenario
@@ -54,7 +54,7 @@ def check_outcome(lesson: Lesson, run: Run) -> None:
     assert [step.at_ms for step in run.steps] == sorted(step.at_ms for step in run.steps), about
     for step in run.steps:
         assert len({panel.title for panel in step.state}) == len(step.state), step.text
-        for table in map(as_table, step.state):
+        for table in map(to_table, step.state):
             assert len({row.name for row in table.rows}) == len(table.rows), table
             assert all(len(row.cells) == len(table.columns) - 1 for row in table.rows), table
         named = {end for message in step.messages for end in (message.source, message.target)}
@@ -75,10 +75,10 @@ class Transcript(Dialogue):
         super().__init__()
         self.console.print = lambda *_, **__: None
         self.answers = iter(answers)
-        self.paced = False
+        self.is_interactive = False
         self.paragraphs: list[str] = []
 
-    def say(self, *paragraphs: str, style: str = "") -> None:  # noqa: ARG002
+    def print_paragraphs(self, *paragraphs: str, style: str = "") -> None:  # noqa: ARG002
         self.paragraphs += paragraphs
 
     def choose(self, _answers: Sequence[str]) -> int:
@@ -87,7 +87,7 @@ class Transcript(Dialogue):
 
 def take(lesson: Lesson, runs: list[Run], dialogue: Dialogue) -> None:
     remaining = iter(runs)
-    sitting.take(lesson, runs[0].settings, lambda _settings: next(remaining), dialogue)
+    sitting.take_lesson(lesson, runs[0].settings, lambda _settings: next(remaining), dialogue)
 
 
 def on_a_terminal(lesson: Lesson, runs: list[Run], typed: str, monkeypatch: pytest.MonkeyPatch) -> str:
@@ -111,7 +111,7 @@ def test_a_lesson_is_played_to_its_end_with_each_answer_and_both_settings(
 ) -> None:
     lesson = catalogue.load(name)
     runs = [
-        run_of(lesson, settings, lesson.seed)
+        run_lesson(lesson, settings, lesson.seed)
         for settings in (lesson.resolve(), lesson.get_comparison_settings())
     ]
     for run in runs:
@@ -156,8 +156,8 @@ def test_every_offered_setting_has_a_situation_and_a_valid_scenario(name: str, a
         "live, step 6 would repeat the same run"
     )
     for live in {lesson.build_live_run(settings) for settings in every_combination(lesson)}:
-        request = Request(Path(live.scenario), settings=live.set)
-        admitted = admission.admit(as_requested(request.load()[0], request).document)
+        request = RunRequest(Path(live.scenario), settings=live.set)
+        admitted = admission.admit(apply_request(request.load()[0], request).document)
         scenario = Scenario.parse(admitted | {"metadata": admitted["metadata"] | {"uid": "test"}})
         assert find_unsupported_expectations(scenario) == [], live
         # A scenario's schema leaves the fields of its systems open.
@@ -171,7 +171,7 @@ def test_exactly_one_answer_is_right_for_all_settings_and_many_seeds(name: str) 
     lesson = catalogue.load(name)
     combinations = every_combination(lesson)
     for seed in (lesson.seed, *(SOAK_SEEDS if lesson.simulated else ())):
-        runs = [run_of(lesson, settings, seed) for settings in combinations]
+        runs = [run_lesson(lesson, settings, seed) for settings in combinations]
         for run in runs:
             check_outcome(lesson, run)
         for run, other in itertools.combinations(runs, 2):

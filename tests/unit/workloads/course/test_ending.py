@@ -62,16 +62,16 @@ def test_a_person_sees_the_answer_only_on_request_and_has_finished_either_way(
     class Person(Dialogue):
         """Takes the lesson as a pipe does, and sets the pace from its ending on."""
 
-        def heading(self, text: str) -> None:
-            self.paced = text == "Where to go from here"
+        def print_heading(self, text: str) -> None:
+            self.is_interactive = text == "Where to go from here"
 
-        def _line(self) -> str:
-            return typed if self.paced else "a\n"
+        def _read_line(self) -> str:
+            return typed if self.is_interactive else "a\n"
 
     file = tmp_path / "mine.toml"
     file.write_text(RELEASED.read_text() + ENDING)
     lesson = catalogue.read(file)
-    sitting.take(lesson, {}, lambda settings: runs.run_of(lesson, settings, lesson.seed), Person())
+    sitting.take_lesson(lesson, {}, lambda settings: runs.run_lesson(lesson, settings, lesson.seed), Person())
     before, prompt, after = capsys.readouterr().out.partition("a: show the answer")
     assert prompt
     assert "Two [/b] of them." not in before

@@ -14,7 +14,7 @@ from faultlab.maelstrom.challenges import CHALLENGES
 from faultlab.maelstrom.options import Bounds, Options, numbered_nodes
 from faultlab_cli.errors import CliError
 from faultlab_cli.maelstrom import campaign
-from faultlab_cli.maelstrom.arguments import Job, job
+from faultlab_cli.maelstrom.arguments import Job, build_job
 from faultlab_cli.main import app
 
 from tests.support import ROOT
@@ -184,5 +184,5 @@ def test_every_lesson_that_the_chapter_names_exists():
 
 
 def test_the_command_that_runs_it_again_has_no_secret():
-    tested = job(sys.executable, ["--api-token", "marker-token", "--fanout", "3"], None, {})
+    tested = build_job(sys.executable, ["--api-token", "marker-token", "--fanout", "3"], None, {})
     assert tested.command_line(7).endswith("-- --api-token __MASKED__ --fanout 3")

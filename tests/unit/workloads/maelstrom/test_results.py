@@ -14,8 +14,8 @@ from faultlab.maelstrom.judge.verdict import judge
 from faultlab.maelstrom.router import journal
 from faultlab_cli.maelstrom import tables
 from faultlab_cli.maelstrom.arguments import Job
-from faultlab_cli.maelstrom.document import document
-from faultlab_cli.maelstrom.files import Result, write_files
+from faultlab_cli.maelstrom.document import build_verdict
+from faultlab_cli.maelstrom.files import JudgedRun, write_files
 from faultlab_operator.report.latency import MAX_MARKS, draw_latency_charts
 from faultlab_operator.report.time_axis import Band, TimeAxis
 
@@ -30,11 +30,11 @@ def stored(record, folder):
     """Returns a failed run's verdict.json and its report."""
     judgement = judge(record)
     scene = build_scene(record, judgement.decisive)
-    made = tables.tables_of(record, judgement, scene)
-    verdict = document(
+    made = tables.build_tables(record, judgement, scene)
+    verdict = build_verdict(
         Job("name", "Title", [], [], [], []), record, judgement, scene, made, datetime.now(UTC)
     )
-    write_files(Result(record, judgement, scene, verdict, made, "again"), folder)
+    write_files(JudgedRun(record, judgement, scene, verdict, made, "again"), folder)
     return json.loads((folder / "verdict.json").read_text()), (folder / "report.html").read_text()
 
 
@@ -58,7 +58,7 @@ def test_all_lost_values_are_stored_and_shown_by_node(tmp_path):
 
 
 def test_a_table_of_very_many_lost_values_is_cut_but_the_evidence_is_not(tmp_path, monkeypatch):
-    monkeypatch.setattr(tables, "LONGEST_CELL", 5)
+    monkeypatch.setattr(tables, "MAX_CELL_LENGTH", 5)
     verdict, report = stored(recorded(Flood, CUT), tmp_path)
     assert "(verdict.json has all)" in report
     assert max(map(len, check(verdict, "nothingLost")["evidence"]["lost"].values())) > 5

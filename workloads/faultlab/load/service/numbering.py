@@ -23,7 +23,7 @@ def _open_anonymous_file() -> BinaryIO:
 
 
 class SharedNumbering:
-    """A `Numbering` that is shared with the processes which are forked after it was made.
+    """A `PlaceholderNumbering` that is shared with the processes which are forked after it was made.
 
     Each process appends what is new to it to one file in memory. All read that file in the same order, so
     they need no lock.

@@ -242,7 +242,7 @@ class AnsweringHandshake:
         """The peer, once authenticated."""
 
     def received(self, channel: int, payload: bytes) -> bytes:
-        """Returns the reply; raises Refusal, which `refusal_frame` encodes for the other side."""
+        """Returns the reply; raises Refusal, which `encode_refusal` encodes for the other side."""
         if channel == HELLO and self._hello is None:
             return self._on_hello(_decode(Hello, payload))
         if channel == PROOF and self._hello is not None and self.peer is None:

@@ -60,7 +60,7 @@ class RequestParser:
         self._more = bytearray()
         """The input received after `_lines` or `_buffer`."""
         self._needed = 1
-        """How many bytes after `_at` are needed before parsing again."""
+        """How many bytes after `_offset` are needed before parsing again."""
         self._may_split = False
         self._arguments: list[bytes] = []
         self._missing = 0

@@ -29,7 +29,7 @@ def apply_shape(result: Result, shape: Shape | None, resp3: bool) -> Result:
 
 
 class ShapedSlot:
-    """Applies `shaped` to a reply."""
+    """Applies `apply_shape` to a reply."""
 
     __slots__ = ("_resp3", "_shape", "_slot")
 

@@ -166,8 +166,8 @@ def test_diagnostics_stay_text_and_stay_out_of_public_files(tmp_path: Path) -> N
         tmp_path, [ResponseSample(START + ENDS, "GET /", "status: 503", 503, "", f"BODYMARK{hostile}")], str
     )
     verdict = judge(tmp_path, [make_log("web-0", (12, make_trace(f"LOGMARK: {hostile}")))])
-    markdown = job_summary.of_verdict(verdict, tmp_path, None, {})
-    failure = ElementTree.fromstring(junit.of_verdict(verdict, tmp_path)).findtext(".//failure", "")
+    markdown = job_summary.render_verdict(verdict, tmp_path, None, {})
+    failure = ElementTree.fromstring(junit.render_verdict(verdict, tmp_path)).findtext(".//failure", "")
     for output in (render_screen(tmp_path, verdict), markdown, failure, str(Result(verdict, tmp_path))):
         assert r"LOGMARK: <img src=x>[/bold]\x1b[2J" in output
         assert "BODYMARK" in output

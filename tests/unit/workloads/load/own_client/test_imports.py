@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from faultlab_cli.own_client.check import try_here
+from faultlab_cli.own_client.check import try_locally
 
 from tests.unit.workloads.load.own_client.runs import TIMEOUT_S
 
@@ -15,7 +15,7 @@ def check_client(file: Path, source: str) -> str:
     """Returns the error message for a client that must fail."""
     file.write_text(source)
     lines: list[str] = []
-    assert not try_here(file, "set", (), TIMEOUT_S, lines.append)
+    assert not try_locally(file, "set", (), TIMEOUT_S, lines.append)
     return lines[-1]
 
 

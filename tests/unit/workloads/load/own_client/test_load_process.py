@@ -7,8 +7,8 @@ import pytest
 
 from faultlab.contract.load import Arrival, Keys, LoadConfig, Locustfile, OwnClient
 from faultlab.contract.own_client import CLIENT_WORKLOADS
-from faultlab_cli.own_client.check import try_here
-from faultlab_cli.own_client.new import starter_files
+from faultlab_cli.own_client.check import try_locally
+from faultlab_cli.own_client.new import render_starter_files
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 
 from tests.support import ROOT
@@ -59,7 +59,7 @@ def test_two_workers_share_a_set_and_the_login_reaches_none_of_their_files(tmp_p
     for name, value in {**login, "FAULTLAB_SECRET_VARIABLES": ",".join(login)}.items():
         monkeypatch.setenv(name, value)
     with stores.redis(tmp_path, "--requirepass", PASSWORD) as port:
-        code = starter_files("set")["client.py"] + CARELESS
+        code = render_starter_files("set")["client.py"] + CARELESS
         config = _load(
             tmp_path, code, "set", stores.members(port), workers=2, arrival=Arrival("constantRate", 200)
         )
@@ -80,7 +80,7 @@ def test_two_workers_share_a_set_and_the_login_reaches_none_of_their_files(tmp_p
 
 def test_concurrent_transactions_on_redis_meet_every_isolation_level(tmp_path):
     with stores.redis(tmp_path) as port:
-        code = starter_files("list-append")["client.py"]
+        code = render_starter_files("list-append")["client.py"]
         fields = {"keys": Keys(count=1), "arrival": Arrival("constantRate", 2000)}
         config = _load(tmp_path, code, "list-append", stores.members(port), **fields)
         with program.running(config, *free_ports(1)) as base:
@@ -104,7 +104,7 @@ class Client(Client):
         super().enqueue(value)
 """
     with stores.redis(tmp_path) as port:
-        code = starter_files("queue")["client.py"] + rough
+        code = render_starter_files("queue")["client.py"] + rough
         config = _load(tmp_path, code, "queue", stores.members(port), arrival=Arrival("constantRate", 200))
         with program.running(config, *free_ports(1)) as base:
             program.wait_for_status(base, lambda status: status["ok"] > 200 and status["info"] >= 2)
@@ -117,7 +117,7 @@ def test_every_client_that_comes_with_the_lab_works(tmp_path):
     files = {ROOT / "examples/clients/redis_set.py": "set"}
     for workload in CLIENT_WORKLOADS:
         files[file := tmp_path / f"my_{workload}.py"] = workload
-        file.write_text(starter_files(workload)["client.py"])
+        file.write_text(render_starter_files(workload)["client.py"])
     with stores.redis(tmp_path) as port:
         for file, workload in files.items():
-            assert try_here(file, workload, stores.members(port), runs.TIMEOUT_S, print), file
+            assert try_locally(file, workload, stores.members(port), runs.TIMEOUT_S, print), file

@@ -8,7 +8,7 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.load.own_client import trial
 from faultlab.load.own_client.leaders import resolve_pod_name
 from faultlab.load.own_client.results import ClientContractError, validate_result
-from faultlab_cli.own_client.check import try_here
+from faultlab_cli.own_client.check import try_locally
 
 from tests.unit.workloads.load.own_client.runs import TIMEOUT_S, client_file, members, worker_for
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 def _said(file, workload: str, limit_s: float = TIMEOUT_S) -> tuple[bool, str]:
     lines: list[str] = []
     with members() as addresses:
-        works = try_here(file, workload, addresses, limit_s, lines.append)
+        works = try_locally(file, workload, addresses, limit_s, lines.append)
     return works, lines[-1]
 
 
@@ -97,7 +97,7 @@ def test_what_a_base_class_only_declares_counts_as_absent(tmp_path):
     assert "has no method put" in _said(file, "register")[1]
     file.write_text(file.read_text() + "    def put(self, key, value): ...\n")
     lines: list[str] = []
-    assert try_here(file, "register", (), 1, lines.append)
+    assert try_locally(file, "register", (), 1, lines.append)
     assert lines[0].endswith(": get, open, put")
 
 

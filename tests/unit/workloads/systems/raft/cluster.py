@@ -35,7 +35,7 @@ def wait_for(what: str, condition: Callable[[], Any], deadline_s: float = TIMEOU
 
 
 class Client:
-    """One connection; `ask` never repeats a request."""
+    """One connection; `enqueue` never repeats a request."""
 
     def __init__(self, port: int, timeout_s: float = MAX_WAIT_S) -> None:
         self._socket = socket.create_connection(("127.0.0.1", port), timeout=timeout_s)
@@ -254,7 +254,7 @@ class Cluster:
 
 class Writers:
     """Clients that set keys of their own, each only once, on one member after another, and remember what was
-    acknowledged when. `ask` never repeats a request."""
+    acknowledged when. `enqueue` never repeats a request."""
 
     def __init__(self, cluster: Cluster, members: Sequence[int], count: int = 4, value: str = "") -> None:
         self._cluster, self._members, self._value = cluster, members, value

@@ -140,7 +140,7 @@ class SnapshotReceiver:
         self._term = 0
         self._next_offset = 0
         self._checksum = 0
-        """The checksum of the bytes received so far, up to `_next`."""
+        """The checksum of the bytes received so far, up to `_next_offset`."""
         self._failures = 0
         """How often the current leader's snapshot failed verification."""
         self._chunks_to_ignore = 0

@@ -1,7 +1,7 @@
 """Rebalances the store from the directory's leader, when nodes join or leave and for hot spots.
 
 The mitigator decides what to do about hot spots (mitigator/); this module records its decisions and, in mode
-`act`, applies them.
+`apply_action`, applies them.
 """
 
 from collections import deque

@@ -76,7 +76,7 @@ class MoverChannels(NamedTuple):
 
 
 class _Batch(msgspec.Struct):
-    """An encoded `copy` or `finish` step that is being sent to the target."""
+    """An encoded `encode_copy` or `encode_finish` step that is being sent to the target."""
 
     number: int
     command: bytes

@@ -72,7 +72,7 @@ class Case:
         """As the member does."""
         return open_storage(self.files, DATA, "demo", "demo-0", BOOTSTRAP, settings=self.settings)
 
-    def image(self) -> dict[str, bytes]:
+    def describe_image(self) -> dict[str, bytes]:
         """All files."""
         return {
             name: self.files.read(MEMBER_DIR / folder / name)

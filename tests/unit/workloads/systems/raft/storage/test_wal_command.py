@@ -18,7 +18,7 @@ from faultlab.systems.raft.storage import inspection
 from faultlab.systems.raft.storage.inspection import inspect_directory
 from faultlab.systems.raft.storage.store import Storage, StorageSettings, open_storage
 from faultlab_cli.errors import CliError
-from faultlab_cli.wal import EXIT_NOTHING_THERE, app
+from faultlab_cli.wal import EXIT_NO_LOG, app
 
 from tests.unit.workloads.systems.raft.storage.damage import KINDS, MEMBER_DIR, PLACES, Now, make_case
 
@@ -56,9 +56,9 @@ def test_the_verdict_is_what_the_next_start_does(
     monkeypatch.setattr(inspection, "PAUSE_S", 0)  # nobody writes here
     for seed in range(4):
         case = make_case(kind, where, seed)
-        before = case.image()
+        before = case.describe_image()
         report = inspect_directory(case.files, MEMBER_DIR)
-        assert case.image() == before, "looking changes nothing"
+        assert case.describe_image() == before, "looking changes nothing"
         if case.refused:
             assert report.state == "damaged"
             assert report.file == str(case.damaged)
@@ -169,7 +169,7 @@ def test_what_is_no_log_is_reported_in_a_sentence(tmp_path: Path, given: str) ->
     for command in ("inspect", "verify"):
         result = call(command, directory)
         assert isinstance(result.exception, CliError)
-        assert result.exception.code == EXIT_NOTHING_THERE
+        assert result.exception.code == EXIT_NO_LOG
         assert str(directory) in str(result.exception)
 
 
@@ -259,7 +259,7 @@ def test_the_program_itself_takes_the_command(tmp_path: Path) -> None:
     nothing = subprocess.run(
         [*program, "wal", "verify", str(tmp_path / "no")], capture_output=True, text=True, timeout=60
     )
-    assert nothing.returncode == EXIT_NOTHING_THERE
+    assert nothing.returncode == EXIT_NO_LOG
     assert "there is no directory" in nothing.stderr
 
 
