@@ -77,7 +77,8 @@ class StorePodFinder:
                 if port.get("name") == "client":
                     return CliError(
                         f"{name} runs {container['image']}. Connect its own client to "
-                        f"127.0.0.1:{_LOCAL_PORT} after:\n  {self._port_forward_command(name, port['containerPort'])}"
+                        f"127.0.0.1:{_LOCAL_PORT} after:\n  "
+                        f"{self._port_forward_command(name, port['containerPort'])}"
                     )
         return CliError(f"{name} serves no clients: name another member, or leave --member out")
 

@@ -46,7 +46,7 @@ from faultlab_chaos.injectors.contract import Trial
 """
 
 
-@pytest.mark.slow_links
+@pytest.mark.slow
 def test_the_imports_of_the_released_guides_still_work():
     subprocess.run([sys.executable, "-c", OLD_SYSTEM], check=True)
 
@@ -113,7 +113,7 @@ print(simulation_of("mirror").case.__module__)
     assert done.stdout == "faultlab.mirror.simulation\n", done.stderr
 
 
-@pytest.mark.slow_links
+@pytest.mark.slow
 def test_the_judge_still_runs_under_its_released_name(tmp_path):
     command = [sys.executable, "-m", "faultlab_operator.scenario.judge", str(tmp_path)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

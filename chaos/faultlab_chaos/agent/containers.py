@@ -312,7 +312,8 @@ class ContainerFinder:
     def _make_not_found_error(self, container_id: str) -> ContainerNotFound:
         roots = ", ".join(str(root) for root in self._roots) or "none"
         return ContainerNotFound(
-            f"container {container_id} is not running on this node (looked under {roots} and in cgroups): it ended, "
+            f"container {container_id} is not running on this node (looked under {roots} and in cgroups): "
+            f"it ended, "
             "or the agent needs hostPID and its --runtime-root"
         )
 

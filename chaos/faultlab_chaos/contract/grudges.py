@@ -49,7 +49,8 @@ def separate(cut_off: Collection[str], rest: Collection[str], direction: Directi
     both_sides = set(cut_off) & set(rest)
     if both_sides:
         raise GrudgeError(
-            f"{_format_names(both_sides)} on both sides of the cut: name each node on one side (for a node that "
+            f"{_format_names(both_sides)} on both sides of the cut: "
+            f"name each node on one side (for a node that "
             "hears both sides use the topology bridge)"
         )
     one_ways: list[Grudge] = []
@@ -167,7 +168,8 @@ def complete(nodes: Sequence[str], components: Sequence[Collection[str]]) -> Gru
         duplicates = assigned & set(component)
         if duplicates:
             raise GrudgeError(
-                f"{_format_names(duplicates)} in two groups: name each node once (a node that belongs to no group "
+                f"{_format_names(duplicates)} in two groups: "
+                f"name each node once (a node that belongs to no group "
                 "of `complete` hears all; the topology bridge has one)"
             )
         assigned |= set(component)
@@ -251,7 +253,8 @@ def _check_known(nodes: Sequence[str], names: Iterable[str], context: str) -> No
     unknown = set(names) - set(nodes)
     if unknown:
         raise GrudgeError(
-            f"{context} names {_format_names(unknown)}, not among the nodes: choose from {_format_names(nodes)}"
+            f"{context} names {_format_names(unknown)}, not among the nodes: "
+            f"choose from {_format_names(nodes)}"
         )
 
 

@@ -135,7 +135,8 @@ def choose_encoder(
     if (response_format.shape == "PartialObjectMetadataList") is not is_list:
         what, name = ("a list", "List") if is_list else ("not a list", "")
         raise NotAcceptable(
-            f"you requested {response_format.shape}, but the requested object is {what} ({_go_type(target)}{name})"
+            f"you requested {response_format.shape}, but the requested object is {what} "
+            f"({_go_type(target)}{name})"
         )
     return MetadataEncoder(target)
 

@@ -280,7 +280,10 @@ class Resolver:
             )
         if search.is_satisfied() or not (search.requested or search.problems):
             return Resolution(search.name, program, build)
-        runs = f"{program.name} {format_version(build.version)}, not {format_version(search.requested) or 'necessarily the latest'}"
+        runs = (
+            f"{program.name} {format_version(build.version)}, "
+            f"not {format_version(search.requested) or 'necessarily the latest'}"
+        )
         return Resolution(
             search.name, program, build, f"{search.name} runs {runs}: {_explain_unavailable(search)}"
         )
@@ -292,7 +295,10 @@ def _explain_unavailable(search: _Search) -> str:
     if search.min_version:
         reasons.insert(
             0,
-            f"{program.name} {format_version(search.min_version)} wrote its data, so no older version may open it",
+            (
+                f"{program.name} {format_version(search.min_version)} wrote its data, "
+                f"so no older version may open it"
+            ),
         )
     if not search.problems and search.requested >= search.min_version[: len(search.requested)]:
         where = "neither on the PATH nor on conda-forge" if program.package else "not on the PATH"

@@ -222,7 +222,8 @@ class Kubelet:
         runner = worker.find_runner(container) if worker else None
         if runner is None or not runner.state.running:
             raise BadRequest(
-                f'container "{container}" in pod "{pod}" is not running: {_get_not_running_reason(record, container)}'
+                f'container "{container}" in pod "{pod}" is not running: '
+                f"{_get_not_running_reason(record, container)}"
             )
         return ContainerAccess(runner)
 

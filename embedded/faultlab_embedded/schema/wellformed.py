@@ -28,7 +28,10 @@ def check_schema(schema: Schema, path: str, *, root: bool = True) -> Iterable[Fi
         try:
             re2.compile(pattern)
         except re2.error as error:
-            detail = f"must be a valid regular expression, but isn't: error parsing regexp: {_format_regex_error(error)}"
+            detail = (
+                f"must be a valid regular expression, but isn't: error parsing regexp: "
+                f"{_format_regex_error(error)}"
+            )
             yield FieldError.invalid(f"{path}.pattern", pattern, detail)
     if schema.get("x-kubernetes-list-type") == "map":
         yield from _check_keys(schema, path)

@@ -174,7 +174,8 @@ def _start(
         try:
             report = _read_startup_report(ready_read, timeout_s)
         finally:
-            # Close before `terminate_world`: a supervisor that `terminate_world` cannot find yet notices this, and exits.
+            # Close before `terminate_world`: a supervisor that `terminate_world` cannot find yet notices
+            # this, and exits.
             os.close(ready_read)
     except BaseException:
         terminate_world(home)

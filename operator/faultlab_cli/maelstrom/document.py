@@ -92,7 +92,8 @@ def _build_summary(job: Job, record: Record, judgement: Judgement, scene: Scene)
 def _build_story(record: Record) -> Sequence[str]:
     options = record.options
     sentences = [
-        f"{format_count(len(options.nodes), 'node')} got {format_count(len(record.operations), 'operation')} of "
+        f"{format_count(len(options.nodes), 'node')} got "
+        f"{format_count(len(record.operations), 'operation')} of "
         f"{options.workload} from {format_count(options.clients, 'client')}, with seed {options.seed}."
     ]
     for fault in record.injections[-_MAX_FAULTS_IN_STORY:]:

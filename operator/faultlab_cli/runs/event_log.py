@@ -136,7 +136,10 @@ class _EventRewriter:
             self._injection_events[name] = event
             label = self._fault_labels.setdefault(name, f"Fault {len(self._fault_labels) + 1}")
             if effect and effect.cut_off:
-                return f"{label}: {_format_members_with_verb(effect.cut_off)} cut off from {_format_members(effect.others)}"
+                return (
+                    f"{label}: {_format_members_with_verb(effect.cut_off)} cut off from "
+                    f"{_format_members(effect.others)}"
+                )
         if event.type == "Healed" and effect is not None and name in self._injection_events:
             if effect.cut_off:
                 return f"Healed: {_format_members_with_verb(effect.cut_off)} connected again"

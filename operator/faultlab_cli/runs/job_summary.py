@@ -104,7 +104,10 @@ def _verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
     if verdict.checks:
         yield from ("", "| check | result | what was found |", "|---|---|---|")
     for check in verdict.checks:
-        yield f"| {_escape(check.name)} | {RESULTS[get_check_state(check)]} | {_escape(_shorten(check.message))} |"
+        yield (
+            f"| {_escape(check.name)} | {RESULTS[get_check_state(check)]} | "
+            f"{_escape(_shorten(check.message))} |"
+        )
 
 
 def _remedy_lines(summary: Summary) -> Iterator[str]:

@@ -70,7 +70,8 @@ def build_plan(inventory: Inventory, service: str | None = None, logins: Sequenc
     plan.prerequisites[:0] = _describe_consents(plan, inventory)
     if policies := _policies_on(plan.members, inventory):
         plan.prerequisites.append(
-            f"NetworkPolicies select these pods ({join_names(abbreviate_names(policies))}). Make sure that they admit the "
+            f"NetworkPolicies select these pods ({join_names(abbreviate_names(policies))}). "
+            f"Make sure that they admit the "
             "load's pod, and UDP ports 32768-60999 in both directions among these pods and the load. "
             "Otherwise partitions and network faults are refused, because their probes cannot pass."
         )

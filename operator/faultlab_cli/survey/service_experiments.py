@@ -244,7 +244,10 @@ class ServiceExperiments:
             {"peers": "clients"} if component is self._front else {}
         )  # Its links to other members may be idle.
         calls = "queries" if component.first.store else "calls"
-        why = f"{self._describe_callers(component)}Latency adds up over the {calls} of a request, and fills connection pools."
+        why = (
+            f"{self._describe_callers(component)}Latency adds up over the {calls} of a request, "
+            f"and fills connection pools."
+        )
         fault_manifest = build_fault("NetworkFault", of=component.target, **peers, delay={"time": "50ms"})
         expect = (_FEW_ERRORS, _STAYS_FAST, *self._expect_ready(), _expect_restarts(0))
         return self._propose(
@@ -341,7 +344,10 @@ class ServiceExperiments:
         return self._propose_cut(component, why, _FEW_ERRORS, _STAYS_FAST)
 
     def _propose_cut_of_needed(self, component: Component) -> Proposal:
-        why = f"{self._describe_callers(component)}Requests that need it may fail, but must not hang or take the rest along."
+        why = (
+            f"{self._describe_callers(component)}Requests that need it may fail, "
+            f"but must not hang or take the rest along."
+        )
         return self._propose_cut(component, why, _CONTAINED)
 
     def _propose_zone_cut(self, *, needs_stand_in: bool) -> Iterator[Proposal]:

@@ -210,7 +210,10 @@ async def _measure_dns_chaos(experiment: Experiment, target: Target) -> Result:
     for name in target.lookups or exact[:4] or [""]:
         observed = await resolve(locate(target.pod, target.container), name)
         control = await resolve(target.cluster.find_operator_pod(), name)
-        text = f"{name or 'kubernetes.default'}: {_format_answers(observed)} (control: {_format_answers(control)})"
+        text = (
+            f"{name or 'kubernetes.default'}: {_format_answers(observed)} (control: "
+            f"{_format_answers(control)})"
+        )
         if "ok" not in (*observed.outcomes, *control.outcomes):
             results.append(Result("inconclusive", text))
         elif experiment.spec.action == "error":

@@ -277,6 +277,7 @@ def _describe_figures(figures: dict[str, float]) -> str:
     parts += [f"{figures[name] / received * 100:.1f} % {name}" for name in counts if figures[name]]
     if "bitsPerSecond" in figures:
         parts.append(
-            f"{format_bit_rate(figures['bitsPerSecond'])} of {format_bit_rate(figures['offeredBitsPerSecond'])} offered"
+            f"{format_bit_rate(figures['bitsPerSecond'])} of "
+            f"{format_bit_rate(figures['offeredBitsPerSecond'])} offered"
         )
     return ", ".join(parts)

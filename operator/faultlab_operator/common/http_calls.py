@@ -27,7 +27,8 @@ def explain_none_affected(counts: HttpCounts, path: str | None = None) -> str:
         return f"the effect did not apply, because {SKIPPED.get(reason, reason)}; choose another effect"
     if counts.matched:
         return (
-            f"{format_count(counts.matched, 'request')} matched, but none was drawn, or none got as far as the "
+            f"{format_count(counts.matched, 'request')} matched, but none was drawn, "
+            f"or none got as far as the "
             "fault's stage; raise `percent`, or let the fault last longer"
         )
     if counts.seen:

@@ -75,7 +75,8 @@ class FollowedKey:
         client = "The same client" if write.process == read.process else "A client"
         yield Cue(
             _get_end_ns(read),
-            f"{client} reads the same key at {reader}, {_format_length(_get_end_ns(read) - _get_end_ns(write))} after the OK, "
+            f"{client} reads the same key at {reader}, "
+            f"{_format_length(_get_end_ns(read) - _get_end_ns(write))} after the OK, "
             f"and write {value} is missing.",
             (Message(source=reader, target=CLIENTS, label=f"without {value}"),),
         )

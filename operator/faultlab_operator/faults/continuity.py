@@ -186,7 +186,8 @@ class ContinuityTracker:
         awaited = replacing if fault.id in self._scope_at_choice else ()
         if gone := [name for name in find_replaced_pods(fault, cache) if name not in awaited]:
             message = (
-                f"{join_names(abbreviate_names(gone))} left the system during the fault, and a pod that takes its place is not "
+                f"{join_names(abbreviate_names(gone))} left the system during the fault, "
+                f"and a pod that takes its place is not "
                 "affected: write follow: true beside the target's labels to affect that one too"
             )
             write.condition("Interrupted", True, "PodReplaced", message)
@@ -210,7 +211,8 @@ class ContinuityTracker:
             pods := find_escaped_pods(fault, faults, services.cache, since)
         ):
             message = (
-                f"{join_names(abbreviate_names(pods))} ran unaffected for more than {allowed_s:.0f} s while pods were "
+                f"{join_names(abbreviate_names(pods))} ran unaffected for more than {allowed_s:.0f} s while "
+                f"pods were "
                 "replaced, and may have served clients: make the fault longer, or run the faults in turn"
             )
             write.condition("Interrupted", True, "PodReplaced", message)

@@ -34,7 +34,8 @@ def choose_targets(
         if len(targets) > max_targets:
             raise Refusal(
                 "TooManyAffected",
-                f"{len(targets)} members match, and this fault takes {max_targets} at most: narrow the target with "
+                f"{len(targets)} members match, and this fault takes {max_targets} at most: "
+                f"narrow the target with "
                 "part or mode",
             )
         status.targets = targets

@@ -38,7 +38,10 @@ _CONTENT_TYPES: Final = {
     ".csv": "text/csv",
     ".yaml": "application/yaml",
 }
-REPORT_POLICY: Final = f"{DENY_ALL_POLICY}; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:; sandbox allow-scripts"
+REPORT_POLICY: Final = (
+    f"{DENY_ALL_POLICY}; script-src 'unsafe-inline'; style-src 'unsafe-inline'; "
+    f"img-src data:; sandbox allow-scripts"
+)
 """The content security policy of a report, which inlines its script and style.
 
 The report gets an origin of its own and can reach nothing. Its own <meta> names the one script that may run.

@@ -15,7 +15,8 @@ from faultlab_operator.http.shell import render_html_page
 
 FOLDER: Final = Path(__file__).parent / "site"
 POLICY: Final = (
-    f"{DENY_ALL_POLICY}; script-src 'self' 'unsafe-inline' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; "
+    f"{DENY_ALL_POLICY}; script-src 'self' 'unsafe-inline' 'wasm-unsafe-eval'; "
+    f"style-src 'self' 'unsafe-inline'; "
     "img-src 'self' data:; connect-src 'self'"
 )
 """The theme has inline scripts, Mermaid inline styles, and the lessons' Python is WebAssembly."""

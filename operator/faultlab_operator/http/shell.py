@@ -38,7 +38,8 @@ class _Assets:
         self.style = _read("look.css") + _read("pages.css")
         self.script = _read("refresh.js") + _read("tickets.js")
         self.policy = (
-            f"{DENY_ALL_POLICY}; style-src {format_source_hash(self.style)}; script-src {format_source_hash(self.script)}; "
+            f"{DENY_ALL_POLICY}; style-src {format_source_hash(self.style)}; "
+            f"script-src {format_source_hash(self.script)}; "
             "connect-src 'self'; img-src data:"
         )
 

@@ -134,8 +134,8 @@ NO_REQUEST_AFFECTED: Final = Doubt(
 RELAY_LOST: Final = Doubt(
     name="relayLost",
     condition="The relay of an HTTP fault, or its node's agent, ended during the run.",
-    template="the HTTP relay in {pods} ended during the run: its connections broke, and new ones went straight "
-    "to the server; {remedy}",
+    template="the HTTP relay in {pods} ended during the run: its connections broke, and new ones went "
+    "straight to the server; {remedy}",
     remedy="read the log of the node's agent, and run it again",
     invalidates=True,
 )
@@ -143,15 +143,16 @@ RELAY_BROKE_CALLS: Final = Doubt(
     name="relayBrokeCalls",
     condition="While the load ran, an HTTP fault ended an older connection that was in use, or its relay "
     "reached a limit.",
-    template="the lab itself reset {connections} in use, because a relay came after them or was at its limit; "
-    "{remedy}",
+    template="the lab itself reset {connections} in use, because a relay came after them or was at its "
+    "limit; {remedy}",
     remedy="replace no target while the load runs, and use fewer connections",
     invalidates=True,
 )
 RELAY_SATURATED: Final = Doubt(
     name="relaySaturated",
     condition="The relay of an HTTP fault used nearly a whole core.",
-    template="a relay of {fault} used {percent}% of a core, so the lab may have slowed the requests: {remedy}",
+    template="a relay of {fault} used {percent}% of a core, so the lab may have slowed the requests: "
+    "{remedy}",
     remedy="use a lower rate, or more replicas",
     invalidates=True,
 )
@@ -173,8 +174,8 @@ WRONG_CONTAINER: Final = Doubt(
 IDLE_TARGET: Final = Doubt(
     name="idleTarget",
     condition="None of a fault's pods had any work, before or during the fault.",
-    template="{fault} met no work: {pods} carried {carried}, before or during it. The traffic went to {went}. "
-    "{change}; if the target is idle on purpose, {remedy}",
+    template="{fault} met no work: {pods} carried {carried}, before or during it. The traffic went to "
+    "{went}. {change}; if the target is idle on purpose, {remedy}",
     remedy="write `idleTarget: true` beside the fault's `at`",
     invalidates=False,
 )
@@ -189,8 +190,8 @@ IDLE_LINKS: Final = Doubt(
 ONLY_AT_START: Final = Doubt(
     name="onlyAtStart",
     condition="A fault's pods or links had a burst of work when the load's users started, and none since.",
-    template="{fault} met no work: what it hit was only used while the load's users started, as for a login in "
-    "`on_start`, and never again. Let some users repeat that in a task; if the target is idle on purpose, "
+    template="{fault} met no work: what it hit was only used while the load's users started, as for a login "
+    "in `on_start`, and never again. Let some users repeat that in a task; if the target is idle on purpose, "
     "{remedy}",
     remedy="write `idleTarget: true` beside the fault's `at`",
     invalidates=False,
@@ -232,8 +233,8 @@ LOAD_BLOCKED: Final = Doubt(
     name="loadBlocked",
     condition="A line of the Locust file, or of its modules, kept gevent from running the other users: for a "
     "second at once, or for a second within three.",
-    template="{place} blocked the load {how_long}, so its timings cannot be trusted. Locust runs all users in "
-    "one thread, and {advice}",
+    template="{place} blocked the load {how_long}, so its timings cannot be trusted. Locust runs all users "
+    "in one thread, and {advice}",
     remedy="make that line's client work with gevent, or call it in a thread pool",
     invalidates=True,
 )
@@ -317,7 +318,8 @@ TASKS_NOT_RUN: Final = Doubt(
 CLASS_WITHOUT_USERS: Final = Doubt(
     name="classWithoutUsers",
     condition="The load had too few users to give one to each class of the Locust file.",
-    template="part of the load did not run: the class {name} got no user; it needs a load of at least {users}",
+    template="part of the load did not run: the class {name} got no user; it needs a load of at least "
+    "{users}",
     remedy="use more users",
     invalidates=False,
 )
@@ -376,8 +378,8 @@ NEW_USERS_REFUSED: Final = Doubt(
     name="newUsersRefused",
     condition="New connections to the Service failed more often than a bound on errors, availability or "
     "recovery allows, while the load kept that bound on connections that were already open.",
-    template="new users could not get in {when}: {outage}. The load passed `{check}` on connections that were "
-    "already open. {remedy}",
+    template="new users could not get in {when}: {outage}. The load passed `{check}` on connections that "
+    "were already open. {remedy}",
     remedy="Write `reconnectEvery: 0s` in the load, so that each request needs a new connection. A client "
     "other than HttpUser's or FastHttpUser's has to reconnect by itself",
     invalidates=False,
@@ -402,8 +404,8 @@ CLIENT_RESTARTED: Final = Doubt(
 FAILED_WRITE_READ: Final = Doubt(
     name="failedWriteRead",
     condition="Your own client called a write failed, and its value was read.",
-    template="the {f} at {time} counted as failed because {why}, but its value was read. Either the store kept "
-    "what it had refused, or the client is wrong: {remedy}",
+    template="the {f} at {time} counted as failed because {why}, but its value was read. Either the store "
+    "kept what it had refused, or the client is wrong: {remedy}",
     remedy="let `failed` return True only for errors that prove it, and turn the driver's retries off",
     invalidates=False,
 )
@@ -420,8 +422,8 @@ FINAL_READS_UNANSWERED: Final = Doubt(
 WRITES_NOT_FOLLOWED: Final = Doubt(
     name="writesNotFollowed",
     condition="`loseUnsynced` could follow none of the files of a pod, and no check found damage.",
-    template="{fault} could not lose anything on {pods}, because the lab cannot follow the writes to {files}: "
-    "{remedy}",
+    template="{fault} could not lose anything on {pods}, because the lab cannot follow the writes to "
+    "{files}: {remedy}",
     remedy="let the store use ordinary writes instead of mapped files or io_uring, if it has such a setting",
     invalidates=True,
 )
@@ -442,8 +444,8 @@ ANSWERS_TOO_LATE: Final = Doubt(
 STILL_OPEN: Final = Doubt(
     name="stillOpen",
     condition="The load ended while a request with a long timeout had waited for longer than any answer.",
-    template="a request for {endpoint} had waited {waited} when the load ended, and its timeout is {timeout}, "
-    "so it may have hung: {remedy}",
+    template="a request for {endpoint} had waited {waited} when the load ended, and its timeout is "
+    "{timeout}, so it may have hung: {remedy}",
     remedy="let the load and the scenario's `timeout` last longer, or shorten the endpoint's timeout",
     invalidates=False,
 )

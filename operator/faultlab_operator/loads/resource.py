@@ -151,9 +151,13 @@ class Keys(Model):
             "there are more hot keys than keys: write hotKeys no greater than count",
         ),
         Rule(
-            f"self.distribution != 'sequential' || (self.count >= 1000 && self.count <= {MAX_SEQUENTIAL_KEYS})",
+            (
+                f"self.distribution != 'sequential' || (self.count >= 1000 && self.count <= "
+                f"{MAX_SEQUENTIAL_KEYS})"
+            ),
             "sequential makes a new key with each write, and all are read again in the end: write for how "
-            f"many there is room, from 1000 to {MAX_SEQUENTIAL_KEYS}, for example count: {MAX_SEQUENTIAL_KEYS}",
+            f"many there is room, from 1000 to {MAX_SEQUENTIAL_KEYS}, for example count: "
+            f"{MAX_SEQUENTIAL_KEYS}",
         ),
         Rule(
             f"!has(self.moveEvery) || !self.moveEvery.matches('{get_cel_pattern()}') || "

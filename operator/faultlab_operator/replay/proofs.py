@@ -127,7 +127,10 @@ def _prove_with_requests(check: CheckRecord, evidence: Mapping[str, Any], since_
         Mark(
             since_ms + request["startNs"] // NS_PER_MS,
             "Request",
-            f"{request['endpoint']}: {describe_request_failure(request)}, {format_duration(request['latencyNs'])}",
+            (
+                f"{request['endpoint']}: {describe_request_failure(request)}, "
+                f"{format_duration(request['latencyNs'])}"
+            ),
             "alarm",
         )
         for request in evidence["requests"][:MAX_EXAMPLES]
@@ -229,7 +232,8 @@ def _prove_stale_read(check: CheckRecord, evidence: Mapping[str, Any], count: in
     read = _decode_operation(evidence)
     newer = _decode_operation(evidence["newer"])
     why = (
-        f"A client {_describe_action(read)} on the key {read.key}. Before it asked, another had been told that it "
+        f"A client {_describe_action(read)} on the key {read.key}. Before it asked, "
+        f"another had been told that it "
         f"{_describe_action(newer)} there: the answer was out of date."
     )
     both = tuple(_to_bar(operation, since_ms) for operation in (newer, read))

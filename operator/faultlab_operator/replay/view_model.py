@@ -194,7 +194,9 @@ def describe_expectations(expect: Sequence[ExpectEntry], checks: Iterable[str]) 
 
 
 def describe_intended_anomalies(expect: Sequence[ExpectEntry]) -> dict[str, str]:
-    """Describes the anomalies that a scenario is meant to show, by expectation, for `Run.describe_intended_anomalies`."""
+    """Describes the anomalies that a scenario is meant to show, by expectation, for
+    `Run.describe_intended_anomalies`.
+    """
     descriptions: dict[str, str] = {}
     for entry in expect:
         if entry.anomaly:

@@ -78,7 +78,8 @@ def _list_operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Li
 
 def _list_lost_writes(writes: Sequence[Mapping[str, Any]], count: int) -> _Listing:
     about = (
-        f"{_format_truncation(writes, count)}Clients were told that these writes had succeeded. The last reads of "
+        f"{_format_truncation(writes, count)}Clients were told that these writes had succeeded. "
+        f"The last reads of "
         "their keys show neither them nor a later write."
     )
     rows = [
@@ -96,7 +97,10 @@ def _list_lost_writes(writes: Sequence[Mapping[str, Any]], count: int) -> _Listi
 
 
 def _list_stale_reads(reads: Sequence[Mapping[str, Any]], count: int) -> _Listing:
-    about = f"{_format_truncation(reads, count)}Each of these reads misses a write that had succeeded before the read began."
+    about = (
+        f"{_format_truncation(reads, count)}Each of these reads misses a write that had succeeded "
+        f"before the read began."
+    )
     rows = [
         (
             _format_seconds(read["startNs"]),

@@ -70,7 +70,10 @@ def render_manifest(verdict: VerdictDocument) -> str:
     )
     if len(text) <= MAX_MANIFEST_LENGTH:
         return text
-    return f"{text[:MAX_MANIFEST_LENGTH]}\n# ... too long for this page: `settings` of verdict.json has all of it\n"
+    return (
+        f"{text[:MAX_MANIFEST_LENGTH]}\n# ... too long for this page: "
+        f"`settings` of verdict.json has all of it\n"
+    )
 
 
 def _get_file_name(verdict: VerdictDocument) -> str:

@@ -100,7 +100,10 @@ def _rank_containers(lines: dict[Resource, dict[str, _Line]]) -> list[str]:
 
 
 def _describe(line: _Line, resource: Resource) -> str:
-    text = f"{line.label}: {format_quantity(line.before, resource.unit)} → {format_quantity(line.after, resource.unit)}"
+    text = (
+        f"{line.label}: {format_quantity(line.before, resource.unit)} → "
+        f"{format_quantity(line.after, resource.unit)}"
+    )
     return f"{text} (restarted)" if len(line.segments) > 1 else text
 
 

@@ -79,7 +79,8 @@ def build_system_name_rules(max_length: int, derived: str = "member") -> tuple[R
     return (
         Rule(
             f"size(self.metadata.name) <= {max_length}",
-            f"metadata.name is too long for {derived} names to be derived from it: write at most {max_length} "
+            f"metadata.name is too long for {derived} names to be derived from it: "
+            f"write at most {max_length} "
             "characters",
         ),
         Rule(f"self.metadata.name.matches('{SYSTEM_NAME}')", SYSTEM_NAME_ADVICE),

@@ -189,7 +189,10 @@ class Expectation(Model):
             f"atMost is a time here: {ADVICE}",
         ),
         Rule(
-            f"!has(self.atLeast) || !{_CEL_HAS_DURATION_BOUNDS} || self.atLeast.matches('{get_cel_pattern()}')",
+            (
+                f"!has(self.atLeast) || !{_CEL_HAS_DURATION_BOUNDS} || "
+                f"self.atLeast.matches('{get_cel_pattern()}')"
+            ),
             f"atLeast is a time here: {ADVICE}",
         ),
         Rule(
@@ -197,7 +200,8 @@ class Expectation(Model):
             'atLeast is a number here, from 0 to 999999 and without a unit, such as "2" or "0.99"',
         ),
         Rule(
-            f"!has(self.atMost) || {_CEL_HAS_DURATION_BOUNDS} || !{_cel_is_one_of(_SYSTEM_MEASURES + _OVER_PERIODS)} || "
+            f"!has(self.atMost) || {_CEL_HAS_DURATION_BOUNDS} || "
+            f"!{_cel_is_one_of(_SYSTEM_MEASURES + _OVER_PERIODS)} || "
             f"self.atMost.matches('{_NUMBER}')",
             'atMost is a number here, from 0 to 999999 and without a unit, such as "0" or "1.25"',
         ),
@@ -208,7 +212,8 @@ class Expectation(Model):
         ),
         Rule(
             " && ".join(
-                f"(!has(self.anomaly) || self.anomaly != '{check.anomaly}' || has(self.{check.by.healthy_bound}))"
+                f"(!has(self.anomaly) || self.anomaly != '{check.anomaly}' || "
+                f"has(self.{check.by.healthy_bound}))"
                 for check in CHECKS_WITH_ANOMALY
             ),
             "this anomaly needs the bound that is broken: write atMost for what is too high, and atLeast for "
@@ -220,7 +225,10 @@ class Expectation(Model):
             'this check takes a lower bound only: write for example {check: readyEndpoints, atLeast: "2"}',
         ),
         Rule(
-            f"!{_cel_is_one_of([RESTARTS])} || (has(self.atMost) && !has(self.atLeast) && !has(self.relativeTo))",
+            (
+                f"!{_cel_is_one_of([RESTARTS])} || (has(self.atMost) && !has(self.atLeast) && "
+                f"!has(self.relativeTo))"
+            ),
             'this check takes an upper bound only: write for example {check: restarts, atMost: "0"}',
         ),
         Rule(
@@ -228,7 +236,10 @@ class Expectation(Model):
             'this check takes an upper bound only: write for example {check: amplification, atMost: "1.5"}',
         ),
         Rule(
-            f"!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || {_cel_is_one_of(_OVER_PERIODS)}",
+            (
+                f"!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || "
+                f"{_cel_is_one_of(_OVER_PERIODS)}"
+            ),
             f"during, relativeTo and atLeast belong to the checks {', '.join(_OVER_PERIODS)}: leave them out "
             "here",
         ),

@@ -245,7 +245,10 @@ def _get_default_replicas() -> dict[str, int]:
 
 
 _DEFAULT_REPLICAS: Final = str(_get_default_replicas())
-_MEMBERS: Final = f"(s.kind in {_DEFAULT_REPLICAS} ? (has(s.spec.replicas) ? s.spec.replicas : {_DEFAULT_REPLICAS}[s.kind]) : 99)"
+_MEMBERS: Final = (
+    f"(s.kind in {_DEFAULT_REPLICAS} ? (has(s.spec.replicas) ? s.spec.replicas : "
+    f"{_DEFAULT_REPLICAS}[s.kind]) : 99)"
+)
 _NAMES_A_SYSTEM: Final = "has(e.fault.spec.selector) && has(e.fault.spec.selector.system)"
 _IS_AIMED_AT: Final = (
     f"({_NAMES_A_SYSTEM} ? s.kind == e.fault.spec.selector.system.kind && "
@@ -357,7 +360,8 @@ class ScenarioSpec(Model):
             transition=True,
         ),
         Rule(
-            f"has(self.load) || self.systems.exists(s, s.kind in {_list_history_writing_kinds()}) || self.timeline.exists(e, "
+            f"has(self.load) || self.systems.exists(s, s.kind in {_list_history_writing_kinds()}) || "
+            f"self.timeline.exists(e, "
             f"{_NAMES_A_SYSTEM} && e.fault.spec.selector.system.kind in {_list_history_writing_kinds()})",
             "a scenario is judged by what clients saw, and here are none: write load: {system: {kind: KIND, "
             "name: NAME}}",

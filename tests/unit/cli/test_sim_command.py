@@ -79,7 +79,7 @@ def test_missing_situations_end_red_where_all_are_asked_for(
     assert easy.output.splitlines()[-1] == "Every invariant held."
 
 
-@pytest.mark.slow_links
+@pytest.mark.slow
 def test_for_programs_the_numbers_alone_are_on_standard_output(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -96,7 +96,10 @@ def check_shipped_iff_paid(audit: Audit) -> Iterator[AuditProblem]:
         if paid != shipped:
             yield AuditProblem(
                 order,
-                f"{strip_load_prefix(order)} was {'paid and not shipped' if paid else 'shipped and not paid'}",
+                (
+                    f"{strip_load_prefix(order)} was "
+                    f"{'paid and not shipped' if paid else 'shipped and not paid'}"
+                ),
             )
 
 

@@ -48,7 +48,8 @@ def describe_likely_cause(
         searches = [model.search(trial)] if from_start else model.searches_from_any_state(trial)
         if any(search.run(_MAX_CONFIGURATIONS, deadline) for search in searches or ()):
             return (
-                f"likely cause: {format_operation(suspect)} (process {suspect.process}, event {suspect.index}) is "
+                f"likely cause: {format_operation(suspect)} (process {suspect.process}, "
+                f"event {suspect.index}) is "
                 "recorded as fail, which says that it certainly did not happen; write info where it may have"
             )
     return None

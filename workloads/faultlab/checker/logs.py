@@ -134,12 +134,15 @@ class LogHistory:
         send = self.sends.get((observation.key, observation.message))
         if send and send.start > (poll.end or 0):
             sentence = (
-                f"{send.member}'s send to key {observation.key} at {_format_start(send)} got offset {observation.offset}, "
-                f"although {poll.member}'s poll at {_format_start(poll)} had already returned offset {returned}"
+                f"{send.member}'s send to key {observation.key} at {_format_start(send)} got offset "
+                f"{observation.offset}, "
+                f"although {poll.member}'s poll at {_format_start(poll)} had already returned offset "
+                f"{returned}"
             )
             return LogViolation("sentBelow", sentence, (poll, send))
         sentence = (
-            f"{_describe_poll(poll, observation.key)} skipped offset {observation.offset} and returned {returned}, "
+            f"{_describe_poll(poll, observation.key)} skipped offset {observation.offset} and returned "
+            f"{returned}, "
             f"although {observation}"
         )
         return LogViolation("skipped", sentence, (observation.operation, poll))

@@ -202,7 +202,8 @@ def _explain_invalid_event(event: Event, retired_at: int | None, last_time: int)
     """
     if retired_at is not None:
         return (
-            f"its operation ended as info at event {retired_at}, so the process must never appear again; give "
+            f"its operation ended as info at event {retired_at}, so the process must never appear again; "
+            f"give "
             f"its client a new {'name' if isinstance(event.process, str) else 'number'}"
         )
     if event.time < last_time:

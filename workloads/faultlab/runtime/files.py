@@ -183,7 +183,10 @@ class RealFile:
 
     def _check_write_complete(self, written_bytes: int, offset: int, data: bytes) -> None:
         if written_bytes != len(data):
-            message = f"a short write: {written_bytes} of {len(data)} bytes at byte {offset}; the volume may be full"
+            message = (
+                f"a short write: {written_bytes} of {len(data)} bytes at byte {offset}; "
+                f"the volume may be full"
+            )
             raise OSError(errno.EIO, message, str(self._path))
 
 

@@ -304,9 +304,15 @@ def _compare_with_request(note: Note, clocks: Clocks) -> str:
     expected_shift_ns = jump_ns + (time.monotonic_ns() - note.began) * note.drift_ppm // 1_000_000
     tolerance_ppm = max(DRIFT_TOLERANCE_PPM, abs(note.drift_ppm) // 20)
     if note.wall and abs(clocks.wall.shift_ns - expected_shift_ns) > SHIFT_TOLERANCE_NS:
-        return f"its wall clock is {_format_seconds(clocks.wall.shift_ns)} ahead, and not {_format_seconds(expected_shift_ns)}"
+        return (
+            f"its wall clock is {_format_seconds(clocks.wall.shift_ns)} ahead, "
+            f"and not {_format_seconds(expected_shift_ns)}"
+        )
     if note.monotonic and jump_ns and clocks.monotonic.shift_ns < jump_ns - SHIFT_TOLERANCE_NS:
-        return f"its monotonic clock is {_format_seconds(clocks.monotonic.shift_ns)} ahead, not {_format_seconds(jump_ns)}"
+        return (
+            f"its monotonic clock is {_format_seconds(clocks.monotonic.shift_ns)} ahead, "
+            f"not {_format_seconds(jump_ns)}"
+        )
     for name, should_be_shifted, reading in (
         ("wall", note.wall, clocks.wall),
         ("monotonic", note.monotonic, clocks.monotonic),

@@ -141,7 +141,8 @@ class DirectConnections:
             known.unowned_since_s = now_s  # The server may be passing it to another process.
         elif now_s - known.unowned_since_s >= MAX_SEARCH_S:
             raise KernelRefused(
-                f"cannot end an older connection, as no process that the agent may inspect holds it: {_KEEP_ADVICE}"
+                f"cannot end an older connection, as no process that the agent may inspect holds it: "
+                f"{_KEEP_ADVICE}"
             )
 
     def _iter_connections(self) -> Iterator[_Connection]:

@@ -208,7 +208,8 @@ class Bundle:
         return (
             f"{self.format_path(self._file)} needs {format_count(len(paths), 'file')} of "
             f"{format_bytes(sum(map(_size, paths)))}, and a load may have {LIMITS}. The largest: "
-            f"{', '.join(f'{self.format_path(path)} ({format_bytes(_size(path))})' for path in largest)}. Leave files "
+            f"{', '.join(f'{self.format_path(path)} ({format_bytes(_size(path))})' for path in largest)}. "
+            f"Leave files "
             "out with --exclude PATTERN, shorten them, or build them into locustfile.image"
         )
 

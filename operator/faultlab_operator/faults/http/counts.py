@@ -37,7 +37,8 @@ def sum_reports(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
 def describe_requests(counts: HttpCounts) -> str:
     """Describes how many requests the fault met, for `status.measured`."""
     clauses = [
-        f"{format_count(counts.seen, 'request')} seen, {counts.matched:,} matched, {counts.affected:,} affected"
+        f"{format_count(counts.seen, 'request')} seen, {counts.matched:,} matched, "
+        f"{counts.affected:,} affected"
     ]
     if counts.tls_connections:
         clauses.append(f"{format_count(counts.tls_connections, 'connection')} with TLS passed unchanged")

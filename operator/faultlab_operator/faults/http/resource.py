@@ -320,6 +320,7 @@ class HttpFault(FaultResource):
             return None
         return Interruption(
             "RelayLost",
-            f"the relay in {join_names(counts.lost)} or its agent ended, and new connections went straight to "
+            f"the relay in {join_names(counts.lost)} or its agent ended, "
+            f"and new connections went straight to "
             "the server",
         )

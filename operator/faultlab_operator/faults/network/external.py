@@ -191,7 +191,8 @@ def _make_unresolved_error(
             return NotYet("NameNotFound", f"{host} does not resolve in pod {pod.ref.name}: {why}")
     return Refusal(
         "NameNotFound",
-        f"{host} does not resolve in {join_names(abbreviate_names([pod.ref.name for pod in pods]))}: write the name that the "
+        f"{host} does not resolve in {join_names(abbreviate_names([pod.ref.name for pod in pods]))}: "
+        f"write the name that the "
         "program uses, or an address",
     )
 

@@ -113,7 +113,10 @@ async def _prove_among(
         return Proof(True, f"probes pass {_format_edge_count(spared)} unaffected again{skipped}")
     return Proof(
         True,
-        f"probes show {_describe_effects(fault, hit, arrivals)}, and none on {_format_edge_count(spared)} nearby{skipped}",
+        (
+            f"probes show {_describe_effects(fault, hit, arrivals)}, "
+            f"and none on {_format_edge_count(spared)} nearby{skipped}"
+        ),
     )
 
 
@@ -154,7 +157,10 @@ def _describe_effects(fault: NetworkFault, hit: Sequence[Path], arrivals: _Arriv
         if arrivals.get((path, "delay"))
     ]
     timed = f" ({statistics.median(delays):.1f} ms late)" if delays else ""
-    return f"{join_names([effect.name for effect in fault.spec.wire_effects()])} on {_format_edge_count(hit)}{timed}"
+    return (
+        f"{join_names([effect.name for effect in fault.spec.wire_effects()])} on "
+        f"{_format_edge_count(hit)}{timed}"
+    )
 
 
 def _describe_unprobed(
@@ -165,7 +171,8 @@ def _describe_unprobed(
     if max(count_edges(fault_edges), count_edges(control_edges)) > _MAX_PROBED_EDGES:
         nearby = f" and {count_edges(control_edges):,} nearby" if active else ""
         skipped += (
-            f"; of its {count_edges(fault_edges):,} edges{nearby}, the rest were not probed: the sample has an edge "
+            f"; of its {count_edges(fault_edges):,} edges{nearby}, the rest were not probed: "
+            f"the sample has an edge "
             "of each kind to and from every pod that has one"
         )
     return skipped
@@ -334,5 +341,8 @@ async def _prove_dns(
         return Proof(True, "test lookups succeed again")
     return Proof(
         True,
-        f"test lookups end in {expected} in {join_names(abbreviate_names(targets))}, and succeed in the other pods",
+        (
+            f"test lookups end in {expected} in {join_names(abbreviate_names(targets))}, "
+            f"and succeed in the other pods"
+        ),
     )

@@ -53,7 +53,8 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
     if not edges:
         raise Refusal(
             "NoEdges",
-            f"{join_names(status.targets)} is at both ends of the link: write another member for the other end, "
+            f"{join_names(status.targets)} is at both ends of the link: "
+            f"write another member for the other end, "
             "or peers: clients",
         )
     if len(edges) > MAX_LISTED:

@@ -250,7 +250,10 @@ def _describe_bridge(scope: Scope, selection: Selection) -> str:
     }
     far = [name for name in scope.members if name in unheard]
     middle = [name for name in scope.members if name not in (*far, *selection.cut_off)]
-    return f"{_format_side(selection.cut_off, scope)} | {_format_side(far, scope)} (bridge: {','.join(middle)} hears both)"
+    return (
+        f"{_format_side(selection.cut_off, scope)} | {_format_side(far, scope)} (bridge: "
+        f"{','.join(middle)} hears both)"
+    )
 
 
 def _describe_groups(scope: Scope, selection: Selection) -> str:

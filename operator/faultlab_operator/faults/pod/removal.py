@@ -203,7 +203,10 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
     elif lacking:
         status.unready = lacking
         reason = "SuccessorNotReady"
-        message = f"after {fault.spec.duration}, {join_names(abbreviate_names([_describe_unready(unready) for unready in lacking]))}"
+        message = (
+            f"after {fault.spec.duration}, "
+            f"{join_names(abbreviate_names([_describe_unready(unready) for unready in lacking]))}"
+        )
     else:
         reason, message = (
             "PodNotGone",

@@ -153,7 +153,10 @@ def _check_restartable(pod: str, workload: Workload, manifest: Object) -> None:
         return
     raise Refusal(
         "NotRestartable",
-        f"{workload.display_name} {problem}, so a restart would not replace its pods: write action: delete or evict",
+        (
+            f"{workload.display_name} {problem}, so a restart would not replace its pods: write action: "
+            f"delete or evict"
+        ),
     )
 
 

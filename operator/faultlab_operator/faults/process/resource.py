@@ -17,7 +17,10 @@ def _compare_restart_after(field: str, operator: str) -> str:
     duration.
     """
     valid = " && ".join(f"self.{name}.matches('{get_cel_pattern()}')" for name in ("restartAfter", field))
-    return f"!has(self.restartAfter) || !({valid}) || duration(self.restartAfter) {operator} duration(self.{field})"
+    return (
+        f"!has(self.restartAfter) || !({valid}) || duration(self.restartAfter) {operator} "
+        f"duration(self.{field})"
+    )
 
 
 class ProcessFaultSpec(TriggeredSpec):
@@ -53,7 +56,8 @@ class ProcessFaultSpec(TriggeredSpec):
         ),
         Rule(
             "!has(self.restartAfter) || self.action == 'kill' || "
-            f"!self.restartAfter.matches('{get_cel_pattern()}') || duration(self.restartAfter) > duration('0s')",
+            f"!self.restartAfter.matches('{get_cel_pattern()}') || duration(self.restartAfter) > "
+            f"duration('0s')",
             "a pause must last: write a restartAfter of more than 0s, or leave it out",
         ),
         Rule(

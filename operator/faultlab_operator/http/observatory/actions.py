@@ -133,7 +133,10 @@ class Actions:
         if not all(name in members for name in target_names) or len(set(target_names)) < len(target_names):
             required = "member" if ui_action.on == "member" else "source and target, two"
             raise web.HTTPUnprocessableEntity(
-                text=f"{action_request.deed} needs {required} of {', '.join(members) or 'members that are there'}\n"
+                text=(
+                    f"{action_request.deed} needs {required} of "
+                    f"{', '.join(members) or 'members that are there'}\n"
+                )
             )
         if not 1 <= action_request.seconds <= MAX_FAULT_SECONDS:
             raise web.HTTPUnprocessableEntity(text=f"seconds must be from 1 to {MAX_FAULT_SECONDS}\n")
@@ -185,11 +188,17 @@ class Actions:
         endpoint = endpoints.get(action_request.member or "")
         if endpoint is None:
             raise web.HTTPUnprocessableEntity(
-                text=f"{action_request.deed} needs member of {', '.join(endpoints) or 'members that are there'}\n"
+                text=(
+                    f"{action_request.deed} needs member of "
+                    f"{', '.join(endpoints) or 'members that are there'}\n"
+                )
             )
         if not action_request.key or (action_request.deed == WRITE.name and action_request.value is None):
             raise web.HTTPUnprocessableEntity(
-                text=f"{action_request.deed} needs a key{' and a value' if action_request.deed == WRITE.name else ''}\n"
+                text=(
+                    f"{action_request.deed} needs a "
+                    f"key{' and a value' if action_request.deed == WRITE.name else ''}\n"
+                )
             )
         pod = self._services.cache.get("Pod", system.namespace, endpoint.name) or {}
         host = (pod.get("status") or {}).get("podIP") or endpoint.host
@@ -232,7 +241,10 @@ class Actions:
             self._list_library
         ):
             raise web.HTTPUnprocessableEntity(
-                text=f"there is no scenario {(action_request.scenario or '')[:60]!r}: GET v1/lab/deeds lists them\n"
+                text=(
+                    f"there is no scenario {(action_request.scenario or '')[:60]!r}: "
+                    f"GET v1/lab/deeds lists them\n"
+                )
             )
         folder = self._services.settings.scenarios_dir
         assert folder is not None  # or the library would be empty

@@ -43,7 +43,10 @@ class LabStream:
         back = request.query.get("back", "0")
         if not back.isdecimal() or len(back) > 6 or int(back) * 1000 > RETENTION_MS:
             raise web.HTTPBadRequest(
-                text=f"back is how many seconds ago to begin: write a number from 0 to {RETENTION_MS // 1000}\n"
+                text=(
+                    f"back is how many seconds ago to begin: "
+                    f"write a number from 0 to {RETENTION_MS // 1000}\n"
+                )
             )
         if self._viewers >= MAX_VIEWERS:
             raise web.HTTPServiceUnavailable(

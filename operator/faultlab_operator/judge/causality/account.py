@@ -61,7 +61,10 @@ def find_widest_inversion(inversions: Sequence[Inversion]) -> Inversion | None:
 
 def describe_inversion(inversion: Inversion) -> str:
     cause, effect = inversion.cause.event.message, inversion.effect.event.message
-    return f'"{effect}" is stamped {format_duration(inversion.gap_ns)} earlier than "{cause}", which happened before it'
+    return (
+        f'"{effect}" is stamped {format_duration(inversion.gap_ns)} earlier than "{cause}", '
+        f"which happened before it"
+    )
 
 
 def format_clock_time(event: StampedEvent) -> str:

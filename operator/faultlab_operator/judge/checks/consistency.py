@@ -115,7 +115,10 @@ def _format_short_message(outcome: ConsistencyResult) -> str:
         f"a cycle of {format_count(len(outcome.cycle), 'operation')}",
     )
     if last.kind == "rw":
-        return f"{outcome.anomaly}: {culprit}, but had to see that {describe_operation(by_index[last.after])} ({cycle})"
+        return (
+            f"{outcome.anomaly}: {culprit}, but had to see that "
+            f"{describe_operation(by_index[last.after])} ({cycle})"
+        )
     return f"{outcome.anomaly}: {culprit}, which closes {cycle}"
 
 

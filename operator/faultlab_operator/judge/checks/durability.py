@@ -73,7 +73,10 @@ class DurabilityChecks:
             return replace(record, message=clause, held="nothing was provably lost")
         if not durability.overwritten_misses:
             return record
-        message += f"; {_describe_missed_write(durability.overwritten_misses)}, which looks the same whether a copy lagged or lost it"
+        message += (
+            f"; {_describe_missed_write(durability.overwritten_misses)}, "
+            f"which looks the same whether a copy lagged or lost it"
+        )
         return replace(
             record,
             message=message,
@@ -95,18 +98,25 @@ class DurabilityChecks:
         """Returns why the check for lost writes is undecided, or an empty string if it is decided."""
         if self.run.rival_leaders:
             return (
-                f"{join_names(self.run.rival_leaders)} each claimed to be the leader during the final reads, so "
+                f"{join_names(self.run.rival_leaders)} each claimed to be the leader during the final "
+                f"reads, so "
                 "nobody can tell whose data will survive: set a longer settle"
             )
         if durability.undecided:
             return explain_rejected_reads(self.run.operations, self.run.client_notes) or durability.undecided
         advice = _ADVICE_BY_WORKLOAD.get(self.run.record.workload, _ADVICE_TO_REVEAL_LOSS)
         if durability.unread:
-            return f"{format_count(durability.unread, 'acknowledged write')} cannot be judged: nobody read them later"
+            return (
+                f"{format_count(durability.unread, 'acknowledged write')} cannot be judged: "
+                f"nobody read them later"
+            )
         if not durability.judged:
             return "no write was acknowledged on a key that can be judged"
         if durability.overwritten_misses and not self.run.record.copies_may_lag:
-            return f"{_describe_missed_write(durability.overwritten_misses)}, so it was either lost or the read was stale: {advice}"
+            return (
+                f"{_describe_missed_write(durability.overwritten_misses)}, "
+                f"so it was either lost or the read was stale: {advice}"
+            )
         untested = [name for name, point in self.run.loss_points.items() if point not in durability.tested]
         if untested and self.run.record.workload in COLLECTIONS:
             return (
@@ -114,7 +124,8 @@ class DurabilityChecks:
             )
         if untested:
             return (
-                f"a loss could not have shown: no write from before {join_names(untested)} was read afterwards "
+                f"a loss could not have shown: no write from before {join_names(untested)} was read "
+                f"afterwards "
                 f"before another replaced it: {advice}"
             )
         return ""
@@ -179,7 +190,10 @@ class DurabilityChecks:
 
     def _describe_missing(self, writes: Sequence[Operation]) -> str:
         noun = "delete" if all(write.f == "delete" for write in writes) else "write"
-        text = f"{format_count(len(writes), f'acknowledged {noun}')} {_is_or_are(len(writes))} gone: {_format_time_span(writes)}"
+        text = (
+            f"{format_count(len(writes), f'acknowledged {noun}')} {_is_or_are(len(writes))} gone: "
+            f"{_format_time_span(writes)}"
+        )
         later = sum(1 for write in writes if self._is_after_heal(write))
         if not later:
             return text
@@ -220,7 +234,10 @@ def _describe_divergence(record: CheckRecord, skipped: Mapping[str, Sequence[Ope
         len(writes), "count", join_names(clauses), sample_onsets(write.completed for write in writes)
     )
     subject = "It" if len(skipped) == 1 else "Each"
-    message = f"{damage.clause}: {_format_time_span(writes)}. {subject} has later writes, and has stopped catching up"
+    message = (
+        f"{damage.clause}: {_format_time_span(writes)}. {subject} has later writes, "
+        f"and has stopped catching up"
+    )
     evidence = {
         "operations": [serialize_operation(write) for write in writes[:MAX_SHOWN]],
         "count": len(writes),
@@ -234,7 +251,10 @@ def _serialize_stale_read(stale_read: StaleRead) -> dict[str, Any]:
 
 
 def _describe_excused(count: int) -> str:
-    return f"{format_count(count, 'message')} that dequeues with an unknown outcome may have taken {_is_or_are(count)}"
+    return (
+        f"{format_count(count, 'message')} that dequeues with an unknown outcome may have taken "
+        f"{_is_or_are(count)}"
+    )
 
 
 def _is_or_are(count: int) -> str:
@@ -251,7 +271,8 @@ def _describe_missed_write(covered: Sequence[OverwrittenMiss]) -> str:
     read = covered[0].read
     others = f" (likewise {format_count(len(covered) - 1, 'other')})" if len(covered) > 1 else ""
     return (
-        f"a read of {read.key} at {format_history_time(read.start)} missed an acknowledged write that was overwritten "
+        f"a read of {read.key} at {format_history_time(read.start)} missed an acknowledged write that was "
+        f"overwritten "
         f"before anybody saw it again{others}"
     )
 
@@ -268,6 +289,7 @@ def _format_time_span(writes: Sequence[Operation]) -> str:
 def _describe_stale_reads(reads: Staleness) -> str:
     read = reads.first[0].read
     return (
-        f"{format_count(reads.stale, 'read')} returned a value out of date by up to {format_duration(reads.worst_ns)}; "
+        f"{format_count(reads.stale, 'read')} returned a value out of date by up to "
+        f"{format_duration(reads.worst_ns)}; "
         f"the first read {read.key} at {format_history_time(read.start)}, from {read.last_member}"
     )

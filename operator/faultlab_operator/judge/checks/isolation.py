@@ -112,7 +112,8 @@ def _check_lost_updates(groups: Sequence[TransactionGroup]) -> CheckOutcome:
     first, second, *_ = clashes[0]
     message = (
         f"at {format_history_time(second.start)} two deposits both read a balance of "
-        f"{format_dollars(len(_get_step_values(first, 'r')[0]) * ENTRY_DOLLARS)} in {first.key}, each wrote it back with "
+        f"{format_dollars(len(_get_step_values(first, 'r')[0]) * ENTRY_DOLLARS)} in {first.key}, "
+        f"each wrote it back with "
         f"{format_dollars(ENTRY_DOLLARS)} more, and both committed"
     )
     clause = f"{format_dollars(amount)} vanished when deposits overwrote each other"
@@ -140,7 +141,8 @@ def _check_read_skews(groups: Sequence[TransactionGroup]) -> CheckOutcome:
         op for op in chain.from_iterable(groups) if halves.intersection(_get_step_values(op, "append"))
     )
     message = (
-        f"at {format_history_time(audit.start)} an audit of {audit.key} found {format_dollars(len(debits) * ENTRY_DOLLARS)} "
+        f"at {format_history_time(audit.start)} an audit of {audit.key} found "
+        f"{format_dollars(len(debits) * ENTRY_DOLLARS)} "
         f"taken from one account, and {format_dollars(len(credited) * ENTRY_DOLLARS)} paid into the other"
     )
     saw = "saw a transfer half done"
@@ -162,7 +164,8 @@ def _check_write_skews(groups: Sequence[TransactionGroup]) -> CheckOutcome:
         return CheckOutcome(count_at_risk(groups, writers=2), figures=figures)
     first, second = shifts[0]
     message = (
-        f"at {format_history_time(second.start)} Alice and Bob each read that the other was on call in {first.key}, "
+        f"at {format_history_time(second.start)} Alice and Bob each read that the other was on call in "
+        f"{first.key}, "
         "each went off call, and both committed"
     )
     clause = "left without a doctor on call"
@@ -196,7 +199,8 @@ def _check_long_forks(groups: Sequence[TransactionGroup]) -> CheckOutcome:
         return CheckOutcome(checked, figures=figures)
     first, second = (op for op in forks[0] if not op.is_write)
     message = (
-        f"at {format_history_time(second.start)} a reader at {first.last_member} saw one commit without another, and a "
+        f"at {format_history_time(second.start)} a reader at {first.last_member} saw one commit without "
+        f"another, and a "
         f"reader at {second.last_member} saw the other without the one"
     )
     clause = "of snapshots disagreed on the order of two commits"

@@ -141,7 +141,10 @@ def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns:
     onsets_ns = tuple(sorted(_find_onset_ns(leak) - zero_ns for leak in leaks))
     waited = format_duration(comparison.end_ns - comparison.healed_ns)
     workloads = abbreviate_names(sorted({leak.container.workload for leak in leaks}))
-    clause = f"{join_names(workloads)} did not release {join_names(sorted({leak.resource.label for leak in leaks}))}"
+    clause = (
+        f"{join_names(workloads)} did not release "
+        f"{join_names(sorted({leak.resource.label for leak in leaks}))}"
+    )
     changes: defaultdict[str, list[str]] = defaultdict(list)
     for leak in leaks:
         limit = format_quantity(leak.before + leak.tolerance, leak.resource.unit)

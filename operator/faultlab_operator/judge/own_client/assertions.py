@@ -42,7 +42,10 @@ def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion
     count = format_times(len(failures))
     if any(assertion.is_last_recorded for _, assertion in run.client_notes.assertions):
         count = f"at least {count}"
-    message = f"{clause} (failed {count}, first in {make_one_line(first.method)} at {format_history_time(first_ns)})"
+    message = (
+        f"{clause} (failed {count}, first in {make_one_line(first.method)} at "
+        f"{format_history_time(first_ns)})"
+    )
 
     errors = {assertion.error for _, assertion in failures}
     operations = (operation for operation in run.operations if operation.error in errors)

@@ -147,7 +147,10 @@ def judge_final_state(
             f"so nobody can tell whose data will survive: {MORE_TIME_ADVICE}"
         )
     elif state.unread:
-        undecided = f"the final reads did not reach {format_count(state.unread, 'acknowledged write')}: {MORE_TIME_ADVICE}"
+        undecided = (
+            f"the final reads did not reach {format_count(state.unread, 'acknowledged write')}: "
+            f"{MORE_TIME_ADVICE}"
+        )
     lost = proven[excused:]
     is_complete = len(lost) == len(missing) and not (state.disputed or state.unread)
     skipped = {} if state.is_catching_up else state.skipped

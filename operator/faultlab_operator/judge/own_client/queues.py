@@ -68,8 +68,10 @@ def analyze_contents(
     )
     if durability.excused > unknown - during_outages:
         undecided = (
-            f"the queue lacks {format_count(durability.excused, 'acknowledged message')}, and nobody can tell "
-            f"whether the {format_count(during_outages, 'dequeue')} that raised an error during an outage took "
+            f"the queue lacks {format_count(durability.excused, 'acknowledged message')}, "
+            f"and nobody can tell "
+            f"whether the {format_count(during_outages, 'dequeue')} that raised an error during an outage "
+            f"took "
             "any: let the client's `open` connect, or `failed` recognise a refused connection"
         )
         durability = durability._replace(undecided=undecided)
@@ -96,7 +98,10 @@ def _count_dequeues_during_outages(operations: Iterable[Operation]) -> int:
 
 
 def _describe_dequeue(dequeue: Operation) -> str:
-    return f"a dequeue from {dequeue.last_member} at {format_history_time(dequeue.start)} returned {dequeue.result}"
+    return (
+        f"a dequeue from {dequeue.last_member} at {format_history_time(dequeue.start)} returned "
+        f"{dequeue.result}"
+    )
 
 
 def _build_final_state(

@@ -130,7 +130,8 @@ class ServiceNarrator:
             timeline[MAX_SENTENCES:] = ["The run's events show what happened after that."]
         if (after := self._tallies.get("after")) is not None:
             timeline.append(
-                f"From {format_history_time(after.period.windows[0].start_ns)} on, {_describe_outcomes(after)}."
+                f"From {format_history_time(after.period.windows[0].start_ns)} on, "
+                f"{_describe_outcomes(after)}."
             )
         sentences = (*describe_existing(record), *opening, *timeline, *self._steady.users.describe())
         if not chapters or (before is not None and _is_unhealthy(before)):
@@ -151,7 +152,8 @@ class ServiceNarrator:
         if recovery.is_confirmed or self._is_unrecovered(recovery):
             return f"T{describe_recovery(recovery)[1:]}."
         return (
-            f"The service looked normal {format_duration(recovery.after_ns)} after the fault ended; until then "
+            f"The service looked normal {format_duration(recovery.after_ns)} after the fault ended; "
+            f"until then "
             f"{recovery.symptom}. The time that followed is too short to tell whether it had recovered."
         )
 
@@ -226,7 +228,10 @@ class ServiceNarrator:
         before = self._tallies.get("before")
         usual_ns = 0 if before is None else max(window.length_ns for window in before.iter_gaps())
         if gap.length_ns >= max(MIN_OUTAGE_NS, 2 * usual_ns):
-            yield f"No request succeeded from {format_history_time(gap.start_ns)} to {format_history_time(gap.end_ns)}."
+            yield (
+                f"No request succeeded from {format_history_time(gap.start_ns)} to "
+                f"{format_history_time(gap.end_ns)}."
+            )
 
 
 _LABELS: Final = {"before": "before", "fault": "during", "after": "after"}

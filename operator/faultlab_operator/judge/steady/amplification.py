@@ -119,8 +119,10 @@ def _count_baseline_calls(
     usual = count_calls(calls, run, windows)
     if min(usual) < MIN_REQUESTS:
         raise Unmeasurable(
-            f"there were {format_count(usual.calls, 'call')} for {format_count(usual.requests, 'request')} {when}, and "
-            f"{MIN_REQUESTS} of each are needed: use a longer warm-up, or send more requests that need the target"
+            f"there were {format_count(usual.calls, 'call')} for {format_count(usual.requests, 'request')} "
+            f"{when}, and "
+            f"{MIN_REQUESTS} of each are needed: use a longer warm-up, "
+            f"or send more requests that need the target"
         )
     return usual
 
@@ -141,7 +143,8 @@ def _compare(
         )
     factor = observed.ratio / usual.ratio
     message = (
-        f"{factor:.2f} times as many calls as usual ({calls.calls}): {format_count(observed.calls, 'call')} for "
+        f"{factor:.2f} times as many calls as usual ({calls.calls}): "
+        f"{format_count(observed.calls, 'call')} for "
         f"{format_count(observed.requests, 'request')} {when}, and {usual.calls:,} for {usual.requests:,} "
         f"{describe_period(entry.relative_to or 'before')}; at most {entry.at_most} expected"
     )

@@ -176,7 +176,10 @@ class Bounds:
         length_ns, whole_ns = measure_outages_ns(tally, self._requests.timeout_ns), tally.period.length_ns
         if length_ns <= self._max * whole_ns:
             return ""
-        return f"for {format_duration(length_ns)} of {format_duration(whole_ns)} requests failed and none succeeded"
+        return (
+            f"for {format_duration(length_ns)} of {format_duration(whole_ns)} requests failed and none "
+            f"succeeded"
+        )
 
 
 def measure_figure(figure: str, tally: Tally) -> tuple[float | None, str]:
@@ -191,13 +194,19 @@ def measure_figure(figure: str, tally: Tally) -> tuple[float | None, str]:
         latency_ns = tally.percentile_ns(LATENCY_PERCENTILES[figure])
         if latency_ns is None:
             return None, ""
-        subject = f"{'p99' if figure == 'p99' else 'the median'} of {format_count(len(tally.latencies_ns), 'request')}"
+        subject = (
+            f"{'p99' if figure == 'p99' else 'the median'} of "
+            f"{format_count(len(tally.latencies_ns), 'request')}"
+        )
         return latency_ns / NS_PER_MS, f"{subject} was {format_duration(latency_ns)}"
     if tally.error_rate is None or tally.availability is None:
         return None, ""
     problems = f": {describe_problems(tally.problems)}" if tally.failed else ""
     if figure == "availability":
-        text = f"availability was {format_percent(tally.availability)}; {tally.failed:,} of {requests} failed{problems}"
+        text = (
+            f"availability was {format_percent(tally.availability)}; "
+            f"{tally.failed:,} of {requests} failed{problems}"
+        )
         return round(tally.availability, 9), text
     return (
         tally.error_rate,
@@ -221,7 +230,8 @@ def _format_exact_percent(share: float) -> str:
 def describe_too_few_requests(count: int, needed: int, period: str) -> str:
     longer = {"before": "warmUp.duration", "warmUp": "warmUp.duration", "after": "settle", "settle": "settle"}
     return (
-        f"only {format_count(count, 'request')} could be measured {describe_period(period)}, and {needed:,} are needed: "
+        f"only {format_count(count, 'request')} could be measured {describe_period(period)}, "
+        f"and {needed:,} are needed: "
         f"use more users, or a longer {longer.get(period, 'fault')}"
     )
 
@@ -230,6 +240,7 @@ def _describe_unlisted(tally: Tally) -> str:
     if not tally.unlisted:
         return ""
     return (
-        f"; not counted, because `failures` does not list them: {format_count(tally.unlisted.total(), 'request')} "
+        f"; not counted, because `failures` does not list them: "
+        f"{format_count(tally.unlisted.total(), 'request')} "
         f"with {describe_problems(tally.unlisted)}"
     )

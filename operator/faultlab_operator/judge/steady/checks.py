@@ -139,7 +139,8 @@ class SteadyState:
         if before.failed > MAX_HEALTHY_ERROR_RATE * before.total:
             if self._tally_unstarved(before.period).failed <= MAX_HEALTHY_ERROR_RATE * before.total:
                 raise _StarvedBaseline(
-                    f"{format_count(before.failed, 'request')} timed out while {self._baseline_starvation_clause}"
+                    f"{format_count(before.failed, 'request')} timed out while "
+                    f"{self._baseline_starvation_clause}"
                 )
             raise Unmeasurable(self._describe_unhealthy(measure_figure("errorRate", before)[1]))
         if before.total < MIN_REQUESTS:
@@ -337,7 +338,8 @@ class SteadyState:
             raise Unmeasurable(
                 f"the service was well for the last {healthy_for} and "
                 f"{format_count(last.requests_since, 'request')}; "
-                f"{format_duration(MIN_HEALTHY_NS)} and {MIN_REQUESTS} are needed: use a longer settle, or more users"
+                f"{format_duration(MIN_HEALTHY_NS)} and {MIN_REQUESTS} are needed: use a longer settle, "
+                f"or more users"
             )
         if cut_short := [
             candidate for candidate in self.recoveries if candidate.symptom and not candidate.is_confirmed

@@ -150,7 +150,10 @@ class NewConnections:
         clauses: list[str] = []
         attempts = self.select_attempts(windows)
         if closed_ns := self.endpoints.time_below_ns(1, windows):
-            length = f"{format_duration(closed_ns)} of {format_duration(sum(window.length_ns for window in windows))}"
+            length = (
+                f"{format_duration(closed_ns)} of "
+                f"{format_duration(sum(window.length_ns for window in windows))}"
+            )
             clauses.append(f"the Service {self.endpoints.service} had no ready endpoint for {length}")
         if problems := Counter(attempt.problem for attempt in attempts if attempt.is_failure):
             failed, kinds = problems.total(), ", ".join(problem for problem, _ in problems.most_common())

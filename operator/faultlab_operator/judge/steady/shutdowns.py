@@ -49,7 +49,8 @@ def describe_missed_shutdown(record: RunRecord, requests: RequestClassifier, per
             near = bisect_left(starts_ns, time_ns + NEAR_NS) - bisect_right(ends_ns, time_ns - NEAR_NS)
             if near < MIN_REQUESTS_NEAR:
                 return (
-                    f"the load made only {format_count(near, 'request')} within {format_duration(NEAR_NS)} of when "
+                    f"the load made only {format_count(near, 'request')} within {format_duration(NEAR_NS)} "
+                    f"of when "
                     f"{stage}, and {MIN_REQUESTS_NEAR} are needed: use more users"
                 )
         if not is_measured(record, name) and (
@@ -78,7 +79,8 @@ def _describe_too_few_users(record: RunRecord, replacement: Replacement, users: 
         if users * removed < replicas[workload]:
             return (
                 f"{format_count(users, 'user')} with open connections may all have missed the "
-                f"{format_count(removed, 'removed pod')} among the {replicas[workload]} of {workload}: use at "
+                f"{format_count(removed, 'removed pod')} among the {replicas[workload]} of {workload}: "
+                f"use at "
                 "least as many users as it has pods"
             )
     return ""

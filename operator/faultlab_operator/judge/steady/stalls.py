@@ -37,7 +37,10 @@ class Stall(NamedTuple):
 
     def describe(self, period_ns: int) -> str:
         requests = f"requests for {self.endpoint}" if self.endpoint else "requests"
-        return f"for {format_duration(self.length_ns)} of {format_duration(period_ns)} {requests} hung and none succeeded"
+        return (
+            f"for {format_duration(self.length_ns)} of {format_duration(period_ns)} {requests} hung and "
+            f"none succeeded"
+        )
 
 
 class SilentUsers(NamedTuple):

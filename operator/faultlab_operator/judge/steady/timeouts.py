@@ -126,7 +126,10 @@ class LateResponses:
         )
         text += f"write `endpointTimeouts: [{', '.join(entries)}]` in the scenario"
         if not all(late.longest.timeout.entry for late in slowest):
-            text += f", or raise the timeout of all requests with `--set requestTimeout={slowest[0].suggested_timeout}`"
+            text += (
+                f", or raise the timeout of all requests with `--set "
+                f"requestTimeout={slowest[0].suggested_timeout}`"
+            )
         if unused := self._requests.find_unused_timeouts():
             text += (
                 f" (no request matched {join_names([make_printable(entry) for entry in unused[:MAX_NAMED]])})"
@@ -158,7 +161,8 @@ def advise_on_slow_endpoints(requests: RequestClassifier, period: Period, limit_
     if not paths:
         return ""
     return (
-        f"only {join_names(sorted(paths)[:MAX_NAMED])} took longer, within a timeout of its own: give the bound "
+        f"only {join_names(sorted(paths)[:MAX_NAMED])} took longer, within a timeout of its own: "
+        f"give the bound "
         "an `endpoint` to leave that out"
     )
 

@@ -116,7 +116,8 @@ class LeadershipNarrator:
                 last_ns = max(learned.values())
                 yield Sentence(
                     last_ns,
-                    f"Within {format_duration(last_ns - healed_ns)} of the fault's end, {join_names(sorted(learned))} "
+                    f"Within {format_duration(last_ns - healed_ns)} of the fault's end, "
+                    f"{join_names(sorted(learned))} "
                     f"learned that {leader.leader} was the {self.title}.",
                 )
 

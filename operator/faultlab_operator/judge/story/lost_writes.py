@@ -42,7 +42,8 @@ def explain_lost_writes(
     # The other clients need not have followed: their drivers may have stayed with the old leader too.
     others = "other members" if by_own_client else "others"
     yield (
-        f"{acknowledged}, and the {others} followed {rival.leader} from {format_history_time(rival.start_ns)} on."
+        f"{acknowledged}, and the {others} followed {rival.leader} from "
+        f"{format_history_time(rival.start_ns)} on."
     )
     yield f"In the end the data of {rival.leader} won, and writes that only {member} had were dropped."
 

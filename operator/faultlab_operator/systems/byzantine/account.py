@@ -94,7 +94,10 @@ def build_report_section(run: SystemRun) -> ReportSection:
         result = f"The honest members agreed{although}: {factions[0].member_names} decided the same value."
         reasons = list(_explain_agreement(run.events, factions[0], liars))
     else:
-        result = f"The group forked: {factions[0].member_names} decided one value, and {factions[1].member_names} another."
+        result = (
+            f"The group forked: {factions[0].member_names} decided one value, "
+            f"and {factions[1].member_names} another."
+        )
         reasons = list(_explain_fork(run.settings, factions, liars))
     tables = (
         _build_decisions_table(run.events),

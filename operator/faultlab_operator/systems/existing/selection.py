@@ -136,12 +136,16 @@ def find_external_pods(
     ):
         raise Unsuitable(
             TERMINATING,
-            f"all pods with the labels {format_selector(selector)} are terminating, and none has replaced them yet",
+            (
+                f"all pods with the labels {format_selector(selector)} are terminating, "
+                f"and none has replaced them yet"
+            ),
         )
     if not selected:
         raise Unsuitable(
             NOTHING_SELECTED,
-            f"no pod in namespace {name} has the labels {format_selector(selector)}: write those in spec.selector "
+            f"no pod in namespace {name} has the labels {format_selector(selector)}: "
+            f"write those in spec.selector "
             f"that `kubectl -n {name} get pods --show-labels` shows",
         )
     for pod in selected:
@@ -222,7 +226,10 @@ def _check_pod_allowed(pod: Pod) -> None:
     if len(name) > MAX_NAME_LENGTH:
         raise Unsuitable(
             "LongName",
-            f"pod {name} has a name too long for a fault: give it one of at most {MAX_NAME_LENGTH} characters",
+            (
+                f"pod {name} has a name too long for a fault: "
+                f"give it one of at most {MAX_NAME_LENGTH} characters"
+            ),
         )
 
 

@@ -67,7 +67,8 @@ async def check_service(
     if spec.get("type") == "ExternalName":
         raise Unsuitable(
             "ExternalService",
-            f"Service {reference.name} is another name for {spec.get('externalName')}, and the lab sends load "
+            f"Service {reference.name} is another name for {spec.get('externalName')}, "
+            f"and the lab sends load "
             "only to pods: write the Service of your pods in spec.service.name",
         )
     port = _find_service_port(spec, reference)
@@ -99,7 +100,8 @@ def _find_service_port(spec: Mapping[str, Any], reference: ServiceReference) -> 
         if headless and isinstance(target, int) and target != reference.port:
             raise Unsuitable(
                 "NoSuchPort",
-                f"Service {reference.name} is headless, so nothing forwards port {reference.port} to {target}: "
+                f"Service {reference.name} is headless, "
+                f"so nothing forwards port {reference.port} to {target}: "
                 f"write {target} in spec.service.port",
             )
         return dict(ports[reference.port])

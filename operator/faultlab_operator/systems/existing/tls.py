@@ -43,7 +43,8 @@ def wrong_name_error(at: str, trust: TlsTrust) -> Unsuitable:
 def untrusted_error(at: str, reason: str) -> Unsuitable:
     return Unsuitable(
         "CertificateUntrusted",
-        f"{at} has a certificate that fails verification ({reason}): it must be unexpired, and signed by the CA "
+        f"{at} has a certificate that fails verification ({reason}): it must be unexpired, "
+        f"and signed by the CA "
         "in spec.tls.caSecret",
     )
 

@@ -60,7 +60,8 @@ def _explain_dropped_writes(overruled: OverruledWrites) -> Iterator[str]:
     if not starts:
         return
     yield (
-        f"From {format_history_time(starts[0])} on, the store acknowledged {format_count(len(starts), 'write')} that it "
+        f"From {format_history_time(starts[0])} on, the store acknowledged "
+        f"{format_count(len(starts), 'write')} that it "
         "dropped at once, because an earlier write had a later timestamp."
     )
     last = starts[bisect_right(starts, overruled.last_effective_ns) :]
@@ -77,7 +78,8 @@ def _explain_expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterat
     _, pairs = find_resurrections(run)
     if any(read.start - delete.start > remembered_ns for delete, read in pairs):
         yield (
-            f"Members forget a delete after {format_duration(remembered_ns)}. The old value on a copy that missed "
+            f"Members forget a delete after {format_duration(remembered_ns)}. "
+            f"The old value on a copy that missed "
             "it then looks like a write that the others lack."
         )
 
@@ -137,7 +139,10 @@ class _RepairTotals:
         if self._total["hints"]:
             first, last = min(self._times["hints"]), max(self._times["hints"])
             hints = format_count(self._total["hints"], "hint")
-            text = f"Members delivered {hints} to the owners between {format_history_time(first)} and {format_history_time(last)}."
+            text = (
+                f"Members delivered {hints} to the owners between {format_history_time(first)} and "
+                f"{format_history_time(last)}."
+            )
             yield Sentence(last, text)
 
     def describe_tree_repairs(self) -> Iterator[Sentence]:

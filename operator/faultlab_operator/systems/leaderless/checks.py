@@ -65,7 +65,8 @@ def check_reads_never_go_back(run: SystemRun) -> CheckOutcome:
     first, second = pairs[0]
     clause = f"{format_count(len(pairs), 'read')} went back to an older value"
     message = (
-        f"{clause}; at {format_history_time(first.start)} {first.last_member} returned {first.result!r} for {first.key}, "
+        f"{clause}; at {format_history_time(first.start)} {first.last_member} returned {first.result!r} for "
+        f"{first.key}, "
         f"and afterwards {second.last_member} the older {second.result!r}"
     )
     damage = Damage(len(pairs), "count", clause, tuple(read.start for _, read in pairs))
@@ -112,7 +113,8 @@ def check_deletes_kept(run: SystemRun) -> CheckOutcome:
     delete, read = pairs[0]
     clause = f"{format_count(len(undone), 'deleted key')} came back"
     message = (
-        f"{clause}; {read.key} was deleted at {format_history_time(delete.start)}, and at {format_history_time(read.start)} "
+        f"{clause}; {read.key} was deleted at {format_history_time(delete.start)}, "
+        f"and at {format_history_time(read.start)} "
         f"{read.last_member} returned its old value {read.result!r}"
     )
     damage = Damage(len(undone), "count", clause, tuple(sorted(undone.values())))

@@ -202,7 +202,10 @@ def measure_losses_noticed_late(run: SystemRun) -> Measurement:
         in_time = f"{format_count(lost, 'client')} lost the lock, and heard of it before anybody else got it"
         return Measurement(0.0, in_time, figures=figures)
     by_lock = ", ".join(f"{lock} {losses}" for lock, losses in late.items())
-    clause = f"{format_count(count, 'client')} of {join_names(list(late))} noticed a lost lock only after another had got it"
+    clause = (
+        f"{format_count(count, 'client')} of {join_names(list(late))} noticed a lost lock only after "
+        f"another had got it"
+    )
     return Measurement(
         float(count),
         f"of {lost} lost holds, noticed only after a takeover ({by_lock})",

@@ -72,7 +72,8 @@ def check_mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
         figures.append(Figure(f"longestOverlap.{lock}", label, longest_ns / NS_PER_MS, "ms", harm=True))
     onsets_ns = sorted(event.time_ns for event in offending if event.time_ns is not None)
     message = (
-        f"{lock} had two holders at once, {format_times(len(overlap_starts))}; first: {first.entered} entered while "
+        f"{lock} had two holders at once, {format_times(len(overlap_starts))}; first: "
+        f"{first.entered} entered while "
         f"{first.inside} was inside with a valid lease"
     )
     damage = Damage(len(overlap_starts), "count", clause, tuple(onsets_ns))
@@ -114,7 +115,8 @@ def check_stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
         return CheckOutcome(len(late), figures=(make_refused_figure(lock, refused),))
     first, evidence = accepted[0][1], index_evidence(events)
     message = (
-        f"{lock} let an earlier holder write after a later one had entered, {format_times(len(accepted))}; first: "
+        f"{lock} let an earlier holder write after a later one had entered, {format_times(len(accepted))}; "
+        f"first: "
         f"{first.writer} wrote after {first.latest} had entered"
     )
     onsets_ns: list[int] = []

@@ -137,7 +137,10 @@ def _describe_late_write(run: FinishedRun, pause: HolderPause) -> tuple[str, Ton
     if not written:
         return "accepted; nobody else has written meanwhile", "good"
     return (
-        f"accepted with {_format_tokens([pause.tenure])}, after {format_count(len(written), 'write')} of {written[-1].pod}",
+        (
+            f"accepted with {_format_tokens([pause.tenure])}, "
+            f"after {format_count(len(written), 'write')} of {written[-1].pod}"
+        ),
         "bad",
     )
 

@@ -62,7 +62,8 @@ def describe_overlaps(
         yield Incident(
             second.from_ns,
             IncidentKind.TWO_HOLDERS,
-            f"{two.lock}: at {format_history_time(second.from_ns)} {second.pod} got the lock although {first.pod} had "
+            f"{two.lock}: at {format_history_time(second.from_ns)} {second.pod} got the lock although "
+            f"{first.pod} had "
             f"held it since {format_history_time(first.from_ns)} and its lease {valid}.{again}",
         )
 
@@ -114,7 +115,8 @@ def _describe_holders_during(wait: Wait, tenures: Mapping[str, Tenure]) -> str:
     grants = Counter(tenure.pod for tenure in earlier if tenure.from_ns > wait.from_ns)
     clauses = [f"{pod} got it {format_count(count, 'time')}" for pod, count in grants.most_common()]
     clauses += [
-        f"{tenure.pod} held it from {format_history_time(tenure.from_ns)} to {format_history_time(tenure.until_ns)}"
+        f"{tenure.pod} held it from {format_history_time(tenure.from_ns)} to "
+        f"{format_history_time(tenure.until_ns)}"
         for tenure in earlier
         if tenure.until_ns is not None and tenure.until_ns - max(tenure.from_ns, wait.from_ns) > UNUSUAL_NS
     ][:1]

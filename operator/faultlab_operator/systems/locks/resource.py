@@ -167,7 +167,8 @@ class LockComparisonSpec(Model):
             "lease must be at least 2s, which is the least that etcd grants, and at most 5m",
         ),
         Rule(
-            f"!self.lease.matches('{get_cel_pattern()}') || !self.workPerHold.matches('{get_cel_pattern()}') || "
+            f"!self.lease.matches('{get_cel_pattern()}') || "
+            f"!self.workPerHold.matches('{get_cel_pattern()}') || "
             "duration(self.workPerHold) <= duration('1h')",
             "workPerHold must be at most 1h",
         ),

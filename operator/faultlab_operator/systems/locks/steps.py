@@ -98,7 +98,8 @@ def describe_steps(steps: Sequence[StepResult]) -> Iterator[str]:
     least = min(fairness, key=fairness.__getitem__, default="")
     if fairness and f"{fairness[most]:.2f}" != f"{fairness[least]:.2f}":
         yield (
-            f"With {format_count(max(step.clients for step in steps), 'client')}, {most} shared the lock most "
+            f"With {format_count(max(step.clients for step in steps), 'client')}, "
+            f"{most} shared the lock most "
             f"evenly (fairness {fairness[most]:.2f}) and {least} least evenly ({fairness[least]:.2f})."
         )
 

@@ -119,14 +119,20 @@ def _describe_stall(run: SystemRun) -> Iterator[str]:
     promoted = any(event.type == "LeaderElected" and (event.time_ns or 0) > 0 for event in run.events)
     if stall is None or promoted:
         return
-    yield f"Writes waited for {format_duration(stall.length_ns)}, from {format_history_time(stall.start_ns)} on."
+    yield (
+        f"Writes waited for {format_duration(stall.length_ns)}, "
+        f"from {format_history_time(stall.start_ns)} on."
+    )
     if run.settings.get("replication", "async") != "async":
         yield "With synchronous replication a commit waits for its replica without any time limit."
     unknown = [op for op in stall.writes if op.outcome == "info" and op.f == "append"]
     if unknown and collect_final_lists(run):
         kept = len(unknown) - len(find_lost_appends(run, unknown))
         kept_text = "all" if kept == len(unknown) > 1 else f"{kept:,}"
-        yield f"Clients gave up on {format_count(len(unknown), 'write')}, {kept_text} of which took effect anyway."
+        yield (
+            f"Clients gave up on {format_count(len(unknown), 'write')}, "
+            f"{kept_text} of which took effect anyway."
+        )
 
 
 def _describe_cancelled_writes(read_but_lost: Sequence[tuple[Operation, Operation]]) -> Iterator[str]:
@@ -192,7 +198,8 @@ def _build_leaders_table(run: SystemRun, writes: Sequence[Operation]) -> TableRe
     rows = []
     for member, missing in find_diverged_writes(run).items():
         example = (
-            f"{format_appended_value(missing[0])} in {missing[0].key}, at {format_history_time(missing[0].start)}"
+            f"{format_appended_value(missing[0])} in {missing[0].key}, "
+            f"at {format_history_time(missing[0].start)}"
             if missing
             else "-"
         )

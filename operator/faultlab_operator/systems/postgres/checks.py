@@ -153,9 +153,13 @@ def check_observed_writes_kept(run: SystemRun) -> CheckOutcome:
     if not pairs:
         return CheckOutcome(checked, figures=figures if checked else ())
     write, read = pairs[0]
-    clause = f"{format_count(len(pairs), 'write')} that clients had read {'was' if len(pairs) == 1 else 'were'} lost"
+    clause = (
+        f"{format_count(len(pairs), 'write')} that clients had read "
+        f"{'was' if len(pairs) == 1 else 'were'} lost"
+    )
     message = (
-        f"{clause}; {read.last_member} returned {format_appended_value(write)} in {read.key} at {format_history_time(read.start)}, "
+        f"{clause}; {read.last_member} returned {format_appended_value(write)} in {read.key} at "
+        f"{format_history_time(read.start)}, "
         "and the final reads do not"
     )
     starts_ns = tuple(sorted(write.start for write, _ in pairs))

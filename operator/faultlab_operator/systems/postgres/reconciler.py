@@ -75,7 +75,10 @@ class ReplicatedStoreReconciler(GroupReconciler):
             if fence not in to_fence:
                 members = [member for member in fence.members if member in views]
                 to_fence[fence] = await self._end_pods(key, members)
-                message = f"ending the pod of {join_names(members)}, as {winner} asks{format_term_suffix(fence.term)}"
+                message = (
+                    f"ending the pod of {join_names(members)}, "
+                    f"as {winner} asks{format_term_suffix(fence.term)}"
+                )
                 await self._services.post_event(key, ("Warning", "Fencing", message), uid=uid)
             if all(self._get_pod_uid(key, member) != pod_uid for member, pod_uid in to_fence[fence].items()):
                 await self._confirm_fencing(key, winner, fence)

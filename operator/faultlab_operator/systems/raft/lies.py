@@ -35,7 +35,8 @@ def add_forged_reads(run: SystemRun, section: ReportSection) -> ReportSection:
     if not forged:
         return section
     headline = (
-        f"After the lie had ended, {join_names(sorted(forged))} still answered reads with values that no client "
+        f"After the lie had ended, {join_names(sorted(forged))} still answered reads with values that no "
+        f"client "
         "wrote."
     )
     explanation = (

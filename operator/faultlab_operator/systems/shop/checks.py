@@ -74,7 +74,10 @@ def _check_read_model_rule(rule: str, measure: Callable[[ShopRun], Cost], run: S
 def _check_orders_isolated(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     for read, order in sightings.find_half_done_reads(shop):
-        text = f"at {format_history_time(read.start)} a customer saw {strip_load_prefix(order)} as only {read.result[order]}"
+        text = (
+            f"at {format_history_time(read.start)} a customer saw {strip_load_prefix(order)} as only "
+            f"{read.result[order]}"
+        )
         return _make_violation(len(shop.reads), text, [read], damage.measure_half_done_reads(shop))
     return _make_pass(len(shop.reads), damage.measure_half_done_reads(shop))
 
@@ -88,7 +91,10 @@ def _check_progress_known(run: SystemRun) -> CheckOutcome:
     if worst is None:
         return _make_pass(len(shop.reads), cost) if shop.is_audited else _make_undecided(shop)
     read, order, delay_ns = worst
-    text = f"{strip_load_prefix(order)} was still shown as pending {format_duration(delay_ns)} after its stock had been reserved"
+    text = (
+        f"{strip_load_prefix(order)} was still shown as pending {format_duration(delay_ns)} after its "
+        f"stock had been reserved"
+    )
     return _make_violation(len(shop.reads), text, [read], cost)
 
 
@@ -111,7 +117,10 @@ def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
         return _make_pass(count, cost)
     read, placed = worst
     after = format_duration(read.start - (placed.end or 0))
-    text = f"{after} after {strip_load_prefix(placed.value['order'])} was accepted, its customer's read did not show it"
+    text = (
+        f"{after} after {strip_load_prefix(placed.value['order'])} was accepted, "
+        f"its customer's read did not show it"
+    )
     return _make_violation(count, text, [placed, read], cost)
 
 

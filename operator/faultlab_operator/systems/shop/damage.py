@@ -126,7 +126,8 @@ def measure_repeated_effects(shop: ShopRun) -> Cost:
             if count > 1:
                 repeats.setdefault(effect, []).append(count)
     clauses = [
-        f"{_format_count_with_was(len(counts), 'order')} {effect} {'twice' if max(counts) == 2 else 'more than once'}"
+        f"{_format_count_with_was(len(counts), 'order')} {effect} "
+        f"{'twice' if max(counts) == 2 else 'more than once'}"
         for effect, counts in sorted(repeats.items())
     ]
     orders = shop.find_broken_orders("effectsOnce")

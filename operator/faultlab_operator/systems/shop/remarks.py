@@ -145,7 +145,8 @@ def _explain_read_models(shop: ShopRun) -> Iterator[Remark]:
     ]:
         cancelled = next((order for order in shop.orders if shop.get_state(order) == "cancelled"), None)
         text = (
-            f"{join_names(sorted({report.member for report in fixed}))} had a bug that ignored cancellations. "
+            f"{join_names(sorted({report.member for report in fixed}))} had a bug that ignored "
+            f"cancellations. "
             "After the fix, each new projector read the whole log again from its start."
         )
         yield Remark(text, cancelled)
@@ -158,7 +159,7 @@ def _explain_read_models(shop: ShopRun) -> Iterator[Remark]:
         is_relevant = missing is not None and shop.is_expected("ownOrdersSeen", "ownOrderMissing")
         order = missing[1].value["order"] if missing and is_relevant else None
         yield Remark(
-            f"{'The read model was only behind. ' if is_relevant else ''}{describe_correct_read_models(shop)}",
+            ("The read model was only behind. " if is_relevant else "") + describe_correct_read_models(shop),
             order,
         )
 
@@ -184,7 +185,10 @@ def _explain_queue_losses(shop: ShopRun, order: str | None) -> Iterator[Remark]:
 def _explain_recoveries(shop: ShopRun) -> Iterator[Remark]:
     for late in shop.list_reports("LateStepIgnored", SagaAction)[:1]:
         order, action = late.facts.order, late.facts.action
-        text = f"The compensation of {strip_load_prefix(order)} overtook its step, and left a note in the database"
+        text = (
+            f"The compensation of {strip_load_prefix(order)} overtook its step, "
+            f"and left a note in the database"
+        )
         yield Remark(
             f"{text}. When {late.member} came to {action}, it found the note and did nothing.", order
         )
@@ -196,10 +200,16 @@ def _explain_recoveries(shop: ShopRun) -> Iterator[Remark]:
         for report in resumed:
             orders.update(report.facts.commands)
         repeated = [duplicate.facts.order for duplicate in duplicates if duplicate.facts.order in orders]
-        text = f"The orchestrator found {format_count(len(orders), 'unfinished order')} in its log, and sent the last"
+        text = (
+            f"The orchestrator found {format_count(len(orders), 'unfinished order')} in its log, "
+            f"and sent the last"
+        )
         yield Remark(f"{text} command of each again.", repeated[-1] if repeated else min(orders))
     if duplicates:
-        text = f"Inboxes recognized {format_count(len(duplicates), 'repeated message')}, so no step happened twice."
+        text = (
+            f"Inboxes recognized {format_count(len(duplicates), 'repeated message')}, "
+            f"so no step happened twice."
+        )
         yield Remark(text, duplicates[-1].facts.order)
 
 
@@ -212,7 +222,10 @@ def _describe_latencies(shop: ShopRun) -> Iterator[Remark]:
             text = f"{when} a customer had her answer after {format_duration(speed.answer_ns)}, and the saga"
             yield Remark(f"{text} confirmed her order after {format_duration(speed.finish_ns)} (medians).")
         else:
-            text = f"{when} a customer waited {format_duration(speed.answer_ns)} (the median), because her answer"
+            text = (
+                f"{when} a customer waited {format_duration(speed.answer_ns)} (the median), "
+                f"because her answer"
+            )
             yield Remark(f"{text} comes only once the whole order is done.")
 
 

@@ -77,7 +77,10 @@ def _narrate_in_doubt(shop: ShopRun) -> Iterator[Sentence]:
             yield Sentence(report.time_ns, text)
         if end := doubt.resolution:
             logged, result = ("a commit", "committed") if end.facts.committed else ("nothing", "aborted")
-            text = f"At {format_history_time(end.time_ns)} {name} was {result}: its coordinator had logged {logged}."
+            text = (
+                f"At {format_history_time(end.time_ns)} {name} was {result}: "
+                f"its coordinator had logged {logged}."
+            )
             yield Sentence(end.time_ns, text)
 
 
@@ -120,7 +123,8 @@ def _count_overtakers(late: MemberReport[LateRow]) -> int:
 
 def describe_late_row(row: LateRow) -> str:
     return (
-        f"Outbox row {row.number:,} ({strip_load_prefix(row.order)}) was still unsent after row {row.after:,} had been "
+        f"Outbox row {row.number:,} ({strip_load_prefix(row.order)}) was still unsent after row "
+        f"{row.after:,} had been "
         "sent; the relay found it because it asks for all unsent rows."
     )
 
@@ -163,7 +167,8 @@ def find_projection_changes(
 def _narrate_projection_changes(shop: ShopRun) -> Iterator[Sentence]:
     for old, new in find_projection_changes(shop):
         text = (
-            f"{old.member} had applied at least {format_count(old.facts.position, 'event')} with the projection "
+            f"{old.member} had applied at least {format_count(old.facts.position, 'event')} with the "
+            f"projection "
             f"{old.facts.projection}. Its replacement read the log again from the start, with the projection "
             f"{new.facts.projection}."
         )

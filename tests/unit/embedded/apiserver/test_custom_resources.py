@@ -191,7 +191,7 @@ def test_every_error_is_reported_at_once_with_its_cause() -> None:
     registry = with_schema(a={"type": "integer", "minimum": 1}, b={"type": "string", "enum": ["x"]})
     with pytest.raises(Invalid) as refused:
         make(registry, {"a": 0, "b": "y"})
-    status = refused.value.status()
+    status = refused.value.to_status()
     assert status["code"] == 422
     assert status["message"].startswith('Thing.example.dev "t" is invalid: [spec.a: ')
     causes = status["details"]["causes"]

@@ -48,20 +48,20 @@ class EmbeddedApi:
         try:
             return Answer(True, "", self._registry.create(self._resource(obj["kind"]), obj))
         except self._errors.ApiError as error:
-            return Answer(False, json.dumps(error.status()), {})
+            return Answer(False, json.dumps(error.to_status()), {})
 
     def validate(self, obj: dict[str, Any]) -> Answer:
         try:
             return Answer(True, "", self._registry.create(self._resource(obj["kind"]), obj, self._dry))
         except self._errors.ApiError as error:
-            return Answer(False, json.dumps(error.status()), {})
+            return Answer(False, json.dumps(error.to_status()), {})
 
     def update(self, obj: dict[str, Any], subresource: str = "") -> Answer:
         try:
             made = self._registry.update(self._resource(obj["kind"]), obj, subresource=subresource or None)
             return Answer(True, "", made)
         except self._errors.ApiError as error:
-            return Answer(False, json.dumps(error.status()), {})
+            return Answer(False, json.dumps(error.to_status()), {})
 
     def delete(self, kind: str, name: str) -> None:
         self._registry.delete(self._resource(kind), "default", name)
@@ -70,7 +70,7 @@ class EmbeddedApi:
         try:
             return Answer(True, "", self._registry.create(self._resource(obj["kind"]), obj))
         except self._errors.ApiError as error:
-            return Answer(False, json.dumps(error.status()), {})
+            return Answer(False, json.dumps(error.to_status()), {})
 
 
 class CrdsOnRealApi(RealApi):

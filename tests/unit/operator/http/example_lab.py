@@ -37,7 +37,8 @@ class ExampleLab:
         return [
             web.get(f"{PREFIX}/", self.file), web.get(f"{PREFIX}/assets/{{name}}", self.file),
             web.get(f"{PREFIX}/v1/lab", self.get_replay), web.get(f"{PREFIX}/v1/lab/stream", self.stream),
-            web.get(f"{PREFIX}/v1/lab/deeds", self.deeds), web.post(f"{PREFIX}/v1/lab/deeds", self.perform_action),
+            web.get(f"{PREFIX}/v1/lab/deeds", self.deeds),
+            web.post(f"{PREFIX}/v1/lab/deeds", self.perform_action),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/replay", self.get_replay),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/proofs", self.get_proofs),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/differences", self.get_differences),

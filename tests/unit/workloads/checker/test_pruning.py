@@ -17,7 +17,7 @@ SEEDS = 60
 
 
 def test_a_pruned_history_gets_the_answers_of_the_whole(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(check.__globals__, "IN_MEMORY", 0)
+    monkeypatch.setitem(check.__globals__, "MAX_IN_MEMORY_EVENTS", 0)
     monkeypatch.setattr(buckets, "MAX_GROUP_BUCKETS", 1)
     monkeypatch.setattr(pruning, "MAX_UNPRUNED_OPERATIONS", 100)
     monkeypatch.setattr(pruning, "SEGMENT_EVENTS", 30)

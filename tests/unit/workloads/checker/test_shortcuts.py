@@ -114,7 +114,7 @@ def test_runs_of_lone_operations_change_no_verdict(
 @pytest.fixture
 def on_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     """Every stream goes to disk, in several batches, and keys share buckets."""
-    monkeypatch.setitem(check.__globals__, "IN_MEMORY", 0)
+    monkeypatch.setitem(check.__globals__, "MAX_IN_MEMORY_EVENTS", 0)
     monkeypatch.setattr(buckets, "BATCH_SIZE", 7)
     monkeypatch.setattr(buckets, "MAX_GROUP_BUCKETS", 3)
 

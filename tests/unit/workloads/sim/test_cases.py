@@ -25,7 +25,7 @@ from faultlab_cli.main import app
 
 from tests.support.platforms import needs_linux
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 RULE = "commitWithoutMajority"
 

@@ -83,7 +83,10 @@ def require_prefixes(graph: DependencyGraph, key: Key) -> None:
     for read in key.reads:
         if (own := read.listed) != listed[: len(own)]:
             both = [read.node.operation, longest.node.operation]
-            message = f"{'; '.join(map(describe_operation, both))}. Neither read of {key.name} is a prefix of the other"
+            message = (
+                f"{'; '.join(map(describe_operation, both))}. "
+                f"Neither read of {key.name} is a prefix of the other"
+            )
             raise Violation("incompatible order", message, both)
     for writer in find_unread_appends(longest) if listed else ():
         graph.add(key.writers[listed[-1]], writer, "ww", longest)

@@ -46,7 +46,8 @@ class Resolver:
         for element, (number, *_) in key.repeated.items():
             first = self._transactions.operation(key.writer[element])
             why = (
-                f"appends {format_json(thaw(element)):.80} to {key.name}, as event {first.index} already did, so "
+                f"appends {format_json(thaw(element)):.80} to {key.name}, "
+                f"as event {first.index} already did, so "
                 "no read could tell whose element it saw; append unique elements, as Elle requires too"
             )
             raise build_operation_error(self._transactions.operation(number), why)

@@ -339,9 +339,16 @@ def _apply_multi(before: Cells, kind: KvCommand) -> Cells | None:
 
 
 _STEPS: dict[str, Callable[[Cells, KvCommand], Cells | None]] = {
-    "get": _apply_read, "mget": _apply_read, "mset": _apply_mset, "del": _apply_del_or_exists, "exists": _apply_del_or_exists,
-    "set": _apply_set, "cas": _apply_cas, "incr": _apply_incr, "multi": _apply_multi,
-}  # fmt: skip
+    "get": _apply_read,
+    "mget": _apply_read,
+    "mset": _apply_mset,
+    "del": _apply_del_or_exists,
+    "exists": _apply_del_or_exists,
+    "set": _apply_set,
+    "cas": _apply_cas,
+    "incr": _apply_incr,
+    "multi": _apply_multi,
+}
 
 
 class CellAccess(NamedTuple):

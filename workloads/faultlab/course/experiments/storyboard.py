@@ -134,7 +134,10 @@ def describe_exchange(arrows: Sequence[Message], phrase: str = "") -> str:
     targets = sorted({arrow.target for arrow in arrows} - {*senders})
     if any(arrow.target in senders for arrow in arrows):
         targets.insert(0, "each other")
-    text = f"{format_list(senders)} send{'s' * (len(senders) == 1)} {phrase or arrows[0].label} to {format_list(targets)}."
+    text = (
+        f"{format_list(senders)} send{'s' * (len(senders) == 1)} {phrase or arrows[0].label} to "
+        f"{format_list(targets)}."
+    )
     lost = [arrow for arrow in arrows if arrow.lost]
     if not lost:
         return text

@@ -53,7 +53,8 @@ class System(NamedTuple):
             offered = {format_setting_value(choice): choice for choice in setting.choices}
             if format_setting_value(value) not in offered:
                 raise CourseError(
-                    f"the setting {name} cannot be {quote(format_setting_value(value))}; it can be {', '.join(offered)}"
+                    f"the setting {name} cannot be {quote(format_setting_value(value))}; "
+                    f"it can be {', '.join(offered)}"
                 )
             resolved[name] = offered[format_setting_value(value)]
         if self.name == "quorum":

@@ -48,16 +48,22 @@ _REFUSED_BEFORE_PROPOSAL: Final = "refused before it is proposed"
 _REFUSED_WHEN_APPLIED: Final = "refused when it is applied, by every member alike"
 
 DEFINITE: Final = {
-    "etcdserver: too many requests": f"{_REFUSED_BEFORE_PROPOSAL}: the member is too far behind with applying",
+    "etcdserver: too many requests": (
+        f"{_REFUSED_BEFORE_PROPOSAL}: the member is too far behind with applying"
+    ),
     "etcdserver: request is too large": _REFUSED_BEFORE_PROPOSAL,
-    "etcdserver: no leader": f"{_REFUSED_BEFORE_PROPOSAL}; a request that only waits for a leader ends in a timeout instead",
+    "etcdserver: no leader": (
+        f"{_REFUSED_BEFORE_PROPOSAL}; a request that only waits for a leader ends in a timeout instead"
+    ),
     "etcdserver: not capable": f"{_REFUSED_BEFORE_PROPOSAL}: the member is starting",
     "etcdserver: rpc not supported for learner": _REFUSED_BEFORE_PROPOSAL,
     "etcdserver: invalid auth token": f"{_REFUSED_BEFORE_PROPOSAL}: the member has forgotten the login",
     "etcdserver: user name is empty": f"{_REFUSED_BEFORE_PROPOSAL}: nobody is logged in",
     "raft proposal dropped": "the member's own Raft did not take it: no leader, or one that is handing over",
     "etcdserver: permission denied": _REFUSED_WHEN_APPLIED,
-    "etcdserver: revision of auth store is old": f"{_REFUSED_WHEN_APPLIED}: users or roles have changed since the login",
+    "etcdserver: revision of auth store is old": (
+        f"{_REFUSED_WHEN_APPLIED}: users or roles have changed since the login"
+    ),
     "auth: revision in header is old": "the same, in other versions",
 }
 """Messages after which a write certainly did not happen and will not, each with the reason (etcd's

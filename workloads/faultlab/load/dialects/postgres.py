@@ -328,7 +328,7 @@ def _build_libpq_parameters(config: LoadConfig, login: Login | None) -> dict[str
 
 def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
     import_module("psycopg")  # Now, so that it does not use up the first operation's timeout.
-    return partial(PostgresConnection, config=config, login=login, turns=count())
+    return partial(PostgresConnection, config=config, login=login, replica_counter=count())
 
 
 _shared_primaries = lru_cache(maxsize=2)(PrimaryTracker)

@@ -80,11 +80,17 @@ def check_answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
         if blamed := [operation for operation in attempts if not _is_excused(record, operation)]:
             sentence = f"no {rpc.type} succeeded: of {len(attempts):,}, the first ended in {blamed[0].error}"
             return record.explain_failure(ANSWERS.failed(sentence, blamed[0]))
-        doubt = f"no {rpc.type} succeeded in {format_count(len(attempts), 'attempt')}: raise --time-limit or --rate"
+        doubt = (
+            f"no {rpc.type} succeeded in {format_count(len(attempts), 'attempt')}: "
+            f"raise --time-limit or --rate"
+        )
     for node in record.options.nodes:
         unanswered = _find_trailing_unanswered(record, node)
         if unanswered and unanswered[-1].start >= record.final_ns:
-            sentence = f"{node} answered nothing from {format_seconds(unanswered[0].start)} on, even with no fault active"
+            sentence = (
+                f"{node} answered nothing from {format_seconds(unanswered[0].start)} on, "
+                f"even with no fault active"
+            )
             return record.explain_failure(ANSWERS.failed(sentence, unanswered[0]))
     if doubt:
         return ANSWERS.unknown(doubt)
@@ -117,7 +123,8 @@ def _pass_answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
     if offered < _MIN_OPERATIONS_FOR_REMARK or record.operation_count > offered / 2:
         return finding
     remark = (
-        f"Clients had to wait for replies, and sent only {record.operation_count:,} of about {offered:,} operations, "
+        f"Clients had to wait for replies, and sent only {record.operation_count:,} of about {offered:,} "
+        f"operations, "
         "so a race had fewer chances."
     )
     return finding._replace(remarks=[remark])
@@ -145,7 +152,8 @@ def check_availability(record: Record) -> Iterator[Finding]:
     first = failed[0]
     text += (
         f", where {'all' if required_share == 1 else f'{required_share * 100:g} %'} must; "
-        f"the first that did not went to {first.member} at {format_seconds(first.start)} and ended in {first.error}"
+        f"the first that did not went to {first.member} at {format_seconds(first.start)} and ended in "
+        f"{first.error}"
     )
     yield record.explain_failure(AVAILABLE.failed(text, first))
 

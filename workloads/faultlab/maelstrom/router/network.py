@@ -119,7 +119,8 @@ class Network:
         elif dest not in self.clients and dest not in self.services:
             raise NodeError(
                 node,
-                f"{node} sent `{excerpt(body, 60)}` to {format_value(dest)}, who does not exist: dest must be "
+                f"{node} sent `{excerpt(body, 60)}` to {format_value(dest)}, who does not exist: "
+                f"dest must be "
                 f"one of the node_ids, the src of a request, or a service ({', '.join(SERVICES)})",
             )
         self.send(node, src, dest, body)
@@ -273,6 +274,7 @@ class Network:
         latest = self.journal.messages[-1]
         return NodeError(
             latest.origin,
-            f"{symptom}, such as `{excerpt(latest.body, 60)}` from {latest.origin} to {latest.dest}: look for a "
+            f"{symptom}, such as `{excerpt(latest.body, 60)}` from {latest.origin} to {latest.dest}: "
+            f"look for a "
             "loop, as when a node forwards what it already has, answers an answer, or retries at once",
         )

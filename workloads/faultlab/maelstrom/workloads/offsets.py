@@ -102,7 +102,8 @@ def judge(record: Record) -> Finding:
         )
     if old:
         remarks.append(
-            f"During the load, {format_count(old, 'listed offset')} missed an acknowledged commit: a consumer "
+            f"During the load, {format_count(old, 'listed offset')} missed an acknowledged commit: "
+            f"a consumer "
             "that takes over then handles messages again."
         )
     final = _check_final_listings(record, commits)
@@ -146,7 +147,8 @@ def _report_forgotten_commit(record: Record, key: str, commit: _Commit, listing:
     offset_text = "no offset" if offset is None else f"offset {offset}"
     return COMMITS_KEPT.failed(
         f"{taker} acknowledged the commit of offset {commit.offset} for key {key} at "
-        f"{format_seconds(commit.end_ns, 3)}, but {node} still listed {offset_text} at {format_seconds(listing.start)}",
+        f"{format_seconds(commit.end_ns, 3)}, but {node} still listed {offset_text} at "
+        f"{format_seconds(listing.start)}",
         commit.operation,
         listing,
         advice=advice,

@@ -49,7 +49,8 @@ class LostUpdate(NamedTuple):
             f"An update was lost: {node} {found} under {write.key[:40]} in {store}"
             f"{' (a stale answer)' * bool(read.reply.note)} and added {self.add.value}, but the key had "
             f"become {replaced.value:,} by {replaced.request.origin}'s write. "
-            f"At {format_seconds(write.reply.sent_ns, 2)} {node} wrote {write.value:,}, which leaves that change "
+            f"At {format_seconds(write.reply.sent_ns, 2)} {node} wrote {write.value:,}, "
+            f"which leaves that change "
             "out. Use cas in place of write, and read again if it fails."
         )
 

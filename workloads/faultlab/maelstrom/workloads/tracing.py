@@ -117,7 +117,10 @@ class ValueTrace:
         killed_ns = self._record.last_kill_ns(node)
         since_restart = [sign for sign in signs if killed_ns is None or sign[1] > killed_ns]
         verb_phrase, when_ns, messages = (since_restart or signs)[0]
-        story = f"{node} {verb_phrase} the value {self._value} at {format_seconds(when_ns)}, but its final read lacks it"
+        story = (
+            f"{node} {verb_phrase} the value {self._value} at {format_seconds(when_ns)}, "
+            f"but its final read lacks it"
+        )
         if killed_ns is not None and not since_restart:
             story += f": it was killed at {format_seconds(killed_ns)}"
             if not self._is_incomplete():
@@ -178,7 +181,10 @@ class ValueTrace:
             rest = f"only {format_list(reached)} got it" if reached else "no other node got it"
             if len(timely) < len(self._carriers):
                 rest += " in time"
-            return f"{took}, {dropped.origin} sent it to {dropped.dest} {_DROP_PHRASES[dropped.fate]}, and {rest}"
+            return (
+                f"{took}, {dropped.origin} sent it to {dropped.dest} {_DROP_PHRASES[dropped.fate]}, "
+                f"and {rest}"
+            )
         if late := next(
             (message for message in self._carriers if message.dest not in (*reached, add.member)), None
         ):

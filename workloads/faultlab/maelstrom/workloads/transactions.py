@@ -62,7 +62,8 @@ class Transactions(Workload):
             is_read = step[0] == "r"
             if step[:2] != answer[:2] or not (is_read or format_value(step[2]) == format_value(answer[2])):
                 raise ReplyMismatch(
-                    f"its step {number} is {format_value(answer)} where {format_value(step)} was asked: {rule}"
+                    f"its step {number} is {format_value(answer)} where {format_value(step)} was asked: "
+                    f"{rule}"
                 )
             try:
                 msgspec.convert(answer[2] if is_read else None, self.read_type)

@@ -42,7 +42,8 @@ class UniqueIds(Workload):
             return
         original, repeat = repeated[0]
         yield UNIQUE.failed(
-            f"{original.member} gave out {format_value(original.result)} at {format_seconds(original.start, 3)}, "
+            f"{original.member} gave out {format_value(original.result)} at "
+            f"{format_seconds(original.start, 3)}, "
             f"and {repeat.member} again at {format_seconds(repeat.start, 3)}; "
             f"{len(repeated):,} of {len(first) + len(repeated):,} ids were repeats",
             original,

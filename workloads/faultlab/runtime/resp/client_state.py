@@ -39,7 +39,8 @@ class ClientState:
         """Returns the line of `CLIENT INFO`, with constants for the fields that are not tracked here."""
         age_s = int(time.monotonic() - self.began_s)
         return (
-            f"id={self.id} addr={self.peer} laddr={self.local} fd=-1 name={_decode_name(self.name)} age={age_s}"
+            f"id={self.id} addr={self.peer} laddr={self.local} fd=-1 name={_decode_name(self.name)} "
+            f"age={age_s}"
             " idle=0 flags=N db=0 sub=0 psub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0"
             " tot-mem=0 events=r cmd=client redir=-1"
             f" user={self.user.name if self.user is not None else DEFAULT_USER}"

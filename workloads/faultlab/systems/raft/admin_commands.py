@@ -83,7 +83,7 @@ class AdminCommands:
             return 409, self._make_leader_reply()
         await _wait_until(self._is_change_settled, min(self._timeout_s, _COMMIT_WAIT_S))
         if self._core.role != "leader":
-            return 409, self._leader()
+            return 409, self._make_leader_reply()
         reached = isinstance(step, Reached)
         waiting_for = step.reason if isinstance(step, Wait) else None
         return (200 if reached else 202), MembershipReply(

@@ -266,7 +266,8 @@ def test_a_rollout_from_beginning_to_end_is_reported() -> None:
     assert story.condition("Progressing") == (
         "True",
         "RollingOut",
-        f"2 of 3 members run the new template; waiting for demo-1: it has to catch up with {MAX_LAG_ENTRIES + 31} "
+        f"2 of 3 members run the new template; waiting for demo-1: "
+        f"it has to catch up with {MAX_LAG_ENTRIES + 31} "
         "entries",
     )
     story.then(pods(template=NEW)[1:], views(view(LEADER, reachable=False)))

@@ -13,7 +13,7 @@ from faultlab.course.experiments.systems import byzantine, paxos, raft, shop
 from faultlab.course.mechanism import Cell, Logs, Panel, Quorum, Quorums, Ring, Table
 from faultlab.course.run import Run, Step, Value
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 PanelT = TypeVar("PanelT", bound=Panel)
 
@@ -67,7 +67,7 @@ def test_reading_the_state_changes_nothing_of_a_run(
 ) -> None:
     watched = run_of(name)
     assert all(step.state for step in watched.steps)
-    monkeypatch.setattr(owner, "state", lambda _self: ())
+    monkeypatch.setattr(owner, "build_panels", lambda _self: ())
     without_state = tuple(msgspec.structs.replace(step, state=()) for step in watched.steps)
     assert run_of(name) == msgspec.structs.replace(watched, steps=without_state)
 

@@ -203,10 +203,18 @@ async def test_a_member_of_the_version_before_gets_an_error(pair: Members) -> No
 
 @pytest.mark.parametrize(
     "first",
-    [encode_frame(HELLO, b"garbage"), encode_frame(FIRST_CHANNEL, b"no handshake"), b"GET / HTTP/1.1\r\n\r\n" * 3,
-     b"\xff" * 64, encode_frame(HELLO, b"x" * (MAX_HANDSHAKE_BYTES + 1)), encode_frame(PROOF, bytes(32)),
-     encode_frame(WELCOME, b""), encode_frame(CHALLENGE, b""), encode_frame(HELLO, b"\x91" * 4000)],
-)  # fmt: skip
+    [
+        encode_frame(HELLO, b"garbage"),
+        encode_frame(FIRST_CHANNEL, b"no handshake"),
+        b"GET / HTTP/1.1\r\n\r\n" * 3,
+        b"\xff" * 64,
+        encode_frame(HELLO, b"x" * (MAX_HANDSHAKE_BYTES + 1)),
+        encode_frame(PROOF, bytes(32)),
+        encode_frame(WELCOME, b""),
+        encode_frame(CHALLENGE, b""),
+        encode_frame(HELLO, b"\x91" * 4000),
+    ],
+)
 async def test_garbage_instead_of_a_handshake_is_refused_and_counted(pair: Members, first: bytes) -> None:
     a = await pair.start("a")
     assert (await first_answer(pair.ports["a"], first))[0] == REFUSED

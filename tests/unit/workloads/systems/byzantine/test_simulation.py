@@ -6,7 +6,7 @@ import pytest
 
 from faultlab.systems.byzantine.simulation import SIMULATION, ByzantineCase
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 FIRST_LIES = {"liars": 1, "firstLiar": 0, "lie": "equivocate"}
 BROKEN = {

@@ -5,7 +5,7 @@ import pytest
 from faultlab.systems.leaderless.simulation import MARKS, SIMULATION
 from faultlab.systems.leaderless.staleness import DEPLOYMENTS, measure_fresh_percent
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 BREAKS = {
     "shortQuorum": (1, "fresh reads"),

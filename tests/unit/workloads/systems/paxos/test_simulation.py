@@ -7,7 +7,7 @@ import pytest
 from faultlab.sim.case import DIAGRAM_FILE, TRACE_FILE, write_case
 from faultlab.systems.paxos.simulation import MARKS, SIMULATION, PaxosCase, run_seed
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 FIRST_SEED = {"ackBeforeSync": 340}
 """Where to begin for a rule that few seeds break: the earlier ones take a minute and find nothing."""

@@ -8,7 +8,7 @@ from faultlab.sim.loop import MS
 from faultlab.systems.shop.messaging.position import LogPosition
 from faultlab.systems.shop.simulation import SIMULATION, ShopCase
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 TWO_PHASE = {"transactions": "twoPhaseCommit"}
 ORCHESTRATION = {"transactions": "saga", "coordination": "orchestration"}

@@ -166,7 +166,10 @@ class ThreeAcceptors(HostedHarness):
                 _VALIDITY, f"“{_format_value(value)}” is chosen, which nobody proposed.", *voters
             )
         elif self._chosen not in (None, value):
-            description = f"Two values are chosen: first {_format_value(self._chosen or b'')}, and now {_format_value(value)}."
+            description = (
+                f"Two values are chosen: first {_format_value(self._chosen or b'')}, "
+                f"and now {_format_value(value)}."
+            )
             self.report_violation(_AGREEMENT, description, *voters)
         self._chosen = value
 

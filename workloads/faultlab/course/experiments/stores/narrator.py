@@ -130,7 +130,10 @@ class Narrator:
         if reached == {arrival.source for arrival in arrivals}:
             text = f"{sources} send each other {phrase}."
         elif reached:
-            text = f"{format_sorted_list(reached)} {'receives' if len(reached) == 1 else 'receive'} {phrase} from {sources}"
+            text = (
+                f"{format_sorted_list(reached)} {'receives' if len(reached) == 1 else 'receive'} "
+                f"{phrase} from {sources}"
+            )
             text += (
                 f", but {format_sorted_list(missed)} {'does' if len(missed) == 1 else 'do'} not."
                 if missed

@@ -321,4 +321,7 @@ def _format_detail(violation: TwoHolders | LateWrite) -> str:
     """Formats an event's `detail`, with the words in the order that readers of earlier releases expect."""
     if isinstance(violation, TwoHolders):
         return f"{violation.lock} {violation.entered} {violation.inside}"
-    return f"{violation.lock} {violation.writer} {violation.latest} {'accepted' if violation.accepted else 'refused'}"
+    return (
+        f"{violation.lock} {violation.writer} {violation.latest} "
+        f"{'accepted' if violation.accepted else 'refused'}"
+    )

@@ -44,7 +44,8 @@ EXPIRED = error_line(
     "applied now, an earlier one with its number may have been; open another with SESSION OPEN"
 )
 STALE = error_line(
-    f"SESSIONSTALE the number is below the {MAX_CACHED_REPLIES} latest of its session that are kept; it was not "
+    f"SESSIONSTALE the number is below the {MAX_CACHED_REPLIES} latest of its session that are kept; "
+    f"it was not "
     "applied now, and may have been before; use increasing numbers"
 )
 

@@ -52,7 +52,8 @@ class VersionGate:
         ]
         if older:
             return error_line(
-                f"BUSY {_format_names(older)} {'runs' if len(older) == 1 else 'run'} an older version, which does"
+                f"BUSY {_format_names(older)} {'runs' if len(older) == 1 else 'run'} an older version, "
+                f"which does"
                 " not know this command; nothing happened, try again once every member runs this one"
             )
         silent = [
@@ -62,7 +63,8 @@ class VersionGate:
         ]
         if silent:
             return error_line(
-                f"BUSY this command needs a version that not every member is known to run; {_format_names(silent)} "
+                f"BUSY this command needs a version that not every member is known to run; "
+                f"{_format_names(silent)} "
                 f"{'was' if len(silent) == 1 else 'were'} not reachable recently; nothing happened, try "
                 "again later"
             )

@@ -279,7 +279,7 @@ def _add_to_segment(report: WalReport, segment: Segment, group: GroupReport) -> 
     for name in ("entries", "terms"):
         new, old = getattr(group, name), getattr(segment_report, name)
         if new is not None and old is not None:
-            old.take(new.first, new.last)
+            old.extend(new.first, new.last)
         elif new is not None:
             setattr(segment_report, name, Range(new.first, new.last))
 

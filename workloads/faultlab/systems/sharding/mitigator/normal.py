@@ -100,7 +100,10 @@ def _propose_reverts(
         elif isinstance(rule, SubSharded) and rule.written:
             writes = snapshot.get_key_writes(rule.key)
             shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), writes)
-            explanation = f"{words.format_key(rule.key)} is written {writes:.0f} times a second: it is one counter again"
+            explanation = (
+                f"{words.format_key(rule.key)} is written {writes:.0f} times a second: "
+                f"it is one counter again"
+            )
             yield Revert(SetRule(replace(rule, written=False)), shift, explanation)
     for shard, placement in snapshot.map.shards.items():
         if shard not in snapshot.busy_shards and placement.readers > readers:

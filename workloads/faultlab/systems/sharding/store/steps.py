@@ -8,10 +8,11 @@
                                         finish: the last changes; it owns the ranges from here on
     gave: drops the moved keys
 
-Until `encode_finish`, the target may instead `encode_refuse` the move. The source then applies `encode_keep`, and serves the
-ranges again.
+Until `encode_finish`, the target may instead `encode_refuse` the move. The source then applies `encode_keep`,
+and serves the ranges again.
 
-A `encode_copy` or `encode_finish` that is too long for one log entry is sent in chunks, and takes effect with the last one.
+A `encode_copy` or `encode_finish` that is too long for one log entry is sent in chunks, and takes effect with
+the last one.
 
 Each step is idempotent, and returns the move's current state. The functions here encode the steps.
 """

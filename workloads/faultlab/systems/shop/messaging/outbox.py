@@ -81,6 +81,9 @@ class Relay:
         number, _, last_sent = rows[0]
         if number < last_sent:
             order = envelopes[0].order.id
-            text = f"published row {number} ({strip_load_prefix(order)}) after row {last_sent}: it was committed later"
+            text = (
+                f"published row {number} ({strip_load_prefix(order)}) after row {last_sent}: "
+                f"it was committed later"
+            )
             self._member.report("CommittedLate", text, LateRow(order, number, last_sent), "detail")
         return len(rows)

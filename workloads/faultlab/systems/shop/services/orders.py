@@ -54,7 +54,8 @@ ROWS: Final = _build_service(
         "ON CONFLICT DO NOTHING"
     ),
     move=lambda state: (
-        f"UPDATE orders SET state = '{state}', changed = :at WHERE id = :id AND state IN ({_PREDECESSORS[state]})"
+        f"UPDATE orders SET state = '{state}', changed = :at WHERE id = :id AND state IN "
+        f"({_PREDECESSORS[state]})"
     ),
 )
 

@@ -201,7 +201,10 @@ class Participant:
             return
         self._view.on_finished(name)
         if self._polls.pop(name, 0) >= _IN_DOUBT_POLLS:
-            text = f"{'commits' if commit else 'aborts'} {strip_load_prefix(order_of(name))}, and releases its locks"
+            text = (
+                f"{'commits' if commit else 'aborts'} {strip_load_prefix(order_of(name))}, "
+                f"and releases its locks"
+            )
             self._member.report("DoubtResolved", text, Resolution(order_of(name), commit))
         if commit:
             self._member.send(decision.sender, Finished, name)

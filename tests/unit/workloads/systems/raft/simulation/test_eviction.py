@@ -7,7 +7,7 @@ from faultlab.systems.raft.node import snapshotting
 from faultlab.systems.raft.node.snapshotting import SnapshotManager
 from faultlab.systems.raft.simulation.run import draw_options_and_plan, simulate
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("snapshot_log_bytes", [6 * 1024, 1 << 30])

@@ -11,7 +11,7 @@ from faultlab.systems.raft.simulation.recovery import Recovery
 from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, draw_options_and_plan
 from faultlab.systems.raft.simulation.trouble import KINDS, LastingFaultKind, LastingFaults
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 
 def test_the_core_is_well_to_the_end_while_others_are_in_trouble_of_all_kinds() -> None:

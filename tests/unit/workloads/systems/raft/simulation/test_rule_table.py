@@ -17,7 +17,7 @@ def test_every_rule_is_in_the_table_with_an_invariant_that_it_guards() -> None:
     assert all(found.breaks in GUARDED_INVARIANTS[rule] for rule, found in TABLE.items())
 
 
-@pytest.mark.slow_links
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", sorted(TABLE))
 def test_the_recorded_seed_breaks_the_invariant_without_the_rule_and_none_with_it(rule: Rule) -> None:
     found = try_seed(rule, TABLE[rule].seed)

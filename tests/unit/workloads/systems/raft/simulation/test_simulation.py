@@ -24,7 +24,7 @@ from faultlab.systems.raft.simulation import (
 from faultlab.systems.raft.simulation.demonstrations import lease_options, lease_plan
 from faultlab.systems.raft.simulation.plan import MIN_CUT_TIMEOUTS, draw_plan
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 SEEDS = (11, 12)
 

@@ -44,7 +44,7 @@ def test_no_data_is_lost_while_voters_are_being_changed() -> None:
     assert not ordered.can_lose_data(["m4"])
 
 
-@pytest.mark.slow_links
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1, 11))
 def test_however_often_disks_are_hit_a_majority_of_every_configuration_has_good_data(
     seed: int, monkeypatch: pytest.MonkeyPatch

@@ -13,7 +13,7 @@ from faultlab.sim.loop import MS
 from faultlab.systems.sharding.simulation.case import draw_case, run_seed
 from faultlab.systems.sharding.store.rules import RULES
 
-pytestmark = pytest.mark.slow_links
+pytestmark = pytest.mark.slow
 
 NEEDS = {
     "finishBeforeClose": (),

@@ -118,7 +118,8 @@ class SafetyChecker:
                 self._report(
                     member,
                     f"leader completeness: {member} leads term {term} and has, at index {index},"
-                    f" {_describe_entry(log.term(index))}, where one of term {entry.term} was committed in term"
+                    f" {_describe_entry(log.term(index))}, "
+                    f"where one of term {entry.term} was committed in term"
                     f" {entry.by_term}",
                 )
                 return

@@ -33,7 +33,8 @@ def propose_moves(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation) 
                 action=TransferLeadership(shard.shard, node),
                 shift={spot.node: -load, node: load},
                 cost=1,
-                reason=f"{share} of it is {words.format_shard(shard.shard)}, so {_describe_node(snapshot, node)} leads it"
+                reason=f"{share} of it is {words.format_shard(shard.shard)}, "
+                f"so {_describe_node(snapshot, node)} leads it"
                 " from now on",
             )
         yield from _propose_copy(spot, snapshot, shard, share)
@@ -56,7 +57,8 @@ def _propose_copy(
         action=MoveShard(shard.shard, (node, *(member for member in members if member != spot.node))),
         shift={spot.node: -load, node: load},
         cost=NEW_GROUP_COST + shard.keys / KEYS_COPIED_PER_COST_UNIT,
-        reason=f"{share} of it is {words.format_shard(shard.shard)}, so it moves to {_describe_node(snapshot, node)}, with its"
+        reason=f"{share} of it is {words.format_shard(shard.shard)}, "
+        f"so it moves to {_describe_node(snapshot, node)}, with its"
         f" {shard.keys} keys",
     )
 

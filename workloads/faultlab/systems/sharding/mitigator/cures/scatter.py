@@ -40,8 +40,10 @@ def propose_scatter(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation
         action=SetRule(Scattered(prefix, first_key, MAX_PARTS)),
         shift=snapshot.shift_to_all(spot.node, new_key_writes),
         cost=SCATTER_COST,
-        reason=f"{words.format_share(new_key_writes / snapshot.measured[spot.node])} of it is new keys at the end of"
-        f" {words.format_shard(spot.shard)}, so from {words.format_key(first_key)} on they get one of {MAX_PARTS}"
+        reason=f"{words.format_share(new_key_writes / snapshot.measured[spot.node])} of it is new keys at "
+        f"the end of"
+        f" {words.format_shard(spot.shard)}, so from {words.format_key(first_key)} on they get one of "
+        f"{MAX_PARTS}"
         " hash prefixes",
         effect_delay_s=RULE_PROPAGATION_S,
     )

@@ -48,6 +48,7 @@ def propose_sub_shards(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigati
         action=SetRule(SubSharded(hot.key, parts)),
         shift=shift,
         cost=SUB_SHARD_COST,
-        reason=f"{words.format_share(hot.writes / snapshot.measured[spot.node])} of it is writes to the counter"
+        reason=f"{words.format_share(hot.writes / snapshot.measured[spot.node])} of it is writes to the "
+        f"counter"
         f" {words.format_key(hot.key)}, so it is counted in {parts} places and added up when it is read",
     )
